@@ -22,7 +22,9 @@ export class LatchTerm implements Term {
   readonly ended: Promise<void>;
   readonly #lease: NodeLease;
   readonly #directory: string;
-  readonly #controller = new AbortController();
+  /** Made when somebody asks for the signal. */
+  #controller: AbortController | undefined;
+  #lost: LeaseLostError | undefined;
   #end: () => void = () => {};
 
   constructor(lease: NodeLease, directory: string) {
@@ -31,9 +33,7 @@ export class LatchTerm implements Term {
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
     });
-    const onLost = (): void => this.#abort(lease.signal.reason);
-    lease.signal.addEventListener("abort", onLost, { once: true });
-    if (lease.signal.aborted) onLost();
+    lease.onceLost((error) => this.#abort(error));
   }
 
   get fencingToken(): bigint {
@@ -41,6 +41,8 @@ export class LatchTerm implements Term {
   }
 
   get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#lost !== undefined) this.#controller.abort(this.#lost);
     return this.#controller.signal;
   }
 
@@ -56,11 +58,11 @@ export class LatchTerm implements Term {
   /** Whether the term ended in another way than by its holder's `release()`. Looks at the clock itself. */
   get isLost(): boolean {
     const offence = this.#offence();
-    return this.signal.aborted || (offence !== undefined && offence.reason !== "released");
+    return this.#lost !== undefined || (offence !== undefined && offence.reason !== "released");
   }
 
   assertHeld(): void {
-    this.signal.throwIfAborted();
+    if (this.#lost !== undefined) throw this.#lost;
     this.#lease.assertHeld();
   }
 
@@ -105,8 +107,9 @@ export class LatchTerm implements Term {
     }
   }
 
-  #abort(reason: unknown): void {
-    this.#controller.abort(reason);
+  #abort(reason: LeaseLostError): void {
+    this.#lost ??= reason;
+    this.#controller?.abort(this.#lost);
     this.#end();
   }
 }

@@ -1,5 +1,5 @@
 import { LeaseLostError } from "@quorate/core";
-import type { NodeLease } from "@quorate/core/recipe";
+import { type NodeLease, onceAborted } from "@quorate/core/recipe";
 import { beforeEach, describe, expect, it } from "vitest";
 import { turns, watched } from "../../core/test/support/turns.ts";
 import { LatchTerm } from "../src/term.ts";
@@ -13,7 +13,7 @@ function lease(): NodeLease {
   return {
     fencingToken: 7n,
     path: "/l/latch-0000000000",
-    signal: loss.signal,
+    onceLost: (listener: (error: unknown) => void) => onceAborted(loss.signal, () => listener(loss.signal.reason)),
     validUntil: Number.POSITIVE_INFINITY,
     assertHeld: () => loss.signal.throwIfAborted(),
     release: async () => void releases++,

@@ -147,6 +147,8 @@ export class NodeLease implements Lease {
   readonly fencingToken: bigint;
   /** The holder's znode. */
   readonly path: string;
+  /** For the recipe that wraps this lease, set by `onceLost()`. */
+  #onLost: ((error: LeaseLostError) => void) | undefined;
   readonly #session: Session;
   readonly #subject: string;
   readonly #resource: LeasedResource | undefined;
@@ -159,7 +161,7 @@ export class NodeLease implements Lease {
   readonly #versioned: NodeLeaseOptions["versioned"];
   #watch: DeletionWatch | undefined;
   #isEnding = false;
-  #ending: Promise<void> = Promise.resolve();
+  #ending: Promise<void> | undefined;
   #lost: LeaseLostError | undefined;
   #released: Promise<void> | undefined;
   /** `performance.now()` of the loss or the release, whichever came first. */
@@ -210,6 +212,12 @@ export class NodeLease implements Lease {
     return this.#controller.signal;
   }
 
+  /** Tells one listener of the loss, at once if the lease is lost already. For recipes that wrap the lease: a signal costs far more. */
+  onceLost(listener: (error: LeaseLostError) => void): void {
+    if (this.#lost === undefined) this.#onLost = listener;
+    else listener(this.#lost);
+  }
+
   get validUntil(): number {
     return Math.min(this.#session.validUntil, this.#endedAt);
   }
@@ -253,7 +261,7 @@ export class NodeLease implements Lease {
    * @throws LeaseLostError if the lease is not held, before anything is written; the write's error
    */
   endBy(write: () => Promise<void>): Promise<void> {
-    const ending = this.#ending.then(() => this.#endBy(write));
+    const ending = Promise.resolve(this.#ending).then(() => this.#endBy(write));
     this.#ending = ending.catch(() => {});
     return ending;
   }
@@ -304,6 +312,7 @@ export class NodeLease implements Lease {
     this.#end();
     this.#watch?.stop();
     this.#controller?.abort(this.#lost);
+    this.#onLost?.(this.#lost);
     return this.#lost;
   }
 
