@@ -39,7 +39,7 @@ export class MutexLine {
   readonly #client: Client;
   readonly #lockDelayMs: number | undefined;
   readonly #resource: LeasedResource;
-  readonly #data: string;
+  readonly #data: Uint8Array;
   readonly #onSuspended: SuspendedPolicy;
 
   /** @throws InvalidArgumentError, UnsupportedError */
@@ -58,7 +58,7 @@ export class MutexLine {
     this.#client = client;
     this.#lockDelayMs = lockDelayMs;
     this.#resource = { kind: "lock", path };
-    this.#data = contenderData(id);
+    this.#data = Buffer.from(contenderData(id));
     this.#onSuspended = onSuspended;
   }
 

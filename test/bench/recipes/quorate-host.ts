@@ -8,13 +8,13 @@ import { share } from "./quorate-shards.ts";
 import { increments, queued } from "./quorate-sync.ts";
 import { arrivals, fanOut, views } from "./quorate-views.ts";
 
-const mutexes = new Map<string, Mutex>();
+const mutexes = new Map<Client, Map<string, Mutex>>();
 
 /** @param handOffs 0 for none */
 function mutexOf(client: Client, path: string, handOffs: number): Mutex {
-  const key = `${client.session.id} ${path}`;
-  const mutex = mutexes.get(key) ?? new Mutex(client, path, { handOffs: handOffs || undefined });
-  mutexes.set(key, mutex);
+  const own = mutexes.get(client) ?? new Map<string, Mutex>();
+  const mutex = own.get(path) ?? new Mutex(client, path, { handOffs: handOffs || undefined });
+  mutexes.set(client, own.set(path, mutex));
   return mutex;
 }
 

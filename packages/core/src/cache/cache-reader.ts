@@ -2,6 +2,7 @@ import type { Stat } from "@quorate/protocol";
 import type { Logger } from "../logger.ts";
 import { type Caller, subjectOf } from "../operations/caller.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
+import { soon } from "../soon.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
 
@@ -29,7 +30,7 @@ export function cacheReader(
   );
   return {
     get: (path) => {
-      if (reads.size === 0) queueMicrotask(() => reads.send());
+      if (reads.size === 0) soon(() => reads.send());
       return reads.add({ op: "getData", path: toServer(path), watch: false });
     },
     stat: async (path) => (await caller.call({ op: "exists", path: toServer(path), watch: false }, "read")).stat,

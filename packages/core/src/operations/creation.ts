@@ -134,6 +134,7 @@ export function checkedParents({ parents = false }: CreateOptions, path: string)
 
 /** The same operation with the server's path. For a sequential `/`, the appended number belongs below the chroot, not beside it. */
 export function withServerPath<Create extends CreateOperation>(operation: Create, chroot: Chroot): Create {
+  if (chroot.prefix === "") return operation;
   const { path } = operation;
   const below = path === "/" && sequentialFlags.has(operation.flags);
   return { ...operation, path: below ? `${chroot.prefix}/` : chroot.toServer(path) };

@@ -1,6 +1,7 @@
 import type { MultiResult, Operation, OperationName, Reply } from "@quorate/protocol";
 import { newStat } from "../new-stat.ts";
 import { parentPath } from "../path.ts";
+import { soon } from "../soon.ts";
 import type { Route } from "./caller.ts";
 import { ReadBatch } from "./read-batch.ts";
 
@@ -23,7 +24,7 @@ export class Pool {
   readonly #route: Route;
   #asked: Asked[] = [];
   /** The parents of the collected creations: siblings of one transaction would have the same czxid, which is a lock's token. */
-  readonly #parents = new Set<string>();
+  #parents: string[] = [];
   readonly #reads: ReadBatch;
   #isGathering = false;
 
@@ -55,12 +56,12 @@ export class Pool {
     }
     if (operation.op === "create2") {
       const parent = parentPath(operation.path);
-      if (this.#parents.has(parent)) this.#send();
-      this.#parents.add(parent);
+      if (this.#parents.includes(parent)) this.#send();
+      this.#parents.push(parent);
     }
     return new Promise((resolve, reject) => {
       const count = this.#asked.push({ operation, resolve, reject });
-      if (count === 1) queueMicrotask(() => this.#send());
+      if (count === 1) soon(() => this.#send());
       else if (count === most) this.#send();
     });
   }
@@ -69,13 +70,14 @@ export class Pool {
     const asked = this.#asked;
     if (asked.length === 0) return;
     this.#asked = [];
-    this.#parents.clear();
+    this.#parents = [];
     if (asked.length === 1) this.#sendEach(asked);
     else void this.#sendTogether(asked);
   }
 
   #sendEach(asked: readonly Asked[]): void {
-    for (const { operation, resolve } of asked) resolve(this.#route.request(operation as Operation));
+    for (const { operation, resolve, reject } of asked)
+      this.#route.request(operation as Operation).then(resolve, reject);
   }
 
   async #sendTogether(asked: readonly Asked[]): Promise<void> {

@@ -75,7 +75,7 @@ export abstract class ZnodeOperations implements BasicOperations {
     const operation = creation(path, data, options, this.#defaults);
     const parents = checkedParents(options, path);
     if (checkedFlag("protected", options.protected, { op: "create", path }))
-      return this.#createProtected(operation, parents, options);
+      return await this.#createProtected(operation, parents, options);
     if (parents === false) return this.#created(await this.#askToCreate(operation, options));
     return withinAll(options, { op: "create", path }, (bounds) => this.#createBranch(operation, parents, bounds));
   }
@@ -112,9 +112,6 @@ export abstract class ZnodeOperations implements BasicOperations {
   }
 
   async #createBranch(operation: CreateOperation, parents: Parents, bounds: CallBounds): Promise<Created> {
-    const { acl } = operation;
-    const request = { op: "create2", data: this.caller.noData, flags: CreateMode.persistent } as const;
-    const missing = ancestors(withServerPath(operation, this.caller.chroot).path);
     let refused: Error | undefined;
     for (;;) {
       try {
@@ -122,6 +119,9 @@ export abstract class ZnodeOperations implements BasicOperations {
       } catch (error) {
         if (!(error instanceof NoNodeError) || parents === false) throw error;
         if (refused !== undefined) throw refused;
+        const { acl } = operation;
+        const request = { op: "create2", data: this.caller.noData, flags: CreateMode.persistent } as const;
+        const missing = ancestors(withServerPath(operation, this.caller.chroot).path);
         // This repeats because the servers may remove empty containers between the two calls.
         refused = await createParents(missing, (path) =>
           parents === "container"

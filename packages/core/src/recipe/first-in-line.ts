@@ -2,6 +2,7 @@ import type { Data } from "../arguments.ts";
 import type { Logger } from "../logger.ts";
 import { joinPath, nodeName } from "../path.ts";
 import { pooled, type Session } from "../session/session.ts";
+import { soon } from "../soon.ts";
 import type { LeasedResource } from "../tracing.ts";
 import { DeletionWatch, deletionOf } from "./deletion-watch.ts";
 import { isCertain, overLoss, untilCertain } from "./in-session.ts";
@@ -223,13 +224,15 @@ function neighbourAt(session: Session, path: string, line: WaitingLine): Neighbo
   return neighbour?.markers === markersOf(line) ? neighbour : undefined;
 }
 
-interface SharedListing {
-  readonly listing: Promise<Listing>;
-  readonly resolve: (listing: Promise<Listing>) => void;
-  readonly onSent: (() => void)[];
+/** A caller that waits for a listing. */
+interface Lister {
+  readonly resolve: (listing: Listing) => void;
+  readonly reject: (error: unknown) => void;
+  readonly onSent: (() => void) | undefined;
 }
 
-const listings = new WeakMap<Session, Map<string, SharedListing>>();
+/** The callers whose requests have not left yet, by session and directory. */
+const listers = new WeakMap<Session, Map<string, Lister[]>>();
 
 /**
  * Lists a directory once for all callers in one synchronous piece of code, and all their directories together. The requests go after those that the
@@ -237,32 +240,34 @@ const listings = new WeakMap<Session, Map<string, SharedListing>>();
  *
  * @param onSent called right after the requests
  */
-function shareListing(session: Session, directory: string, onSent: () => void = () => {}): Promise<Listing> {
-  const open = listings.get(session) ?? new Map<string, SharedListing>();
-  listings.set(session, open);
-  if (open.size === 0) queueMicrotask(() => sendListings(session, open));
-  const shared = open.get(directory) ?? sharedListing();
-  open.set(directory, shared);
-  shared.onSent.push(onSent);
-  return shared.listing;
-}
-
-function sharedListing(): SharedListing {
-  let resolve: SharedListing["resolve"] = () => {};
-  const listing = new Promise<Listing>((settle) => {
-    resolve = settle;
-  });
-  return { listing, resolve, onSent: [] };
-}
-
-function sendListings(session: Session, open: Map<string, SharedListing>): void {
-  const [directories, all] = [[...open.keys()], [...open.values()]];
-  open.clear();
-  const lists = pooled(session).childrenOfEach(directories);
-  for (const [index, { resolve }] of all.entries()) {
-    resolve((lists[index] as Promise<string[]>).then((names) => new Listing(names)));
+function shareListing(session: Session, directory: string, onSent?: () => void): Promise<Listing> {
+  const open = listers.get(session) ?? new Map<string, Lister[]>();
+  if (open.size === 0) {
+    listers.set(session, open);
+    soon(() => sendListings(session, open));
   }
-  for (const { onSent } of all) for (const tell of onSent) tell();
+  const sharing = open.get(directory) ?? [];
+  open.set(directory, sharing);
+  return new Promise((resolve, reject) => void sharing.push({ resolve, reject, onSent }));
+}
+
+function sendListings(session: Session, open: ReadonlyMap<string, readonly Lister[]>): void {
+  listers.delete(session);
+  const operations = pooled(session);
+  const ask = (): void => open.forEach((sharing, directory) => void share(operations.children(directory), sharing));
+  // Most locks are taken one at a time, and a batch costs a promise more.
+  if (open.size === 1) ask();
+  else operations.gather(ask);
+  for (const sharing of open.values()) for (const { onSent } of sharing) onSent?.();
+}
+
+async function share(names: Promise<string[]>, sharing: readonly Lister[]): Promise<void> {
+  try {
+    const listing = new Listing(await names);
+    for (const { resolve } of sharing) resolve(listing);
+  } catch (error) {
+    for (const { reject } of sharing) reject(error);
+  }
 }
 
 /** A directory of sequential znodes in which contenders line up. */

@@ -80,11 +80,9 @@ class PooledOperations extends ZnodeOperations {
     this.defaultAcl = options.acl;
   }
 
-  /** Lists the children of each path, like `children()`. While there is a connection, the requests leave before this returns. */
-  childrenOfEach(paths: readonly string[]): readonly Promise<string[]>[] {
-    const ask = (): Promise<string[]>[] => paths.map((path) => this.children(path));
-    // Most locks are taken one at a time, and a batch costs a promise more.
-    return paths.length === 1 ? ask() : this.#pool.gather(ask);
+  /** Lets the lists that `ask` asks for leave as one request. While there is a connection, it leaves before this returns. */
+  gather<T>(ask: () => T): T {
+    return this.#pool.gather(ask);
   }
 }
 

@@ -362,7 +362,7 @@ export class Outbox {
   readonly #writer = new Writer();
   readonly #flushAtTickEnd = (): void => this.flush();
   #batch: Batch = emptyBatch();
-  #sealed: Sealed[] = [];
+  readonly #sealed: Sealed[] = [];
   #sealedBytes = 0;
   #underWay = 0;
   #scheduled = false;
@@ -439,15 +439,13 @@ export class Outbox {
   }
 
   #send(): void {
-    let sent = 0;
-    for (const sealed of this.#sealed) {
-      if (this.#underWay + sealed.batch.requests > maxUnderWay) break;
+    for (let sealed = this.#sealed[0]; sealed !== undefined; sealed = this.#sealed[0]) {
+      if (this.#underWay + sealed.batch.requests > maxUnderWay) return;
+      this.#sealed.shift();
       this.#underWay += sealed.batch.requests;
       this.#sealedBytes -= sealed.bytes.length;
       this.#write(sealed);
-      sent++;
     }
-    this.#sealed.splice(0, sent);
   }
 
   #write({ batch, bytes }: Sealed): void {

@@ -109,9 +109,12 @@ describe("what recipes create and delete in one go", () => {
 });
 
 describe("lists that recipes ask for in one go", () => {
+  const listsOf = (paths: readonly string[]): Promise<string[]>[] =>
+    operations().gather(() => paths.map((path) => operations().children(path)));
+
   it("leave together at once, behind what was asked for before, and each settles by itself", async () => {
     const deleting = operations().delete("/a/l-1");
-    const [listing, failing] = operations().childrenOfEach(["/a", "/b"]);
+    const [listing, failing] = listsOf(["/a", "/b"]);
     expect(underWay()).toEqual(["delete", "multiRead"]);
     const failure = rejection(failing as Promise<unknown>);
     await opened.driver.session.answer();
@@ -126,7 +129,7 @@ describe("lists that recipes ask for in one go", () => {
   });
 
   it("are asked for again one by one if the answer is lost", async () => {
-    const lists = operations().childrenOfEach(["/a", "/b"]);
+    const lists = listsOf(["/a", "/b"]);
     await opened.driver.session.disconnect();
     await opened.driver.session.connect();
     await vi.advanceTimersByTimeAsync(1_000);
