@@ -23,7 +23,7 @@ const firstSeed = numberOption("seed", values.seed, 0);
 const workers = numberOption("workers", values.workers, 1);
 
 /** A worker's next task: long enough that asking costs nothing, short enough to wait for at the end. */
-const runsOfTask = 10;
+const runsOfTask = 100;
 const reportEveryMs = 30_000;
 
 const searches = (await loadScenarios())

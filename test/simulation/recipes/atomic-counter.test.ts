@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { unlessUnknown } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -39,7 +39,7 @@ scenario("every change of a counter that was confirmed counts once, and none tha
       ends.set(name, await counter.get());
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => {
     assert.deepEqual([...ends.keys()].sort(), names);
     assert.equal(new Set(ends.values()).size, 1, "they read different counts");

@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -44,7 +44,7 @@ scenario("nobody passes a barrier while it stands, and everybody once it is gone
       }
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => assert.deepEqual([...passed].sort(), names));
   isOver = true;
   await leavesBehind(world, zookeeper);

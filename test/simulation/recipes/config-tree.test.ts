@@ -4,7 +4,7 @@ import { overLoss } from "@quorate/core/recipe";
 import { connected, quick } from "../support/connected.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 scenario(
   "a tree shows what one transaction changed at once, and ends with the newest everywhere",
@@ -41,7 +41,7 @@ scenario(
       await overLoss(write);
       last = written;
     });
-    world.faults(storm);
+    await throughStorm(world);
     await eventually(world, () => {
       assert.notEqual(last, undefined, "nothing was written");
       assert.deepEqual(Object.fromEntries(values), { a: last, b: last, c: last });

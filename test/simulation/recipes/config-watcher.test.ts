@@ -5,7 +5,7 @@ import { connected, quick } from "../support/connected.ts";
 import { pause } from "../support/pause.ts";
 import { releases } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 for (const version of releases) {
   scenario(
@@ -43,7 +43,7 @@ for (const version of releases) {
             .then(() => (last = size))
             .catch(() => {});
       });
-      world.faults(storm);
+      await throughStorm(world);
       await eventually(world, () => {
         assert.notEqual(last, undefined, "nothing was written");
         assert.deepEqual(Object.fromEntries(values), { a: last, b: last, c: last });

@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { pause } from "../support/pause.ts";
 import { releases } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const shards = ["a", "b", "c", "d"];
 const waiters = ["v", "w"];
@@ -39,7 +39,7 @@ for (const version of releases) {
           await wait(name, new CountDownLatch(client, "/latch", { count: shards.length }));
         });
       }
-      world.faults(storm);
+      await throughStorm(world);
       await eventually(world, () => assert.deepEqual([...passed].sort(), [...shards, ...waiters]));
     },
   );

@@ -5,7 +5,7 @@ import { connected, quick } from "../support/connected.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -40,7 +40,7 @@ scenario("members of a double barrier begin together, and go on round after roun
       }
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => {
     for (const [name, count] of rounds) assert.ok(count >= 3, `${name} came through ${count} rounds`);
   });

@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -37,7 +37,7 @@ scenario("one leads at a time, each with a greater token, and observers see who 
       if (world.now > storm.until) seen.add(leader.id);
     }
   });
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => {
     holds.assertTurnOf(names);
     assert.notEqual(seen.size, 0, "the observer sees nobody");

@@ -5,7 +5,7 @@ import { leavesBehind } from "../support/left-behind.ts";
 import { pause } from "../support/pause.ts";
 import { releases } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -40,8 +40,7 @@ scenario("a kept node is there with its newest data, and a watcher of it ends wi
       names.map((name) => statuses.get(`/alive/${name}`)),
       names.map(() => status),
     );
-  world.faults(storm);
-  await world.run(storm.until);
+  await throughStorm(world);
   await eventually(world, () => {
     const { nodes } = (zookeeper.leader ?? zookeeper.member(1)).state.tree;
     for (const name of names) {
@@ -89,8 +88,7 @@ for (const version of releases) {
         await Promise.all([watch(), comeAndGo()]);
       });
     }
-    world.faults(storm);
-    await world.run(storm.until);
+    await throughStorm(world);
     await eventually(world, () => {
       for (const name of names) assert.deepEqual([...(views.get(name) ?? [])].sort(), ["b", "c"]);
     });

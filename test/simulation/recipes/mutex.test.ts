@@ -5,7 +5,7 @@ import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind, leftBehind } from "../support/left-behind.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -26,7 +26,7 @@ scenario(
         }
       });
     }
-    world.faults(storm);
+    await throughStorm(world);
     await eventually(world, () => holds.assertTurnOf(names));
     isOver = true;
     await leavesBehind(world, zookeeper);
@@ -65,7 +65,7 @@ scenario(
         await Promise.all([work(), work(), work()]);
       });
     }
-    world.faults(storm);
+    await throughStorm(world);
     await eventually(world, () => holds.assertTurnOf(Object.keys(sharing)));
     isOver = true;
     await eventually(world, () => {

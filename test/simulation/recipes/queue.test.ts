@@ -5,7 +5,7 @@ import { leftBehind } from "../support/left-behind.ts";
 import { unlessUnknown } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const producers = ["p", "q"];
 
@@ -44,7 +44,7 @@ scenario("each item of a queue is acked once, with its effects, and none is lost
       }
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => {
     assert.deepEqual([...done].sort(), producers);
     const left = leftBehind(zookeeper).map((path) => path.slice(1));

@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { type Hold, Holds } from "../support/holds.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c", "d"];
 
@@ -29,7 +29,7 @@ scenario("many read or one writes, and nobody is left to wait", 40, async (world
       }
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => holds.assertTurnOf(names));
   isOver = true;
   await leavesBehind(world, zookeeper);

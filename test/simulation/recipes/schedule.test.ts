@@ -5,7 +5,7 @@ import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { scenario } from "../support/scenario.ts";
-import { calmMs, eventually, storm } from "../support/storm.ts";
+import { calmMs, eventually, throughStorm } from "../support/storm.ts";
 
 const everyMs = 2_000;
 
@@ -69,7 +69,7 @@ async function play(world: World, options: ScheduleOptions): Promise<Played> {
     process.setClockRate(1 + aheadMs / 100);
     world.at("100ms", () => process.setClockRate(1));
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => {
     holds.assertTurnOf(Object.keys(clocksAheadMs));
     assert.ok(world.now > calmMs + 10_000);

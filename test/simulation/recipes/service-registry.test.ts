@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -38,8 +38,7 @@ scenario("callers find exactly those that are registered, with their newest deta
   const assertFound = (instances: unknown): void => {
     for (const caller of ["x", "y"]) assert.deepEqual(found.get(caller)?.(), instances);
   };
-  world.faults(storm);
-  await world.run(storm.until);
+  await throughStorm(world);
   await eventually(world, () => assertFound({ b: ports.get("b"), c: ports.get("c") }));
   isOver = true;
   await eventually(world, () => assertFound({}));

@@ -4,7 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, throughStorm } from "../support/storm.ts";
 
 const accounts = ["/locks/a", "/locks/b", "/locks/c"];
 
@@ -30,7 +30,7 @@ scenario("a multi-lock holds all of its locks, and no two wait for each other", 
       }
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => {
     for (const [path, one] of holds) {
       one.assertTurnOf(accounts.filter((spared) => spared !== path).map((spared) => `all but ${spared}`));
@@ -61,7 +61,7 @@ scenario("many mutexes at once through one client, whose requests leave together
       while (!isOver) await Promise.all(orders.filter(() => Math.random() < 0.7).map(hold));
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => served.assertTurnOf(names));
   isOver = true;
   await leavesBehind(world, zookeeper);
@@ -93,7 +93,7 @@ scenario("a striped lock has one holder for a key", 30, async (world) => {
       await Promise.all([workThrough(), workThrough()]);
     });
   }
-  world.faults(storm);
+  await throughStorm(world);
   await eventually(world, () => served.assertTurnOf(names));
   isOver = true;
   await leavesBehind(world, zookeeper);

@@ -5,7 +5,7 @@ import { unlessUnknown } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { releases } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
-import { eventually, storm } from "../support/storm.ts";
+import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
@@ -46,7 +46,7 @@ for (const version of releases) {
           await Promise.all([write(), follow()]);
         });
       }
-      world.faults(storm);
+      await throughStorm(world);
       await eventually(world, () => {
         assert.deepEqual([...done].sort(), names);
         const all = followed.get("a") ?? [];

@@ -6,6 +6,12 @@ export const calmMs = 12_000;
 /** Some six faults, each of which may outlast a session. */
 export const storm = { every: "2s", until: calmMs } as const;
 
+/** Lets the faults happen, and resolves when they are over. */
+export function throughStorm(world: World): Promise<void> {
+  world.faults(storm);
+  return world.run(calmMs);
+}
+
 /** Far longer than anything takes that is not stuck. */
 const patienceMs = 60_000;
 

@@ -28,7 +28,10 @@ export interface Timeline {
 /** Something that is due by a host's own clock. The host stores its time in this object. */
 export interface Alarm {
   dueAt: number;
+  /** Undefined unless the alarm is set. */
   occurrence: Occurrence | undefined;
+  /** Its index among the alarms of its host, while it is set. */
+  index: number;
   ring(): void;
 }
 
@@ -41,7 +44,8 @@ export class Host implements Place {
   readonly id: number;
   readonly isPlain: boolean;
   readonly #timeline: Timeline;
-  readonly #alarms = new Set<Alarm>();
+  /** In any order. A Set that changes so often keeps the garbage collector busy. */
+  readonly #alarms: Alarm[] = [];
   readonly #onDeath = new Set<() => void>();
   #state: "running" | "frozen" | "dead" = "running";
   #held: (() => void)[] = [];
@@ -100,12 +104,18 @@ export class Host implements Place {
   set(alarm: Alarm, delayMs: number): void {
     this.callOff(alarm);
     alarm.dueAt = this.monotonicMs + delayMs;
-    this.#alarms.add(alarm);
+    alarm.index = this.#alarms.push(alarm) - 1;
     this.#arm(alarm);
   }
 
   callOff(alarm: Alarm): void {
-    if (this.#alarms.delete(alarm) && alarm.occurrence !== undefined) alarm.occurrence.run = undefined;
+    if (alarm.occurrence === undefined) return;
+    alarm.occurrence.run = undefined;
+    alarm.occurrence = undefined;
+    const last = this.#alarms.pop() as Alarm;
+    if (last === alarm) return;
+    last.index = alarm.index;
+    this.#alarms[last.index] = last;
   }
 
   /** Calls `tell` once when this process dies. @returns a function that takes this back */
@@ -118,7 +128,6 @@ export class Host implements Place {
     if (this.#state === "dead") return;
     this.#state = "dead";
     this.#held = [];
-    this.#alarms.clear();
     const told = [...this.#onDeath];
     this.#onDeath.clear();
     for (const tell of told) tell();
@@ -160,7 +169,8 @@ export class Host implements Place {
 
   #setClock(clock: { readonly at: number; readonly shows: number; readonly rate: number }): void {
     this.#clock = clock;
-    for (const alarm of this.#alarms) this.#arm(alarm);
+    const sequenceOf = ({ occurrence }: Alarm): number => occurrence?.sequence ?? 0;
+    for (const alarm of this.#alarms.toSorted((a, b) => sequenceOf(a) - sequenceOf(b))) this.#arm(alarm);
   }
 
   #arm(alarm: Alarm): void {
@@ -169,7 +179,9 @@ export class Host implements Place {
     const leftMs = Math.max(0, alarm.dueAt - this.monotonicMs) / this.#clock.rate;
     alarm.occurrence = this.at(leftMs > 0 ? now + leftMs : Math.max(now, this.#turnEndsAt), () => {
       // The alarm may be armed once more, if its host has slept meanwhile. It may also have rung already, or be called off.
-      if (this.monotonicMs >= alarm.dueAt - roundingMs && this.#alarms.delete(alarm)) alarm.ring();
+      if (alarm.occurrence === undefined || this.monotonicMs < alarm.dueAt - roundingMs) return;
+      this.callOff(alarm);
+      alarm.ring();
     });
   }
 
