@@ -1,7 +1,7 @@
 import type { ByteStream, StreamEvents } from "@quorate/core";
 import type { ServerStream, ServerStreamEvents } from "../../embedded/connection/server-stream.ts";
 import { withoutTrace } from "../../without-trace.ts";
-import type { Host } from "../time/host.ts";
+import { type Host, reading } from "../time/host.ts";
 import type { Link } from "./link.ts";
 
 /** Takes a connection; undefined refuses it. */
@@ -28,10 +28,13 @@ export class Connection {
   #isOpen = { client: true, server: true };
   /** Bytes that have arrived while the server does not read. */
   #unread: Uint8Array[] | undefined;
+  /** The messages on their way to the server, the oldest first. */
+  readonly #underWay: (() => void)[] = [];
+  readonly #readNext = reading(() => this.#underWay.shift()?.());
 
   constructor(ends: Ends) {
     this.#ends = ends;
-    ends.toServer.send(() => {
+    this.#toServer(() => {
       if (!this.#isOpen.client || !this.#isOpen.server) return;
       this.#server = ends.accept(this.serverEnd);
       if (this.#server === undefined) this.#reset("connect ECONNREFUSED");
@@ -45,17 +48,17 @@ export class Connection {
   }
 
   get clientEnd(): ByteStream {
-    const { toServer, clientAddress } = this.#ends;
+    const { clientAddress } = this.#ends;
     return {
       queuedBytes: 0,
       localAddress: clientAddress,
       write: (bytes) => {
-        if (this.#isOpen.client) toServer.send(() => this.#arrive(bytes));
+        if (this.#isOpen.client) this.#toServer(() => this.#arrive(bytes));
       },
       destroy: () => {
         if (!this.#isOpen.client) return;
         this.#isOpen.client = false;
-        toServer.send(() => this.#tellServer());
+        this.#toServer(() => this.#tellServer());
         this.#endIfOver();
       },
     };
@@ -85,8 +88,13 @@ export class Connection {
 
   /** Ends the connection against the will of both ends: one of them died, or something between them forgot it. */
   break(): void {
-    this.#ends.toServer.send(() => this.#tellServer());
+    this.#toServer(() => this.#tellServer());
     this.#ends.toClient.send(() => this.#tellClient("read ECONNRESET"));
+  }
+
+  #toServer(deliver: () => void): void {
+    this.#underWay.push(deliver);
+    this.#ends.toServer.send(this.#readNext);
   }
 
   #arrive(bytes: Uint8Array): void {

@@ -35,6 +35,11 @@ export interface Alarm {
   ring(): void;
 }
 
+/** Marks the function that reads the next message of a connection. After a freeze a host reads its connections in any order, as real servers do. */
+export function reading(readNext: () => void): () => void {
+  return Object.assign(readNext, { isReading: true });
+}
+
 /**
  * One process on a machine of its own, with its schedule and its clocks. While it is frozen nothing happens there; everything due happens
  * when it thaws. Once it is dead nothing ever happens there again.
@@ -144,7 +149,7 @@ export class Host implements Place {
     if (this.#state === "frozen") this.#asleepSince ??= this.#timeline.now;
   }
 
-  /** Ends a freeze or a sleep. Everything that came due meanwhile happens now, in order. */
+  /** Ends a freeze or a sleep. Everything that came due meanwhile happens now: in order, but see `reading()`. */
   thaw(): void {
     if (this.#state !== "frozen") return;
     this.#state = "running";
@@ -158,7 +163,11 @@ export class Host implements Place {
     this.#turnEndsAt = now + (slowTurnMs * rankOf(this.id, now)) / 2 ** 32;
     const held = this.#held;
     this.#held = [];
-    for (const run of held) this.after(0, run);
+    const reads = held
+      .filter((run) => "isReading" in run)
+      .map((run, index) => ({ run, rank: rankOf(index, now) }))
+      .sort((a, b) => a.rank - b.rank);
+    for (const run of held) this.after(0, "isReading" in run ? (reads.pop()?.run ?? run) : run);
   }
 
   /** Sets the speed of this host's clocks: 1.01 gains a hundredth. */
