@@ -28,10 +28,12 @@ export class SimulationError extends QuorateError {
   }
 }
 
+let isRunning = false;
+
 /**
  * Runs `body` in one world after the other, each with its own order of events and faults.
  *
- * @throws SimulationError of the first run that fails
+ * @throws SimulationError of the first run that fails; InvalidArgumentError, also while another simulation runs in this thread
  */
 export async function simulate(
   { seed, runs = seed === undefined ? 100 : 1 }: SimulateOptions,
@@ -40,6 +42,10 @@ export async function simulate(
   if (!(Number.isSafeInteger(runs) && runs > 0)) throw new InvalidArgumentError(`runs: ${runs} is no count`);
   const first = seed ?? 1;
   if (!Number.isSafeInteger(first)) throw new InvalidArgumentError(`seed: ${first} is no whole number`);
+  if (isRunning) {
+    throw new InvalidArgumentError("another simulation has the clocks of this thread: run one after the other");
+  }
+  isRunning = true;
   // One takeover serves all worlds.
   const giveBack = takeOver();
   try {
@@ -53,6 +59,7 @@ export async function simulate(
     }
   } finally {
     giveBack();
+    isRunning = false;
   }
 }
 

@@ -111,3 +111,12 @@ test("clocks, timers and sockets are given back, also after a failure", async ()
   expect(own()).toEqual(before);
   expect(own().every((each, index) => each === before[index])).toBe(true);
 });
+
+test("a second simulation at the same time is refused, and the first goes on", async () => {
+  const first = simulate({ runs: 2 }, (world) => world.run("1m"));
+  const second = simulate({ runs: 1 }, () => {});
+  expect(await Promise.allSettled([first, second])).toMatchObject([
+    { status: "fulfilled" },
+    { reason: { code: "INVALID_ARGUMENT", message: expect.stringContaining("one after the other") } },
+  ]);
+});
