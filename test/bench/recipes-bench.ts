@@ -11,6 +11,7 @@ import { parseArgs } from "node:util";
 import { ZooKeeperEnsemble } from "@quorate/testing";
 import { compare, resultTable, verdictsOf, verdictTable } from "./recipes/compare.ts";
 import { instanceTable, measureInstances } from "./recipes/instances.ts";
+import { lineGrowthTable, measureLineGrowth } from "./recipes/line-growth.ts";
 import { countRoundTrips, roundTripTable } from "./recipes/round-trips.ts";
 import { scenarios } from "./recipes/scenarios.ts";
 import { measureShards, shardTable } from "./recipes/shards.ts";
@@ -34,11 +35,13 @@ async function bench(servers: string): Promise<void> {
   if (roundTrips.length > 0) console.log(`\n${roundTripTable(roundTrips)}`);
   const waiters = isChosen("waiters") ? await measureWaiters(server, `${base}-waiters`, 10_000) : undefined;
   if (waiters !== undefined) console.log(`\n${waiterTable(waiters)}`);
+  const lines = isChosen("waiters") ? await measureLineGrowth({ servers, base: `${base}-lines`, rounds }) : [];
+  if (lines.length > 0) console.log(`\n${lineGrowthTable(lines)}`);
   const instances = isChosen("instances") ? await measureInstances(server, `${base}-instances`, 20_000) : undefined;
   if (instances !== undefined) console.log(`\n${instanceTable(instances)}`);
   const shards = isChosen("shards") ? await measureShards({ servers, base: `${base}-shards`, rounds }) : [];
   if (shards.length > 0) console.log(`\n${shardTable(shards)}`);
-  const report = { rounds, node: process.version, verdicts, results, roundTrips, waiters, instances, shards };
+  const report = { rounds, node: process.version, verdicts, results, roundTrips, waiters, lines, instances, shards };
   await writeFile("recipes-bench.json", JSON.stringify(report, undefined, 2));
 }
 

@@ -10,8 +10,9 @@ import { Mutex } from "@quorate/lock";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { median } from "./measure.ts";
 
+const coldRuns = 300;
 const roundRuns = 20;
-const runs = roundRuns * Number(argv[2] ?? 10);
+const runs = roundRuns * Number(argv[2] ?? 25);
 const cpuMs = (): number => {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
@@ -43,12 +44,15 @@ async function measured(seed: number): Promise<number> {
   return (cpuMs() - startMs) / roundRuns;
 }
 
-// Warms up.
-await measured(1_000_001);
+// The compiler works through the first few hundred runs, and its threads count as processor time too.
+const coldStartMs = cpuMs();
+await simulate({ runs: coldRuns, seed: 1_000_001 }, contention);
+const coldRate = (1000 * coldRuns) / (cpuMs() - coldStartMs);
+console.log(`${coldRate.toFixed(1)} runs a second of one core in the first ${coldRuns} runs`);
 holds = 0;
 const perRunMs: number[] = [];
 for (let seed = 1; seed <= runs; seed += roundRuns) perRunMs.push(await measured(seed));
 const figures = [median(perRunMs), Math.min(...perRunMs)].map((ms) => (1000 / ms).toFixed(1));
 console.log(
-  `${figures[0]} runs a second of one core (median of rounds; best ${figures[1]}), ${(holds / runs).toFixed(0)} holds each`,
+  `${figures[0]} runs a second of one core after these (median of rounds; best ${figures[1]}), ${(holds / runs).toFixed(0)} holds each`,
 );

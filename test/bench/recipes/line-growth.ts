@@ -1,0 +1,31 @@
+import { markdownTable } from "markdown-table";
+import { median } from "../measure.ts";
+import type { CompareOptions } from "./compare.ts";
+import { nodeHost } from "./hosts.ts";
+
+/** The client's processor time until all waiters of one line have had their turn. */
+export interface LineCost {
+  readonly waiters: number;
+  readonly cpuMs: number;
+}
+
+const lengths = [500, 5_000];
+
+/** A short line and a long one through one client, in turns. The first round only warms up. */
+export async function measureLineGrowth({ servers, base, rounds }: CompareOptions): Promise<LineCost[]> {
+  await using host = nodeHost("quorate", "quorate-host.ts");
+  const lines = lengths.map((waiters) => ({ waiters, samplesMs: [] as number[] }));
+  for (let round = 0; round <= rounds; round++) {
+    for (const { waiters, samplesMs } of lines) {
+      const { cpuUsPerOp } = await host.measure("cycles", servers, base, [1, 1, waiters, waiters, 0]);
+      if (round > 0) samplesMs.push((cpuUsPerOp * waiters) / 1000);
+    }
+  }
+  return lines.map(({ waiters, samplesMs }) => ({ waiters, cpuMs: median(samplesMs) }));
+}
+
+export function lineGrowthTable(costs: readonly LineCost[]): string {
+  const shortestMs = costs[0]?.cpuMs ?? Number.NaN;
+  const rows = costs.map(({ waiters, cpuMs }) => [String(waiters), cpuMs.toFixed(0), (cpuMs / shortestMs).toFixed(1)]);
+  return markdownTable([["waiters of one client", "CPU ms of all", "times the first"], ...rows], { align: "r" });
+}
