@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ConfigTree } from "@quorate/config";
-import { overLoss } from "@quorate/core/recipe";
 import { connected, quick } from "../support/connected.ts";
+import { untilConfirmed } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
 import { eventually, storm, throughStorm } from "../support/storm.ts";
@@ -38,7 +38,7 @@ scenario(
         }
       };
       for (; world.now < storm.until; await pause(1_500)) await write().catch(() => {});
-      await overLoss(write);
+      await untilConfirmed(write);
       last = written;
     });
     await throughStorm(world);

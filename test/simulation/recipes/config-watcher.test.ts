@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ConfigWatcher } from "@quorate/config";
-import { overLoss } from "@quorate/core/recipe";
 import { connected, quick } from "../support/connected.ts";
+import { untilConfirmed } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { releases } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
@@ -31,17 +31,13 @@ for (const version of releases) {
       world.process("writer", async () => {
         await using client = await connected(zookeeper);
         // It is there already if the writer was started again.
-        await overLoss(() => client.create("/config", "")).catch(() => {});
+        await untilConfirmed(() => client.create("/config", "")).catch(() => {});
         for (; world.now < storm.until; await pause(1_500)) {
           await client.set("/config", JSON.stringify({ size: ++written })).catch(() => {});
         }
         const size = ++written;
-        const write = () => client.set("/config", JSON.stringify({ size }));
-        // Its session may end meanwhile, and nobody else writes.
-        while (last !== size)
-          await write()
-            .then(() => (last = size))
-            .catch(() => {});
+        await untilConfirmed(() => client.set("/config", JSON.stringify({ size })));
+        last = size;
       });
       await throughStorm(world);
       await eventually(world, () => {

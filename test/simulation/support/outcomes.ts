@@ -9,3 +9,13 @@ export async function unlessUnknown(action: () => Promise<void>): Promise<void> 
     if (error.code !== "LEASE_LOST" && !("outcome" in error && error.outcome === "unknown")) throw error;
   }
 }
+
+/** Repeats a write that is safe to repeat until it is confirmed: over lost connections and lost sessions. */
+export async function untilConfirmed(write: () => Promise<unknown>): Promise<void> {
+  for (let isConfirmed = false; !isConfirmed; ) {
+    await unlessUnknown(async () => {
+      await write();
+      isConfirmed = true;
+    });
+  }
+}

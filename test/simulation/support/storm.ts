@@ -1,10 +1,10 @@
 import type { World } from "@quorate/testing/simulation";
 
-/** When all faults are over, milliseconds of the world. Runs of half the length find planted faults at a third of the rate, by processor time. */
-export const calmMs = 12_000;
+/** When all faults are over, milliseconds of the world. docs/simulation.md tells how often shorter runs find planted faults. */
+export const calmMs: number = Number(process.env["SIMULATION_STORM_MS"] ?? 12_000);
 
 /** Some six faults, each of which may outlast a session. */
-export const storm = { every: "2s", until: calmMs } as const;
+export const storm: { readonly every: number; readonly until: number } = { every: calmMs / 6, until: calmMs };
 
 /** Lets the faults happen, and resolves when they are over. */
 export function throughStorm(world: World): Promise<void> {
