@@ -30,6 +30,8 @@ scenario("a kept node is there with its newest data, and a watcher of it ends wi
   }
   const statuses = new Map<string, string>();
   world.process("watcher", async () => {
+    // A watcher that starts again hears nothing of those that died before.
+    statuses.clear();
     await using client = await connected(zookeeper);
     for await (const { path, status } of watchAlive(client, "/alive", { mode: "children", graceMs: 1_000 })) {
       statuses.set(path, status);
