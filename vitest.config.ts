@@ -106,7 +106,7 @@ function simulated(name: string, release?: string): TestProjectConfiguration {
 export default defineConfig({
   test: {
     // Most of the time is spent waiting for servers; every file has servers or paths of its own.
-    maxWorkers: 4,
+    maxWorkers: 6,
     // The projects share most of the sources: each is compiled once, and again when it has changed.
     experimental: { fsModuleCache: true },
     reporters: process.env["CI"] ? ["default", "json"] : ["default"],
