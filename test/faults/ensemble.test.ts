@@ -243,7 +243,9 @@ describe.each(providers)("nothing is left behind, provider %s", (provider) => {
 
   test("after the start was aborted", async () => {
     const controller = new AbortController();
-    const starting = expect(start({ signal: controller.signal })).rejects.toMatchObject({ code: "ABORTED" });
+    // These servers take no request, so the start cannot be over before the abort, however long the look takes.
+    const options = { signal: controller.signal, systemProperties: { "jute.maxbuffer": 8 } };
+    const starting = expect(start(options)).rejects.toMatchObject({ code: "ABORTED" });
     await eventually(async () => (await leftovers()).length > 0);
     controller.abort();
     await starting;
