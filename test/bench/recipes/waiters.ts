@@ -27,6 +27,9 @@ export async function measureWaiters(server: string, path: string, count: number
   const { hostname: host, port } = new URL(`tcp://${server}`);
   const listen = (): Promise<FaultProxy> => FaultProxy.listen({ target: { host, port: Number(port) } });
   const proxies = await Promise.all(Array.from({ length: sessions }, listen));
+  await using _proxies = {
+    [Symbol.asyncDispose]: async () => void (await Promise.all(proxies.map((proxy) => proxy.close()))),
+  };
   await using waiting = nodeHost("waiters", "waiters-host.ts", "--expose-gc");
   await using client = await connect(server);
   const lease = await new Mutex(client, path).acquire();
