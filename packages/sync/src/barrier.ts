@@ -9,6 +9,7 @@ import {
   validatePath,
   within,
 } from "@quorate/core/recipe";
+import { outlast } from "./outlast.ts";
 
 /**
  * Holds up all clients that wait for it, from `set()` to `remove()`. The layout is that of Curator's `DistributedBarrier` and kazoo's `Barrier`:
@@ -85,12 +86,17 @@ export class Barrier {
     );
   }
 
-  /** Repeating the write is safe: changes by others in the meantime came before this was answered. */
+  /** Repeating the write is safe once the first attempt is over: changes by others in the meantime came before this was answered. */
   async #write(op: string, bounds: Bounds, write: (session: Session, inner: Bounds) => Promise<void>): Promise<void> {
     await within(bounds, { op, path: this.path, options: boundNames }, (inner) =>
       throughSessions(this.#client, inner.signal, async (session) => {
-        await overLoss(() => write(session, inner));
-        return true;
+        try {
+          await overLoss(() => write(session, inner));
+          return true;
+        } catch (error) {
+          await outlast(this.#client, session, inner.signal);
+          throw error;
+        }
       }),
     );
   }

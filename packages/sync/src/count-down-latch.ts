@@ -25,6 +25,7 @@ import {
   within,
 } from "@quorate/core/recipe";
 import { CountMismatchError, checkCount } from "./counts.ts";
+import { outlast } from "./outlast.ts";
 
 export interface CountDownLatchOptions {
   /** The number of count-downs that open the latch, 1 to 10 000. All parties must give the same number. */
@@ -154,6 +155,7 @@ export class CountDownLatch {
     let before = await inAnySession(() => this.#state(inner));
     let lost: Error | undefined;
     for (;;) {
+      const { session } = client;
       try {
         if (lost === undefined) await client.create(child, token, inner);
         else await this.#createAgain(child, token, before, inner);
@@ -170,6 +172,8 @@ export class CountDownLatch {
           const now = await inAnySession(() => this.#newestState(inner));
           // The first attempt may or may not have counted before the reset. A second one could count once too often.
           if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
+          // No version guards the first attempt.
+          if (lost === error) await outlast(client, session, inner.signal);
         } else throw error;
       }
     }

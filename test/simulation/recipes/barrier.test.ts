@@ -15,19 +15,27 @@ scenario("nobody passes a barrier while it stands, and everybody once it is gone
   /** After the faults. */
   const passed = new Set<string>();
   let isOver = false;
+  let isWriting = false;
+  const written = async (writing: Promise<void>): Promise<void> => {
+    isWriting = true;
+    await writing;
+    isWriting = false;
+  };
   world.process("migration", async () => {
+    // The last request of a process that was killed may arrive for as long as its session lives.
+    if (isWriting) await new Promise((resolve) => setTimeout(resolve, 6_000));
     await using client = await connected(zookeeper);
     const barrier = new Barrier(client, "/barrier");
     // The process that restarts the job takes its barrier away.
     standsSince = undefined;
-    await barrier.remove();
+    await written(barrier.remove());
     while (!isOver) {
       await pause(1_000);
-      await barrier.set();
+      await written(barrier.set());
       standsSince = world.now;
       await pause(2_000);
       standsSince = undefined;
-      await barrier.remove();
+      await written(barrier.remove());
     }
   });
   for (const name of names) {

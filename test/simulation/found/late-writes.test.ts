@@ -1,0 +1,72 @@
+import { type Client, connect } from "@quorate/core";
+import { Barrier, CountDownLatch } from "@quorate/sync";
+import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
+import { expect, test } from "vitest";
+import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
+
+const connected = (): Promise<Client> => connect("zk1:2181", { sessionTimeoutMs: 10_000 });
+
+/** The client's next request hangs in the network until the client has given its session up, though the servers have not. */
+function holdBack(world: World, zookeeper: SimulatedEnsemble, client: Client): void {
+  const { network, current } = world as SimulatedWorld;
+  const link = network.link(current, zookeeper.member(1).host);
+  link.setSilent(true);
+  world.at(world.now + 8_000, () => client.setServers("zk2:2181"));
+  world.at(world.now + 9_900, () => link.setSilent(false));
+}
+
+async function behindSilence(world: World, isSet: boolean) {
+  const zookeeper = world.ensemble();
+  const client = await connected();
+  const barrier = new Barrier(client, "/barrier");
+  if (isSet) await barrier.set();
+  holdBack(world, zookeeper, client);
+  return { client, barrier, stands: () => zookeeper.leader?.state.tree.get("/barrier") !== undefined };
+}
+
+// The search found it at seed 21010036, with a storm of 6 s.
+test.each([
+  ["remove", "set"],
+  ["set", "remove"],
+] as const)("a late request of a barrier's %s() does not undo the %s() after it", (first, second) =>
+  simulate({ runs: 5 }, async (world) => {
+    const { barrier, stands } = await behindSilence(world, first === "remove");
+    await barrier[first]();
+    await barrier[second]();
+    await world.run("1m");
+    expect(stands()).toBe(second === "set");
+  }),
+);
+
+test("the wait for the end of the old session keeps to the bounds, and writes nothing afterwards", () =>
+  simulate({ runs: 1 }, async (world) => {
+    const { barrier, stands } = await behindSilence(world, true);
+    await expect(barrier.remove({ timeoutMs: 12_000 })).rejects.toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
+    await barrier.set();
+    await world.run("1m");
+    expect(stands()).toBe(true);
+  }));
+
+test("the wait for the end of the old session ends with the client", () =>
+  simulate({ runs: 1 }, async (world) => {
+    const { client, barrier } = await behindSilence(world, true);
+    world.at("15s", () => client.close());
+    await expect(barrier.remove()).rejects.toMatchObject({ code: "CLOSED" });
+    expect(world.now).toBeLessThan(16_000);
+  }));
+
+test("a late request of a count-down does not count again after a reset", () =>
+  simulate({ runs: 5 }, async (world) => {
+    const zookeeper = world.ensemble();
+    const client = await connected();
+    const latch = new CountDownLatch(client, "/latch", { count: 1 });
+    await latch.count();
+    const counting = latch.countDown();
+    // It reads the latch first, and that request has left.
+    await world.run(0);
+    holdBack(world, zookeeper, client);
+    expect(await counting).toEqual({ count: 0, repeated: false });
+    await latch.reset();
+    await world.run("1m");
+    expect(await latch.count()).toBe(1);
+  }));
