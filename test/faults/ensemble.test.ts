@@ -214,7 +214,9 @@ describe.each(providers)("nothing is left behind, provider %s", (provider) => {
 
   async function leftovers(): Promise<readonly string[]> {
     const containers = provider === "docker" ? await dockerLeftovers(label()) : [];
-    return [...containers, ...(await childServers()), ...(await readdir(directory))];
+    // Testcontainers keeps a lock file of its own from its first use in a process on.
+    const files = (await readdir(directory)).filter((name) => !/^testcontainers-.*\.lock$/.test(name));
+    return [...containers, ...(await childServers()), ...files];
   }
 
   test("after close, whatever was done to the members", async () => {
