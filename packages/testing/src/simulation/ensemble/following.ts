@@ -1,6 +1,6 @@
 import { syncLimitTicks } from "./peers.ts";
 import type { Entry } from "./proposal.ts";
-import type { Follower, Leader, Peer, Self, Tie, Touch } from "./roles.ts";
+import type { Follower, Leader, Peer, Self, Tie } from "./roles.ts";
 
 /** The role of a member while another one leads: it takes over the leader's changes, a little later. */
 export class Following implements Follower {
@@ -10,8 +10,8 @@ export class Following implements Follower {
   readonly #tie: Tie;
   readonly #self: Self;
   readonly #timer: ReturnType<typeof setInterval>;
-  /** The signs of life that this member has had from clients since it last told the leader. */
-  #touched: Touch[] = [];
+  /** The sessions, with their timeouts, whose clients this member has heard from since it last told the leader. */
+  #touched = new Map<bigint, number>();
   #heardAt: number;
   /** The leader has its majority, and this member has every change that was committed before. */
   isActive = false;
@@ -38,7 +38,7 @@ export class Following implements Follower {
   }
 
   touch(sessionId: bigint, timeoutMs: number): void {
-    this.#touched.push({ sessionId, timeoutMs });
+    this.#touched.set(sessionId, timeoutMs);
   }
 
   proposed(at: number, entry: Entry): void {
@@ -56,7 +56,7 @@ export class Following implements Follower {
   pinged(): void {
     this.#heardAt = this.#self.host.monotonicMs;
     const touched = this.#touched;
-    this.#touched = [];
+    this.#touched = new Map();
     this.ask((leading) => leading.heard(this.#self, touched));
   }
 

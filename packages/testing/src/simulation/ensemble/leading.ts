@@ -4,7 +4,7 @@ import { ExpiryQueue } from "../../embedded/sessions/expiry-queue.ts";
 import { overdue } from "../../embedded/tree/reaper.ts";
 import { majorityOf, syncLimitTicks } from "./peers.ts";
 import type { Proposal, Ticket } from "./proposal.ts";
-import type { Leader, Peer, Role, Self, Tie, Touch } from "./roles.ts";
+import type { Leader, Peer, Role, Self, Tie } from "./roles.ts";
 
 interface Voter extends Tie {
   readonly peer: Peer;
@@ -106,10 +106,10 @@ export class Leading implements Leader {
     if (this.#isActive) this.#tellCommitted(follower);
   }
 
-  heard(peer: Peer, sessions: readonly Touch[]): void {
+  heard(peer: Peer, sessions: ReadonlyMap<bigint, number>): void {
     const follower = this.#followers.get(peer.id);
     if (follower !== undefined) follower.heardAt = this.#self.host.monotonicMs;
-    for (const { sessionId, timeoutMs } of sessions) this.touch(sessionId, timeoutMs);
+    for (const [sessionId, timeoutMs] of sessions) this.touch(sessionId, timeoutMs);
   }
 
   touch(sessionId: bigint, timeoutMs: number): void {

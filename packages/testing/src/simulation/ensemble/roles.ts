@@ -10,12 +10,6 @@ export interface Tie {
   isOpen: boolean;
 }
 
-/** A sign of life of a session. */
-export interface Touch {
-  readonly sessionId: bigint;
-  readonly timeoutMs: number;
-}
-
 /** A member, as the others see it. */
 export interface Peer {
   readonly id: number;
@@ -65,7 +59,7 @@ export interface Leader {
   /** A follower has this much of the log on its disk. */
   acknowledged(peer: Peer, length: number): void;
   /** A follower gives a sign of life, with the sessions whose clients it has heard from, and their timeouts. */
-  heard(peer: Peer, sessions: readonly Touch[]): void;
+  heard(peer: Peer, sessions: ReadonlyMap<bigint, number>): void;
   touch(sessionId: bigint, timeoutMs: number): void;
   /** Whether the session lives that a client wants back. If so, this member serves it from now on. */
   revalidate(claim: Claim, memberId: number): boolean;

@@ -28,10 +28,7 @@ export interface Timeline {
 /** Something that is due by a host's own clock. The host stores its time in this object. */
 export interface Alarm {
   dueAt: number;
-  /** Undefined unless the alarm is set. */
   occurrence: Occurrence | undefined;
-  /** Its index among the alarms of its host, while it is set. */
-  index: number;
   ring(): void;
 }
 
@@ -49,8 +46,7 @@ export class Host implements Place {
   readonly id: number;
   readonly isPlain: boolean;
   readonly #timeline: Timeline;
-  /** In any order. A Set that changes so often keeps the garbage collector busy. */
-  readonly #alarms: Alarm[] = [];
+  readonly #alarms = new Set<Alarm>();
   readonly #onDeath = new Set<() => void>();
   #state: "running" | "frozen" | "dead" = "running";
   #held: (() => void)[] = [];
@@ -109,18 +105,12 @@ export class Host implements Place {
   set(alarm: Alarm, delayMs: number): void {
     this.callOff(alarm);
     alarm.dueAt = this.monotonicMs + delayMs;
-    alarm.index = this.#alarms.push(alarm) - 1;
+    this.#alarms.add(alarm);
     this.#arm(alarm);
   }
 
   callOff(alarm: Alarm): void {
-    if (alarm.occurrence === undefined) return;
-    alarm.occurrence.run = undefined;
-    alarm.occurrence = undefined;
-    const last = this.#alarms.pop() as Alarm;
-    if (last === alarm) return;
-    last.index = alarm.index;
-    this.#alarms[last.index] = last;
+    if (this.#alarms.delete(alarm) && alarm.occurrence !== undefined) alarm.occurrence.run = undefined;
   }
 
   /** Calls `tell` once when this process dies. @returns a function that takes this back */
@@ -133,6 +123,7 @@ export class Host implements Place {
     if (this.#state === "dead") return;
     this.#state = "dead";
     this.#held = [];
+    this.#alarms.clear();
     const told = [...this.#onDeath];
     this.#onDeath.clear();
     for (const tell of told) tell();
@@ -178,8 +169,7 @@ export class Host implements Place {
 
   #setClock(clock: { readonly at: number; readonly shows: number; readonly rate: number }): void {
     this.#clock = clock;
-    const sequenceOf = ({ occurrence }: Alarm): number => occurrence?.sequence ?? 0;
-    for (const alarm of this.#alarms.toSorted((a, b) => sequenceOf(a) - sequenceOf(b))) this.#arm(alarm);
+    for (const alarm of this.#alarms) this.#arm(alarm);
   }
 
   #arm(alarm: Alarm): void {
@@ -188,9 +178,7 @@ export class Host implements Place {
     const leftMs = Math.max(0, alarm.dueAt - this.monotonicMs) / this.#clock.rate;
     alarm.occurrence = this.at(leftMs > 0 ? now + leftMs : Math.max(now, this.#turnEndsAt), () => {
       // The alarm may be armed once more, if its host has slept meanwhile. It may also have rung already, or be called off.
-      if (alarm.occurrence === undefined || this.monotonicMs < alarm.dueAt - roundingMs) return;
-      this.callOff(alarm);
-      alarm.ring();
+      if (this.monotonicMs >= alarm.dueAt - roundingMs && this.#alarms.delete(alarm)) alarm.ring();
     });
   }
 

@@ -12,7 +12,6 @@ class SimulatedTimer implements Alarm {
   readonly #args: readonly unknown[];
   #isReferenced = true;
   dueAt = 0;
-  index = 0;
   occurrence: Occurrence | undefined;
 
   constructor(host: Host, delayMs: number, repeats: boolean, callback: Callback, args: readonly unknown[]) {
