@@ -1,5 +1,5 @@
 import { type Data, type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { type Bounds, bytesOf, type NodeLease } from "@quorate/core/recipe";
+import { type Bounds, bytesOf, Loss, type NodeLease } from "@quorate/core/recipe";
 
 /**
  * One win of the election, from its beginning to its end: a lease on leadership. As with any lease, `signal` aborts with a LeaseLostError when
@@ -22,9 +22,7 @@ export class LatchTerm implements Term {
   readonly ended: Promise<void>;
   readonly #lease: NodeLease;
   readonly #directory: string;
-  /** Made when somebody asks for the signal. */
-  #controller: AbortController | undefined;
-  #lost: LeaseLostError | undefined;
+  readonly #loss = new Loss();
   #end: () => void = () => {};
 
   constructor(lease: NodeLease, directory: string) {
@@ -41,9 +39,7 @@ export class LatchTerm implements Term {
   }
 
   get signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    if (this.#lost !== undefined) this.#controller.abort(this.#lost);
-    return this.#controller.signal;
+    return this.#loss.signal;
   }
 
   get validUntil(): number {
@@ -58,11 +54,11 @@ export class LatchTerm implements Term {
   /** Whether the term ended in another way than by its holder's `release()`. Looks at the clock itself. */
   get isLost(): boolean {
     const offence = this.#offence();
-    return this.#lost !== undefined || (offence !== undefined && offence.reason !== "released");
+    return this.#loss.error !== undefined || (offence !== undefined && offence.reason !== "released");
   }
 
   assertHeld(): void {
-    if (this.#lost !== undefined) throw this.#lost;
+    if (this.#loss.error !== undefined) throw this.#loss.error;
     this.#lease.assertHeld();
   }
 
@@ -108,9 +104,7 @@ export class LatchTerm implements Term {
   }
 
   #abort(reason: LeaseLostError): void {
-    this.#lost ??= reason;
-    this.#controller?.abort(this.#lost);
-    this.#end();
+    this.#loss.record(reason, this.#end);
   }
 }
 

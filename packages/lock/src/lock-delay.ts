@@ -3,7 +3,6 @@ import {
   deleteOwn,
   joinPath,
   nodeName,
-  onAbort,
   overLoss,
   parentPath,
   pause,
@@ -90,11 +89,7 @@ export class HoldMark {
 async function pauseWhileHeld(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   signal?.throwIfAborted();
   lease.assertHeld();
-  const ending = new AbortController();
-  const end = (): void => ending.abort();
-  const offs = [onAbort(signal, end), onAbort(lease.signal, end)];
-  await pause(delayMs, ending.signal);
-  for (const off of offs) off();
+  await pause(delayMs, signal, lease.signal);
   signal?.throwIfAborted();
   lease.assertHeld();
 }

@@ -1,5 +1,5 @@
 import { type Client, ClosedError, type Session, SessionExpiredError } from "@quorate/core";
-import { onceAborted, pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/recipe";
 
 /**
  * Waits until no request of a lost session can be applied any more. Call it before you repeat a write that no version guards: the client gives a
@@ -14,9 +14,7 @@ export async function outlast(client: Client, session: Session, signal: AbortSig
   const { reason } = session.signal;
   if (!(reason instanceof SessionExpiredError && reason.endedBy === "deadline")) return;
   const waiting = new AbortController();
-  const unfollow = onceAborted(signal, () => waiting.abort());
-  await Promise.race([pause(2 * session.negotiatedTimeoutMs, waiting.signal), client.closed]);
-  unfollow();
+  await Promise.race([pause(2 * session.negotiatedTimeoutMs, signal, waiting.signal), client.closed]);
   waiting.abort();
   signal?.throwIfAborted();
   if (client.state === "closed") throw new ClosedError("the client was closed", { cause: reason, outcome: "unknown" });

@@ -165,17 +165,17 @@ function details({ op, path, outcome }: Subject): { op: string; path: string | u
   return { op, path, outcome: outcome?.() ?? "unknown" };
 }
 
-/** Resolves after this time, 24 days at most, or as soon as the signal aborts. */
-export function pause(delayMs: number, signal?: AbortSignal): Promise<void> {
+/** Resolves after this time, 24 days at most, or as soon as one of the signals aborts. */
+export function pause(delayMs: number, ...signals: readonly (AbortSignal | undefined)[]): Promise<void> {
   return new Promise((resolve) => {
     const finish = (): void => {
       clearTimeout(timer);
-      unfollow();
+      for (const unfollow of following) unfollow();
       resolve();
     };
     const timer = setTimeout(finish, clampDelay(delayMs));
-    const unfollow = onAbort(signal, finish);
-    if (signal?.aborted === true) finish();
+    const following = signals.map((signal) => onAbort(signal, finish));
+    if (signals.some((signal) => signal?.aborted === true)) finish();
   });
 }
 

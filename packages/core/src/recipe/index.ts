@@ -97,6 +97,7 @@ export {
   type SuspendedPolicy,
   suspendedPolicy,
 } from "./lease.ts";
+export { Loss } from "./loss.ts";
 export {
   type InvalidValueDetails,
   InvalidValueError,

@@ -16,6 +16,7 @@ import { coreOf, pooled, type Session } from "../session/session.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../tracing.ts";
 import { DeletionWatch } from "./deletion-watch.ts";
 import { overLoss } from "./in-session.ts";
+import { Loss } from "./loss.ts";
 
 /** Every exclusive recipe gives a lease to its holder. The lease proves the hold, and tells the truth about how long it lasts. */
 export interface Lease extends AsyncDisposable {
@@ -153,8 +154,7 @@ export class NodeLease implements Lease {
   readonly #subject: string;
   readonly #resource: LeasedResource | undefined;
   readonly #logger: Logger;
-  /** Made when somebody asks for the signal: most leases are over before that. */
-  #controller: AbortController | undefined;
+  readonly #loss = new Loss();
   readonly #stopListening: () => void;
   readonly #takeBack: () => Promise<void>;
   #stopWaiting: (() => void) | undefined;
@@ -162,7 +162,6 @@ export class NodeLease implements Lease {
   #watch: DeletionWatch | undefined;
   #isEnding = false;
   #ending: Promise<void> | undefined;
-  #lost: LeaseLostError | undefined;
   #released: Promise<void> | undefined;
   /** `performance.now()` of the loss or the release, whichever came first. */
   #endedAt = Number.POSITIVE_INFINITY;
@@ -205,17 +204,13 @@ export class NodeLease implements Lease {
   }
 
   get signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController();
-      if (this.#lost !== undefined) this.#controller.abort(this.#lost);
-    }
-    return this.#controller.signal;
+    return this.#loss.signal;
   }
 
   /** Tells one listener of the loss, at once if the lease is lost already. For recipes that wrap the lease: a signal costs far more. */
   onceLost(listener: (error: LeaseLostError) => void): void {
-    if (this.#lost === undefined) this.#onLost = listener;
-    else listener(this.#lost);
+    if (this.#loss.error === undefined) this.#onLost = listener;
+    else listener(this.#loss.error);
   }
 
   get validUntil(): number {
@@ -223,7 +218,7 @@ export class NodeLease implements Lease {
   }
 
   assertHeld(): void {
-    if (this.#lost !== undefined) throw this.#lost;
+    if (this.#loss.error !== undefined) throw this.#loss.error;
     if (this.#released !== undefined) throw this.#givenBack();
     if (performance.now() >= this.#session.validUntil) {
       throw this.#error("deadline-passed", "no server confirmed the session in time");
@@ -307,18 +302,19 @@ export class NodeLease implements Lease {
   }
 
   #lose(reason: LeaseLostReason, why: string, cause?: unknown): LeaseLostError {
-    if (this.#lost !== undefined) return this.#lost;
-    this.#lost = this.#error(reason, why, cause);
-    this.#end();
-    this.#watch?.stop();
-    this.#controller?.abort(this.#lost);
-    this.#onLost?.(this.#lost);
-    return this.#lost;
+    if (this.#loss.error !== undefined) return this.#loss.error;
+    const error = this.#error(reason, why, cause);
+    this.#loss.record(error, () => {
+      this.#end();
+      this.#watch?.stop();
+    });
+    this.#onLost?.(error);
+    return error;
   }
 
   #end(): void {
     const isFirstEnd = this.#endedAt === Number.POSITIVE_INFINITY;
-    if (isFirstEnd && leaseChannel.hasSubscribers) this.#tell(this.#lost === undefined ? "released" : "lost");
+    if (isFirstEnd && leaseChannel.hasSubscribers) this.#tell(this.#loss.error === undefined ? "released" : "lost");
     this.#endedAt = Math.min(this.#endedAt, performance.now());
     this.#stopListening();
     this.#stopWaiting?.();
@@ -329,7 +325,7 @@ export class NodeLease implements Lease {
     const { kind, path } = this.#resource;
     const message: LeaseTrace = {
       state,
-      reason: this.#lost?.reason,
+      reason: this.#loss.error?.reason,
       kind,
       path,
       fencingToken: this.fencingToken,

@@ -11,6 +11,7 @@ import { asleepSince, marginOf, sessionDeadline } from "../clock.ts";
 import type { Credential } from "../driver/credentials.ts";
 import type { CloseOptions, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
 import type { Logger } from "../logger.ts";
+import { soon } from "../soon.ts";
 import type { Host, WireContext } from "./attempt.ts";
 import { CredentialList } from "./credential-list.ts";
 import { answerWithinMs } from "./heartbeat.ts";
@@ -298,7 +299,7 @@ export class EventDispatch {
 
   send<Name extends keyof DriverEvents>(name: Name, ...details: Parameters<DriverEvents[Name]>): void {
     if (this.#muted) return;
-    queueMicrotask(() => {
+    soon(() => {
       if (this.#muted) return;
       try {
         (this.#events[name] as (...details: Parameters<DriverEvents[Name]>) => void)(...details);
