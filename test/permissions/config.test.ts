@@ -1,9 +1,8 @@
-import { randomUUID } from "node:crypto";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { creatorAcl, openAcl } from "@quorate/core";
 import { expect, test } from "vitest";
+import { temporaryDirectory } from "../../packages/config/test/support/servers.ts";
 import { eventually } from "../support/eventually.ts";
 import { identities } from "./support/identities.ts";
 
@@ -41,7 +40,7 @@ test("a configuration that is closed keeps its last value, stale and logged once
 test("at the start a closed one is refused, or served from the snapshot, stale", async () => {
   const { alice, bob, path } = scene;
   const at = `${path}/app`;
-  const snapshotFile = join(tmpdir(), `quorate-${randomUUID()}.snapshot`);
+  const snapshotFile = join(await temporaryDirectory(), "snapshot");
   const options = { default: { size: 0 }, snapshotFile };
   await alice.create(at, `{"size":1}`, open);
   await (await ConfigWatcher.open(bob, at, options)).close();
@@ -70,7 +69,7 @@ test("one that comes closed leaves the default, and is not taken for missing", a
 test("in a tree a closed znode stays what it was, in its layer, also over a restart with a snapshot", async () => {
   const { alice, bob, path } = scene;
   const roots = [`${path}/global`, `${path}/app`];
-  const snapshotFile = join(tmpdir(), `quorate-${randomUUID()}.snapshot`);
+  const snapshotFile = join(await temporaryDirectory(), "snapshot");
   for (const root of roots) await alice.create(root, null, open);
   await alice.create(`${path}/global/size`, "1", open);
   await alice.create(`${path}/app/size`, "2", open);

@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,6 +24,7 @@ export function nodeHost<Name extends string>(name: Name, module: string, ...fla
 
 async function compileCuratorHost(): Promise<string> {
   const classes = await mkdtemp(join(tmpdir(), "quorate-bench-"));
+  process.once("exit", () => rmSync(classes, { recursive: true, force: true }));
   const sources = ["CuratorHost", "CuratorSync", "CuratorViews"].map((name) => here(`../java/${name}.java`));
   await promisify(execFile)("javac", ["-d", classes, "-cp", curatorJars, ...sources]);
   return classes;
