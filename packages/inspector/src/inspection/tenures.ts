@@ -14,6 +14,8 @@ export class Tenures {
   readonly #lasting = new Map<string, Tenure>();
   /** By id, the oldest end first. */
   readonly #ended = new Map<number, Tenure>();
+  /** By session, the ids of the ended tenures that do not count as released. A busy lock's sessions appear too often to search all each time. */
+  readonly #doubtful = new Map<string, Set<number>>();
   #lastId = 0;
 
   /** All that are kept. */
@@ -24,7 +26,7 @@ export class Tenures {
 
   /** @returns the tenures that have changed by these changes */
   follow(changes: readonly ItemChange[], sessions: Sessions, nowMs: number): readonly Tenure[] {
-    const corrected = sessions.appeared.size === 0 ? [] : this.#correct(sessions.appeared);
+    const corrected = this.#correct(sessions.appeared);
     return [...corrected, ...changes.flatMap((change) => this.#follow(change, sessions, nowMs))];
   }
 
@@ -36,8 +38,9 @@ export class Tenures {
 
   /** A session that shows itself again had not ended. */
   #correct(appeared: ReadonlySet<string>): readonly Tenure[] {
-    return [...this.#ended.values()]
-      .filter(({ end, party }) => end !== "released" && appeared.has(party.session))
+    return [...appeared]
+      .flatMap((session) => [...(this.#doubtful.get(session) ?? [])])
+      .flatMap((id) => this.#ended.get(id) ?? [])
       .map((tenure) => this.#keep({ ...tenure, end: "released" }));
   }
 
@@ -69,9 +72,24 @@ export class Tenures {
 
   #keep(tenure: Tenure): Tenure {
     this.#ended.set(tenure.id, tenure);
-    const [oldest] = this.#ended.keys();
-    if (this.#ended.size > maxEnded && oldest !== undefined) this.#ended.delete(oldest);
+    if (tenure.end === "released") this.#dropDoubt(tenure);
+    else this.#doubt(tenure);
+    const [oldest] = this.#ended.values();
+    if (this.#ended.size > maxEnded && oldest !== undefined) {
+      this.#ended.delete(oldest.id);
+      this.#dropDoubt(oldest);
+    }
     return tenure;
+  }
+
+  #doubt({ id, party: { session } }: Tenure): void {
+    this.#doubtful.set(session, (this.#doubtful.get(session) ?? new Set<number>()).add(id));
+  }
+
+  #dropDoubt({ id, party: { session } }: Tenure): void {
+    const ids = this.#doubtful.get(session);
+    ids?.delete(id);
+    if (ids?.size === 0) this.#doubtful.delete(session);
   }
 }
 
