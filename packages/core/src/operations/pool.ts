@@ -23,8 +23,6 @@ const most = 128;
 export class Pool {
   readonly #route: Route;
   #asked: Asked[] = [];
-  /** The parents of the collected creations: siblings of one transaction would have the same czxid, which is a lock's token. */
-  #parents: string[] = [];
   readonly #reads: ReadBatch;
   #isGathering = false;
 
@@ -54,11 +52,6 @@ export class Pool {
       const isGathered = this.#isGathering && operation.op === "getChildren";
       return isGathered ? this.#reads.add(operation) : this.#route.request(operation);
     }
-    if (operation.op === "create2") {
-      const parent = parentPath(operation.path);
-      if (this.#parents.includes(parent)) this.#send();
-      this.#parents.push(parent);
-    }
     return new Promise((resolve, reject) => {
       const count = this.#asked.push({ operation, resolve, reject });
       if (count === 1) soon(() => this.#send());
@@ -70,9 +63,10 @@ export class Pool {
     const asked = this.#asked;
     if (asked.length === 0) return;
     this.#asked = [];
-    this.#parents = [];
-    if (asked.length === 1) this.#sendEach(asked);
-    else void this.#sendTogether(asked);
+    for (const group of siblingsApart(asked)) {
+      if (group.length === 1) this.#sendEach(group);
+      else void this.#sendTogether(group);
+    }
   }
 
   #sendEach(asked: readonly Asked[]): void {
@@ -106,4 +100,21 @@ export class Pool {
     }
     return this.#route.request({ op: "exists", path, watch: false }).then(({ stat }) => ({ path, stat }));
   }
+}
+
+/** Cuts requests into groups, in their order, so that none creates two siblings: these would have the same czxid, which is a lock's token. */
+function siblingsApart(asked: readonly Asked[]): readonly (readonly Asked[])[] {
+  if (asked.length === 1) return [asked];
+  const starts = [0];
+  const parents = new Set<string>();
+  for (const [index, { operation }] of asked.entries()) {
+    if (operation.op !== "create2") continue;
+    const parent = parentPath(operation.path);
+    if (parents.has(parent)) {
+      starts.push(index);
+      parents.clear();
+    }
+    parents.add(parent);
+  }
+  return starts.map((start, index) => asked.slice(start, starts[index + 1]));
 }
