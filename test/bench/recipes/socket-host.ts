@@ -32,40 +32,48 @@ function request<Name extends OperationName>(operation: Operation<Name>): Buffer
   });
 }
 
+/** Sends bytes, and resolves with so many answers in one piece. The next read overwrites them. */
 type Ask = (bytes: Buffer, answers: number) => Promise<Buffer>;
 
-/** @returns a function that sends bytes, and resolves with so many answers in one piece */
-function asker(socket: Socket): Ask {
-  let received: Buffer = Buffer.alloc(0);
+function open(host: string, port: number): { readonly socket: Socket; readonly ask: Ask } {
+  const received = Buffer.alloc(64 * 1024);
+  let length = 0;
   let awaited = 0;
   let done: (answers: Buffer) => void = () => {};
-  socket.on("data", (chunk: Buffer) => {
-    received = received.length === 0 ? chunk : Buffer.concat([received, chunk]);
+  const isComplete = (): boolean => {
     let end = 0;
     for (let left = awaited; left > 0; left--) {
-      if (received.length < end + 4) return;
+      if (length < end + 4) return false;
       end += 4 + received.readInt32BE(end);
     }
-    if (received.length < end) return;
-    const answers = received;
-    received = received.subarray(end);
-    done(answers);
-  });
-  return (bytes, answers) =>
+    return length >= end;
+  };
+  const callback = (bytes: number): boolean => {
+    length += bytes;
+    if (isComplete()) {
+      length = 0;
+      done(received);
+    }
+    return true;
+  };
+  // It reads past the stream, as the client does: a floor must not pay for more than that.
+  const onread = { buffer: () => (length === 0 ? received : received.subarray(length)), callback };
+  const socket = connect({ host, port, noDelay: true, onread });
+  const ask: Ask = (bytes, answers) =>
     new Promise((resolve) => {
       awaited = answers;
       done = resolve;
       socket.write(bytes);
     });
+  return { socket, ask };
 }
 
 /** Opens a session with the server whose turn it is. */
 async function session(servers: string, index: number): Promise<{ readonly ask: Ask; close(): void }> {
   const all = servers.split(",");
   const [host = "", port] = (all[index % all.length] ?? "").split(":");
-  const socket = connect({ host, port: Number(port), noDelay: true });
+  const { socket, ask } = open(host, Number(port));
   await once(socket, "connect");
-  const ask = asker(socket);
   const hello = { protocolVersion: 0, lastZxidSeen: 0n, timeOut: 30_000, sessionId: 0n, passwd: Buffer.alloc(16) };
   await ask(
     frame((writer) => ConnectRequest.write(writer, { ...hello, readOnly: false })),
