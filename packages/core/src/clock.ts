@@ -144,6 +144,24 @@ export function marginOf(negotiatedTimeoutMs: number, askedMs: number = negotiat
  *
  * @param acknowledgedAt when the last acknowledged request was *sent*; the moment of its answer, or of noticing a disconnection, would be too late
  */
-export function sessionDeadline(acknowledgedAt: number, negotiatedTimeoutMs: number, marginMs: number): number {
+function sessionDeadline(acknowledgedAt: number, negotiatedTimeoutMs: number, marginMs: number): number {
   return acknowledgedAt + negotiatedTimeoutMs - marginMs;
+}
+
+/**
+ * The moment, by `performance.now()`, up to which the session is certain to live: its deadline, less the time that the machine has slept. After a
+ * silence the leader may still count from its start. It has heard of that request, so a tenth of the margin is enough there, for clocks that drift.
+ */
+export function certainUntil(
+  {
+    acknowledgedAt,
+    silentFrom,
+  }: { readonly acknowledgedAt: number | undefined; readonly silentFrom?: number | undefined },
+  negotiatedTimeoutMs: number,
+  marginMs: number,
+): number {
+  if (acknowledgedAt === undefined) return Number.NEGATIVE_INFINITY;
+  const usual = sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs) - asleepSince(acknowledgedAt);
+  if (silentFrom === undefined) return usual;
+  return Math.min(usual, sessionDeadline(silentFrom, negotiatedTimeoutMs, marginMs / 10) - asleepSince(silentFrom));
 }

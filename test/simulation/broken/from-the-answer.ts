@@ -26,6 +26,7 @@ export function fromTheAnswer(): Driver {
       new Proxy(driver.open(options, events), {
         get: (session, name) => {
           if (name === "acknowledgedAt") return session.acknowledgedAt && answeredAt;
+          if (name === "silentFrom") return undefined;
           const member: unknown = Reflect.get(session, name, session);
           return typeof member === "function" ? (member.bind(session) as unknown) : member;
         },

@@ -110,6 +110,8 @@ export interface DriverSession {
    * An answer counts only if its request left before the session's time was up, as servers rarely go on answering in an expired session.
    */
   readonly acknowledgedAt: number | undefined;
+  /** The value that `acknowledgedAt` had before a silence, while the leader may not have heard of a later request. Default undefined. */
+  readonly silentFrom?: number | undefined;
   /**
    * The newest zxid of all answers. Undefined if the driver does not see zxids: the client then does not repeat a version-checked write whose answer
    * was lost.

@@ -1,6 +1,6 @@
 import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import { clampDelay, Gate, onAbort, type WaitOptions } from "../bounds/bounded.ts";
-import { asleepSince, marginOf, sessionDeadline } from "../clock.ts";
+import { certainUntil, marginOf } from "../clock.ts";
 import { allCapabilities, cannot, type Means, offeredBy } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import type { Credential } from "../driver/credentials.ts";
@@ -95,11 +95,10 @@ export class SessionCore implements Route, SessionLink {
    */
   get validUntil(): number {
     if (this.#endedAt !== undefined) return this.#endedAt;
-    const { acknowledgedAt } = this.#session;
-    if (this.#info === undefined || acknowledgedAt === undefined) return Number.NEGATIVE_INFINITY;
+    if (this.#info === undefined) return Number.NEGATIVE_INFINITY;
     const { negotiatedTimeoutMs } = this.#info;
     const marginMs = marginOf(negotiatedTimeoutMs, this.#marginMs);
-    return sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs) - asleepSince(acknowledgedAt);
+    return certainUntil(this.#session, negotiatedTimeoutMs, marginMs);
   }
 
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {

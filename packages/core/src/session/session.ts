@@ -43,6 +43,7 @@ export class Session extends ZnodeOperations {
   /**
    * The moment, by `performance.now()` in milliseconds, up to which the session is certain to live: the time when the last acknowledged request was
    * sent, plus the negotiated timeout, less the margin. It moves on with every answer; once the session has ended, it stays at or before that end.
+   * After a pause it moves on in two steps, because the leader hears of the first answer only later.
    */
   get validUntil(): number {
     return this.#core.validUntil;

@@ -317,7 +317,7 @@ export class Connection implements SessionConnection, Heart {
    * (ZooKeeperServer.processPacket).
    */
   #acknowledge({ batch }: Pending): void {
-    if (batch.sentAt !== undefined) confirm(this.#ticket, batch.sentAt);
+    if (batch.sentAt !== undefined) confirm(this.#ticket, batch.sentAt, this.lastReceivedAt);
   }
 }
 

@@ -1,4 +1,5 @@
 import { type ConnectResponse, ProtocolError } from "@quorate/protocol";
+import { marginOf } from "../clock.ts";
 import type { DriverOptions } from "../driver/driver.ts";
 import type { ServerVersion } from "../driver/server-version.ts";
 import type { CredentialList } from "./credential-list.ts";
@@ -79,7 +80,7 @@ export async function authenticate({
 function admit(
   response: ConnectResponse,
   ticket: Ticket,
-  { readOnly: mayBeReadOnly, logger }: DriverOptions,
+  { readOnly: mayBeReadOnly, sessionMarginMs, logger }: DriverOptions,
 ): Admission {
   const resuming = ticket.resumable;
   if (response.timeOut <= 0 || response.sessionId === 0n) {
@@ -96,6 +97,9 @@ function admit(
   ticket.sessionId = response.sessionId;
   ticket.password = response.passwd ?? new Uint8Array(0);
   ticket.negotiatedTimeoutMs = response.timeOut;
+  ticket.marginMs = marginOf(response.timeOut, sessionMarginMs);
+  // A member of the quorum has asked the leader, which counts the session's time anew.
+  if (!response.readOnly) ticket.silences = [];
   ticket.resumable ||= !response.readOnly;
   return "admitted";
 }

@@ -19,7 +19,7 @@ export function answerWithinMs(sessionTimeoutMs: number, lastsMs: number = (sess
   return Math.max(spareMs - searchMs, spareMs / 2);
 }
 
-function pingEveryMs(sessionTimeoutMs: number): number {
+export function pingEveryMs(sessionTimeoutMs: number): number {
   return sessionTimeoutMs / 6;
 }
 

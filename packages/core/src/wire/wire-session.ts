@@ -7,7 +7,7 @@ import {
   watchEventTypes,
 } from "@quorate/protocol";
 import { clampDelay } from "../bounds/bounded.ts";
-import { asleepSince, marginOf, sessionDeadline } from "../clock.ts";
+import { certainUntil } from "../clock.ts";
 import type { Credential } from "../driver/credentials.ts";
 import type { CloseOptions, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
 import type { Logger } from "../logger.ts";
@@ -64,6 +64,10 @@ export class WireSession implements DriverSession {
 
   get acknowledgedAt(): number | undefined {
     return this.#ticket.acknowledgedAt;
+  }
+
+  get silentFrom(): number | undefined {
+    return this.#ticket.silences[0]?.from;
   }
 
   get lastZxid(): bigint {
@@ -127,12 +131,10 @@ export class WireSession implements DriverSession {
 
   /** How long the search for a server may take. */
   #leftMs(): number {
-    const { sessionMarginMs, connectTimeoutMs = defaultConnectMs } = this.#options;
-    const { resumable, acknowledgedAt, negotiatedTimeoutMs } = this.#ticket;
+    const { connectTimeoutMs = defaultConnectMs } = this.#options;
+    const { resumable, acknowledgedAt, negotiatedTimeoutMs, marginMs } = this.#ticket;
     if (!resumable || acknowledgedAt === undefined) return connectTimeoutMs;
-    const marginMs = marginOf(negotiatedTimeoutMs, sessionMarginMs);
-    const deadline = sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs) - asleepSince(acknowledgedAt);
-    const leftMs = deadline - performance.now();
+    const leftMs = certainUntil(this, negotiatedTimeoutMs, marginMs) - performance.now();
     // The servers may keep the session for a little longer, and a client that ignores the deadline needs a server too.
     return leftMs > 0 ? leftMs : negotiatedTimeoutMs / 4;
   }
@@ -151,7 +153,7 @@ export class WireSession implements DriverSession {
       letGo(connection, next);
     };
     this.#enter({ name: "connected", server, serverVersion, connection, since: performance.now(), exit });
-    const lastsMs = negotiatedTimeoutMs - marginOf(negotiatedTimeoutMs, this.#options.sessionMarginMs);
+    const lastsMs = negotiatedTimeoutMs - this.#ticket.marginMs;
     connection.startHeartbeat(negotiatedTimeoutMs, answerWithinMs(negotiatedTimeoutMs, lastsMs));
     this.#watches.heldBy(serverVersion);
     const { localAddress } = connection;

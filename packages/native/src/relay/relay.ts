@@ -195,7 +195,8 @@ export class Relay {
     if (this.#handshake !== "answered") return this.#answerHandshake(frame);
     const arrival = this.#traffic.received(frame);
     const { acknowledgedAt, lastZxid } = this.#traffic;
-    if (acknowledgedAt !== undefined) confirm(this.#ticket, acknowledgedAt);
+    const isAnswer = arrival.kind !== "watch" && arrival.kind !== "auth";
+    if (isAnswer && acknowledgedAt !== undefined) confirm(this.#ticket, acknowledgedAt, this.lastReceivedAt);
     if (lastZxid > this.#ticket.lastZxid) this.#ticket.lastZxid = lastZxid;
     if (arrival.kind === "closed") return this.#onClosed?.();
     if (arrival.kind === "answer" || arrival.kind === "watch") this.#client?.write(withPrefix(frame));

@@ -65,6 +65,9 @@ beforeEach(async () => {
     lastZxid: 0n,
     resumable: false,
     acknowledgedAt: undefined,
+    marginMs: 0,
+    answeredAt: 0,
+    silences: [],
   };
   const target = { host: "zk", address: "192.0.2.1", port: 2181, tls: undefined };
   const options = { transport, target, ticket, maxRequestBytes: 1_000_000 } as ConnectionOptions;
