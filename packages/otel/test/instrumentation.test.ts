@@ -180,6 +180,8 @@ it("queues and services count when somebody asks for it, and only queues cost re
   await begin();
   const queue = new Queue(client, "/queues/a");
   await queue.put("one");
+  // The queue removes the put's receipt a moment later, and that request must not count below.
+  await eventually(() => exported.spans.some(({ name }) => name === "delete"));
   const registry = new ServiceRegistry(client);
   const registration = await registry.register({ name: "orders", address: "127.0.0.1", port: 80 });
   await registration.update({ enabled: false });
