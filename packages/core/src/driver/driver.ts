@@ -107,7 +107,7 @@ export interface DriverSession {
   /**
    * `performance.now()` of the moment the last *acknowledged* request was sent; undefined before the first answer. Take the moment from `now()` of
    * `@quorate/core/driver`: a request that leaves just after the machine woke then counts as sent after the sleep.
-   * An answer counts only if its request left before the session's time was up, as servers rarely go on answering in an expired session.
+   * An answer counts only if its request left before the local deadline, as servers rarely go on answering in an expired session.
    */
   readonly acknowledgedAt: number | undefined;
   /** The value that `acknowledgedAt` had before a silence, while the leader may not have heard of a later request. Default undefined. */
