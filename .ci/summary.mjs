@@ -2,18 +2,17 @@
 /**
  * Prints "N passed, N failed, N skipped" and exits non-zero when anything failed or did not run.
  *
- *   node .ci/summary.mjs <directory of vitest's JSON reports> <step>=<exit status>...
+ *   node .ci/summary.mjs <vitest's JSON report> <step>=<exit status>...
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { relative } from "node:path";
 
 /** @typedef {{ name: string, status: string, assertionResults: { status: string }[] }} TestFile */
 
-const [directory = "", ...steps] = process.argv.slice(2);
-const reports = existsSync(directory) ? readdirSync(directory).filter((name) => /^vitest-.*\.json$/.test(name)) : [];
+const [reportPath = "", ...steps] = process.argv.slice(2);
 /** @type {TestFile[]} */
-const files = reports.flatMap((name) => JSON.parse(readFileSync(join(directory, name), "utf8")).testResults);
+const files = existsSync(reportPath) ? JSON.parse(readFileSync(reportPath, "utf8")).testResults : [];
 
 const counts = { passed: 0, failed: 0, skipped: 0 };
 for (const { name, status, assertionResults } of files) {
