@@ -82,7 +82,7 @@ final class Beans {
         bean.setId(given.get("id").asText());
         bean.setName(given.get("name").asText());
         given.path("metadata").fields().forEachRemaining(entry -> bean.getMetadata().put(entry.getKey(), entry.getValue().asText()));
-        ServiceInstanceBuilder<Bean> builder = ServiceInstance.<Bean>builder()
+        ServiceInstanceBuilder<Bean> builder = Instances.<Bean>builder()
             .name(given.get("name").asText())
             .id(given.get("id").asText())
             .address(given.get("address").asText())

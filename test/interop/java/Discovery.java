@@ -49,7 +49,7 @@ final class Discovery {
 
     /** From the arguments base path, name, id, address, port, payload. */
     private static ServiceInstance<String> instance(Args args) throws Exception {
-        return ServiceInstance.<String>builder()
+        return Instances.<String>builder()
             .name(args.text(1))
             .id(args.text(2))
             .address(args.text(3))

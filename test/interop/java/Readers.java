@@ -32,7 +32,7 @@ final class Readers {
             payload.setId(args.text(1));
             payload.setName(args.text(1));
             payload.getMetadata().put("instance_status", args.text(3));
-            ServiceInstance<ZookeeperInstance> instance = ServiceInstance.<ZookeeperInstance>builder()
+            ServiceInstance<ZookeeperInstance> instance = Instances.<ZookeeperInstance>builder()
                 .name(args.text(1)).id(args.text(2)).address("jvm").port(1).payload(payload).build();
             ServiceDiscovery<ZookeeperInstance> discovery = actor.recipe("readers", args.text(0), client ->
                 discovery(actor, args, ZookeeperInstance.class));
