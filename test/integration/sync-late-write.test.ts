@@ -1,9 +1,9 @@
-import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
 import { connect } from "@quorate/core";
 import { Barrier } from "@quorate/sync";
 import { expect, inject, onTestFinished, test } from "vitest";
+import { ownPath } from "../support/own-path.ts";
 
 /** A network in which requests can hang. Unlike a FaultProxy, it keeps the server's side open when the client hangs up. */
 async function hangingNetwork(member: string) {
@@ -45,7 +45,7 @@ test("a late request of a barrier's remove() does not undo the set() after it", 
   const { connectString, members } = inject("zookeeper");
   const network = await hangingNetwork(members[0] as string);
   await using client = await connect(network.connectString, { sessionTimeoutMs: 6_000, operationTimeoutMs: 60_000 });
-  const path = `/late-write-${randomUUID()}`;
+  const path = `${await ownPath(client)}/barrier`;
   const barrier = new Barrier(client, path);
   await barrier.set();
 
@@ -57,5 +57,4 @@ test("a late request of a barrier's remove() does not undo the set() after it", 
   await using witness = await connect(connectString);
   await witness.sync(path);
   expect(await witness.exists(path)).toMatchObject({ version: 0 });
-  await witness.delete(path);
 });

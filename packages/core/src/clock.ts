@@ -140,17 +140,17 @@ export function marginOf(negotiatedTimeoutMs: number, askedMs: number = negotiat
 }
 
 /**
- * The moment, by `performance.now()`, from which the session may be over at the server.
+ * The moment, by `performance.now()`, from which the session may be over at the server. The time that the machine has slept counts too.
  *
  * @param acknowledgedAt when the last acknowledged request was *sent*; the moment of its answer, or of noticing a disconnection, would be too late
  */
 function sessionDeadline(acknowledgedAt: number, negotiatedTimeoutMs: number, marginMs: number): number {
-  return acknowledgedAt + negotiatedTimeoutMs - marginMs;
+  return acknowledgedAt + negotiatedTimeoutMs - marginMs - asleepSince(acknowledgedAt);
 }
 
 /**
- * The moment, by `performance.now()`, up to which the session is certain to live: its deadline, less the time that the machine has slept. After a
- * silence the leader may still count from its start. It has heard of that request, so a tenth of the margin is enough there, for clocks that drift.
+ * The moment, by `performance.now()`, up to which the session is certain to live. After a silence the leader may still count from its start.
+ * It has heard of that request, so a tenth of the margin is enough there, for clocks that drift.
  */
 export function certainUntil(
   {
@@ -161,7 +161,7 @@ export function certainUntil(
   marginMs: number,
 ): number {
   if (acknowledgedAt === undefined) return Number.NEGATIVE_INFINITY;
-  const usual = sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs) - asleepSince(acknowledgedAt);
+  const usual = sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs);
   if (silentFrom === undefined) return usual;
-  return Math.min(usual, sessionDeadline(silentFrom, negotiatedTimeoutMs, marginMs / 10) - asleepSince(silentFrom));
+  return Math.min(usual, sessionDeadline(silentFrom, negotiatedTimeoutMs, marginMs / 10));
 }

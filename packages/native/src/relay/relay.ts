@@ -194,9 +194,8 @@ export class Relay {
     if (this.#destroyed) return;
     if (this.#handshake !== "answered") return this.#answerHandshake(frame);
     const arrival = this.#traffic.received(frame);
-    const { acknowledgedAt, lastZxid } = this.#traffic;
-    const isAnswer = arrival.kind !== "watch" && arrival.kind !== "auth";
-    if (isAnswer && acknowledgedAt !== undefined) confirm(this.#ticket, acknowledgedAt, this.lastReceivedAt);
+    if ("sentAt" in arrival) confirm(this.#ticket, arrival.sentAt, this.lastReceivedAt);
+    const { lastZxid } = this.#traffic;
     if (lastZxid > this.#ticket.lastZxid) this.#ticket.lastZxid = lastZxid;
     if (arrival.kind === "closed") return this.#onClosed?.();
     if (arrival.kind === "answer" || arrival.kind === "watch") this.#client?.write(withPrefix(frame));

@@ -10,14 +10,21 @@ import {
 } from "@quorate/protocol";
 import type { Call } from "./call.ts";
 
+/** An answer that confirms the session. The answer to a credential does not. */
+interface Confirming {
+  /** `performance.now()` of the moment when its request was sent. */
+  readonly sentAt: number;
+  readonly errorCode: number;
+}
+
 /** The kinds of frames that a server sends. */
 export type Arrival =
-  | { readonly kind: "answer"; readonly call: Call; readonly errorCode: number; readonly reply: unknown }
+  | (Confirming & { readonly kind: "answer"; readonly call: Call; readonly reply: unknown })
   | { readonly kind: "watch"; readonly event: WatcherEvent; readonly zxid: bigint }
-  | { readonly kind: "pong"; readonly errorCode: number }
+  | (Confirming & { readonly kind: "pong" })
   | { readonly kind: "auth"; readonly errorCode: number }
   /** Answers to the relay's own requests. The C client has asked for nothing, and an answer would end the process. */
-  | { readonly kind: "rearmed"; readonly errorCode: number }
+  | (Confirming & { readonly kind: "rearmed" })
   | { readonly kind: "closed" };
 
 interface Sent {
@@ -40,8 +47,6 @@ export class Traffic {
   readonly #requests: Sent[] = [];
   /** By xid. The server answers the requests of each xid in order. */
   readonly #own: Readonly<Record<number, Sent[]>> = { [Xid.ping]: [], [Xid.auth]: [], [Xid.setWatches]: [] };
-  /** `performance.now()` of the moment when the newest answered request was sent. Credentials do not count. */
-  acknowledgedAt: number | undefined;
   /** The highest zxid of an answer. */
   lastZxid = 0n;
 
@@ -108,15 +113,11 @@ export class Traffic {
     if (sent.type === OpCode.create && reply !== undefined) Object.assign(reply as object, { zxid });
     queue.shift();
     if (xid === Xid.auth) return { kind: "auth", errorCode };
-    this.#acknowledge(sent);
-    if (xid === Xid.ping) return { kind: "pong", errorCode };
+    const { sentAt, call } = sent;
+    if (xid === Xid.ping) return { kind: "pong", sentAt, errorCode };
     if (zxid > this.lastZxid) this.lastZxid = zxid;
-    if (xid === Xid.setWatches) return { kind: "rearmed", errorCode };
-    return sent.call === undefined ? { kind: "closed" } : { kind: "answer", call: sent.call, errorCode, reply };
-  }
-
-  #acknowledge({ sentAt }: Sent): void {
-    if (this.acknowledgedAt === undefined || sentAt > this.acknowledgedAt) this.acknowledgedAt = sentAt;
+    if (xid === Xid.setWatches) return { kind: "rearmed", sentAt, errorCode };
+    return call === undefined ? { kind: "closed" } : { kind: "answer", sentAt, errorCode, call, reply };
   }
 }
 

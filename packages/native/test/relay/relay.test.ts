@@ -16,6 +16,7 @@ import {
   Xid,
 } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { blankTicket } from "../../../core/src/wire/ticket.ts";
 import type { Door } from "../../src/relay/loopback.ts";
 import { Relay } from "../../src/relay/relay.ts";
 
@@ -58,17 +59,7 @@ const transport: Transport = {
 
 beforeEach(async () => {
   [toServer, told, seen, isAdmitted] = [[], [], [], true];
-  ticket = {
-    sessionId: 0n,
-    password: new Uint8Array(16),
-    negotiatedTimeoutMs: 0,
-    lastZxid: 0n,
-    resumable: false,
-    acknowledgedAt: undefined,
-    marginMs: 0,
-    answeredAt: 0,
-    silences: [],
-  };
+  ticket = blankTicket();
   const target = { host: "zk", address: "192.0.2.1", port: 2181, tls: undefined };
   const options = { transport, target, ticket, maxRequestBytes: 1_000_000 } as ConnectionOptions;
   relay = new Relay(options, {

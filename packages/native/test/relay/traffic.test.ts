@@ -56,7 +56,6 @@ describe("what the C client must not see", () => {
     send(5, { op: "getData", path: "/a", watch: false }, 3);
     expect(() => traffic.received(answer(5, 7n, 0, Buffer.from("7fffffff", "hex")))).toThrow();
     expect(traffic.unansweredSince).toBe(3);
-    expect(traffic.acknowledgedAt).toBeUndefined();
   });
 
   it("a request that nobody has made does not reach the server", () => {
@@ -97,17 +96,15 @@ describe("what the binding has no words for is put into its frames", () => {
 });
 
 describe("what the answers tell of the session", () => {
-  it("the newest request with an answer acknowledges it; credentials do not", () => {
+  it("an answer says when its request left; the answer to a credential does not", () => {
     send(5, exists, 10);
     expect(traffic.unansweredSince).toBe(10);
-    traffic.received(answer(5, 40n, ErrorCode.NO_NODE));
-    expect(traffic.acknowledgedAt).toBe(10);
+    expect(traffic.received(answer(5, 40n, ErrorCode.NO_NODE))).toMatchObject({ sentAt: 10 });
     expect(traffic.lastZxid).toBe(40n);
     const auth = Buffer.alloc(8);
     auth.writeInt32BE(Xid.auth, 0);
     traffic.sent(auth, 20);
     expect(traffic.received(answer(Xid.auth, 0n))).toEqual({ kind: "auth", errorCode: 0 });
-    expect(traffic.acknowledgedAt).toBe(10);
     expect(traffic.unansweredSince).toBeUndefined();
   });
 
@@ -125,16 +122,15 @@ describe("what the answers tell of the session", () => {
     expect(traffic.received(answer(5, zxid, 0, body))).toMatchObject({ reply: { stat: { czxid: zxid, pzxid: zxid } } });
   });
 
-  it("who has waited longest, and the newest that is acknowledged, whichever of them is answered first", () => {
+  it("a ping and a request keep their own times, whichever is answered first", () => {
     const ping = Buffer.alloc(8);
     ping.writeInt32BE(Xid.ping, 0);
     traffic.sent(ping, 10);
     send(5, exists, 20);
     expect(traffic.unansweredSince).toBe(10);
-    traffic.received(answer(5, 40n, ErrorCode.NO_NODE));
+    expect(traffic.received(answer(5, 40n, ErrorCode.NO_NODE))).toMatchObject({ sentAt: 20 });
     expect(traffic.unansweredSince).toBe(10);
-    traffic.received(answer(Xid.ping, 0n));
-    expect(traffic.acknowledgedAt).toBe(20);
+    expect(traffic.received(answer(Xid.ping, 0n))).toMatchObject({ sentAt: 10 });
     send(6, exists, 30);
     traffic.sent(ping, 40);
     expect(traffic.unansweredSince).toBe(30);
