@@ -2,6 +2,7 @@ import { ClosedError, type ConnectionState, connect, SessionExpiredError } from 
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
+import { holdEventLoop } from "../support/hold-event-loop.ts";
 import { ownPath } from "../support/own-path.ts";
 import type { Proxy } from "../support/proxies.ts";
 import { ask, proxyTo } from "../support/wire.ts";
@@ -49,6 +50,18 @@ describe("a session", () => {
     expect(leftMs).toBeLessThanOrEqual(granted * 0.75);
     await using cautious = await connect(server, { sessionTimeoutMs: granted, sessionMarginMs: granted / 2 });
     expect(cautious.session.validUntil - performance.now()).toBeLessThanOrEqual(granted / 2);
+  });
+
+  // A follower may die before it tells the leader: see test/simulation/found/silence-before-a-partition.test.ts.
+  test("counts from the start of a pause until the server has answered for a while", async () => {
+    const sessionTimeoutMs = 10_000;
+    await using client = await connect(server, { sessionTimeoutMs, sessionMarginMs: 1_000 });
+    const { session } = client;
+    const endIfUntold = performance.now() + sessionTimeoutMs;
+    holdEventLoop(2_200);
+    await session.exists("/");
+    expect(session.validUntil).toBeLessThan(endIfUntold);
+    await eventually(() => session.validUntil > endIfUntold);
   });
 
   test("lives on while nothing is asked, and moves its deadline on", async () => {
