@@ -1,17 +1,16 @@
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import { connect, type Transport } from "@quorate/core";
 import { netTransport } from "@quorate/core/driver";
 import { watchOnce } from "@quorate/core/recipe";
 import { native } from "@quorate/native";
 import { ErrorCode, OpCode } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
+import { bundled } from "../support/bundled.ts";
 import { failureOf } from "../support/failures.ts";
 import { altered } from "./support/altered.ts";
 import { OddServer } from "./support/odd-server.ts";
-
-afterEach(() => {
-  vi.useRealTimers();
-});
 
 test("a server that says the session has moved is left for another, and the session lives", async () => {
   let isFirst = true;
@@ -137,9 +136,8 @@ test("a time to live beyond 32 bits is taken", async () => {
 
 test("closed, it leaves no timer behind", async () => {
   await using server = await EmbeddedServer.start();
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
-  const client = await connect(server.connectString, { driver: native() });
-  await client.exists("/a");
-  await client.close();
-  expect(vi.getTimerCount()).toBe(0);
+  // Test files share this process, so a count here would include their timers.
+  const worker = await bundled(new URL("workers/left-timers.ts", import.meta.url));
+  const { stdout } = await promisify(execFile)(process.execPath, [worker, server.connectString]);
+  expect(JSON.parse(stdout)).toEqual([]);
 });

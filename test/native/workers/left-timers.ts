@@ -1,0 +1,20 @@
+/** Connects, asks and closes, and then prints the origin of each timer that is still set. `left-timers.ts <connect string>` */
+import { createHook } from "node:async_hooks";
+import { setImmediate } from "node:timers/promises";
+import { connect } from "@quorate/core";
+import { native } from "@quorate/native";
+
+const origins = new Map<number, string | undefined>();
+createHook({
+  init(id, type) {
+    if (type === "Timeout") origins.set(id, new Error("a timer").stack);
+  },
+  destroy: (id) => void origins.delete(id),
+}).enable();
+
+const client = await connect(process.argv[2] ?? "", { driver: native() });
+await client.exists("/a");
+await client.close();
+// Node.js reports a cleared timer in the next turn.
+await setImmediate();
+console.log(JSON.stringify([...origins.values()]));
