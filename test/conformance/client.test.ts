@@ -158,19 +158,18 @@ describe.each(targets)("a client of $name", (target) => {
     const watches = modes.map((mode) => client.watch("/w", { mode }));
     const [node = [], children = [], tree = []] = watches.map((watch) => follow(watch));
     await Promise.all(watches.map(({ ready }) => ready));
-    for (const change of [
-      () => other.create("/w"),
-      () => other.create("/w/child"),
-      () => other.set("/w", "1"),
-      () => other.set("/w/child", "1"),
-      () => other.delete("/w/child"),
-      () => other.delete("/w"),
-    ]) {
-      const before = tree.length;
+    // Up to 3.8 a list beside a recursive watch is read anew after each event, and one read may cover two changes: wait for every watch.
+    for (const [change, told] of [
+      [() => other.create("/w"), [1, 1, 1]],
+      [() => other.create("/w/child"), [1, 2, 2]],
+      [() => other.set("/w", "1"), [2, 2, 3]],
+      [() => other.set("/w/child", "1"), [2, 2, 4]],
+      [() => other.delete("/w/child"), [2, 3, 5]],
+      [() => other.delete("/w"), [3, 4, 6]],
+    ] as const) {
       await change();
-      await eventually(() => tree.length > before);
+      await eventually(() => expect([node.length, children.length, tree.length]).toEqual(told));
     }
-    await eventually(() => node.length === 3 && children.length === 4);
     expect(node).toEqual(["created /w", "dataChanged /w", "deleted /w"]);
     expect(children).toEqual(["created /w", "childrenChanged /w", "childrenChanged /w", "deleted /w"]);
     const branch = ["created /w", "created /w/child", "dataChanged /w", "dataChanged /w/child"];

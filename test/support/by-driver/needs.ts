@@ -56,7 +56,7 @@ export const needs: Readonly<Record<string, Needs>> = {
   "zookeeper-3.4": {
     "integration/config": {
       "a watcher > leaves no watch behind": "remove-watches",
-      "a tree > sees each transaction whole, in all layers, while it never stops changing": {
+      "a tree > sees each transaction whole, in all layers, while changes come in bursts": {
         sometimes: "multi-read",
       },
     },
