@@ -137,7 +137,7 @@ export class LeaderLatch {
     throw new AbortedError(`run ${this.path}: aborted by the caller's signal`, { ...details, cause: signal.reason });
   }
 
-  /** The leader, by the newest state that the servers know; undefined if nobody contends. */
+  /** The leader, after a plain `sync()`; undefined if nobody contends. */
   leader(bounds: Bounds = {}): Promise<Leader | undefined> {
     return within(bounds, { op: "leader", path: this.path, options: boundNames }, (inner) =>
       readLeader(this.#client, this.#line, inner),

@@ -56,7 +56,7 @@ export class Group {
   }
 
   /**
-   * The members by the newest state that the servers know, the oldest member first. It includes members whose znode may not be read, marked
+   * The members after a plain `sync()`, the oldest member first. It includes members whose znode may not be read, marked
    * `unreadable`.
    *
    * @throws NoAuthError if the directory may not be read; TimeoutError, AbortedError; ClosedError

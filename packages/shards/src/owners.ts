@@ -34,7 +34,7 @@ export interface Ownership {
 }
 
 /**
- * Reads the owners of the shards at this path, by the newest state that the servers know. It is for callers that do not know the count;
+ * Reads the owners of the shards at this path, after a plain `sync()`. It is for callers that do not know the count;
  * otherwise see `Shards`.
  *
  * @throws InvalidArgumentError; NoAuthError if the path may not be read; TimeoutError, AbortedError; ClosedError

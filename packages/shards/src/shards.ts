@@ -127,7 +127,7 @@ export class Shards {
   }
 
   /**
-   * The owners of the shards, by the newest state that the servers know, in the order of the shards. Leaves out shards without an owner.
+   * The owners of the shards, after a plain `sync()`, in the order of the shards. Leaves out shards without an owner.
    *
    * @throws NoAuthError if the path may not be read; TimeoutError, AbortedError; ClosedError
    */

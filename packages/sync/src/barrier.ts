@@ -61,7 +61,7 @@ export class Barrier {
   /** Whether the barrier is set, by the newest state that the servers know. */
   isSet(bounds: Bounds = {}): Promise<boolean> {
     return within(bounds, { op: "isSet", path: this.path, options: boundNames }, async (inner) => {
-      await this.#client.sync(this.path, inner);
+      await this.#client.sync(this.path, { ...inner, quorum: true });
       return (await unlessUnreadable(this.#client.exists(this.path, inner))) !== undefined;
     });
   }

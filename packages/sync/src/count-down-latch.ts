@@ -92,8 +92,7 @@ export class CountDownLatch {
    */
   count(bounds: Bounds = {}): Promise<number> {
     return within(bounds, { op: "count", path: this.path, options: boundNames }, async (inner) => {
-      await this.#client.sync(this.path, inner);
-      return (await this.#state(inner)).count;
+      return (await this.#newestState(inner)).count;
     });
   }
 
@@ -206,7 +205,7 @@ export class CountDownLatch {
   async #resetOnce(inner: Bounds): Promise<void> {
     const client = this.#client;
     for (;;) {
-      await client.sync(this.path, inner);
+      await client.sync(this.path, { ...inner, quorum: true });
       const { version } = (await this.#read(inner)).stat;
       const children = await client.children(this.path, inner);
       const transaction = client.transaction().set(this.path, String(this.#initial), { version });

@@ -139,7 +139,8 @@ export async function readNewest(
   path: string,
   bounds: Bounds,
 ): Promise<Znode | undefined> {
-  await client.sync(path, bounds);
+  // A deposed leader answers a plain sync until it learns of its successor.
+  await client.sync(path, { ...bounds, quorum: true });
   return unlessMissing(client.get(path, bounds));
 }
 
