@@ -89,7 +89,7 @@ export class AtomicCounter {
   }
 
   /**
-   * The number at the time of the call, whichever server is connected. Two round trips.
+   * The number at the time of the call, whichever server is connected. Two round trips; the servers treat the first as a write.
    *
    * @throws CounterDataError; NoAuthError; ConnectionLossError, TimeoutError, AbortedError, ClosedError
    */

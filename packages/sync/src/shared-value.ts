@@ -70,7 +70,8 @@ export class SharedValue<Value = unknown, Input = Value> {
   }
 
   /**
-   * The newest value, whichever server is connected; `initial` if the znode is missing or empty. Two round trips.
+   * The newest value, whichever server is connected; `initial` if the znode is missing or empty. Two round trips; the servers treat
+   * the first as a write.
    *
    * @throws SharedValueInvalidError; NoNodeError if nothing is stored and there is no `initial`; NoAuthError; ConnectionLossError, TimeoutError,
    *   AbortedError, ClosedError
