@@ -1,7 +1,9 @@
 import { type Client, connect } from "@quorate/core";
+import { readSchedule, runCoordinator } from "@quorate/schedule";
 import { AtomicCounter, Barrier, CountDownLatch, SharedValue } from "@quorate/sync";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
+import { quick } from "../support/connected.ts";
 
 type Call = (client: Client) => Promise<unknown>;
 
@@ -22,9 +24,15 @@ test.each<[string, Call, Call, unknown]>([
   ["a shared value's get()", (client) => value(client).set(1), async (client) => (await value(client).get()).value, 1],
   ["a barrier's isSet()", (client) => barrier(client).set(), (client) => barrier(client).isSet(), true],
   ["a latch's count()", (client) => latch(client).countDown(), (client) => latch(client).count(), 1],
+  [
+    "readSchedule()",
+    (client) => runCoordinator(client, "/cron").shouldRun("report:2026-01-01T03:00:00.000Z", 30_000),
+    async (client) => (await readSchedule(client, "/cron/report"))?.history.length,
+    1,
+  ],
 ])("%s at a deposed leader sees a change that the new leader has confirmed", (_, change, read, expected) =>
   simulate({ runs: 10 }, async (world) => {
-    const zookeeper = world.ensemble({ tickTimeMs: 250 });
+    const zookeeper = world.ensemble(quick);
     await world.run("3s");
     const old = zookeeper.member(zookeeper.leader?.id ?? 0);
     const others = [1, 2, 3].filter((id) => id !== old.id).map((id) => `zk${id}:2181`);
