@@ -5,6 +5,7 @@ import { native } from "@quorate/native";
 import { ConnectRequest, Writer } from "@quorate/protocol";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test } from "vitest";
+import { holdEventLoop } from "../support/hold-event-loop.ts";
 import { addressOf } from "../support/wire.ts";
 import { altered } from "./support/altered.ts";
 import { OddServer } from "./support/odd-server.ts";
@@ -123,8 +124,7 @@ test("a busy process keeps its connection while the C client is far behind with 
   // Each turn of the event loop takes a millisecond or more, and the C client one answer.
   let turn: NodeJS.Immediate;
   const work = (): void => {
-    const until = performance.now() + 1;
-    while (performance.now() < until);
+    holdEventLoop(1);
     turn = setImmediate(work);
   };
   turn = setImmediate(work);

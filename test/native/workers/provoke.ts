@@ -17,6 +17,7 @@ import {
   wireDriver,
 } from "@quorate/core";
 import { native } from "@quorate/native";
+import { holdEventLoop } from "../../support/hold-event-loop.ts";
 
 const [fault = "", by = "", connectString = ""] = process.argv.slice(2);
 
@@ -341,7 +342,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     async driver() {
       const client = await driven({ sessionTimeoutMs: 1000 });
       const { session } = client;
-      block(3000);
+      holdEventLoop(3000);
       // Before anything else had a chance to run.
       tell({ isStillValid: performance.now() < session.validUntil });
       await new Promise((resolve) => session.signal.addEventListener("abort", resolve, { once: true }));
@@ -351,7 +352,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     },
     async binding() {
       const zk = await bare();
-      block(7000);
+      holdEventLoop(7000);
       tell({ state: zk.state });
       process.exit(0);
     },
@@ -364,7 +365,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
         for await (const state of client.states()) states.push(state);
       })();
       await client.exists("/");
-      block(4200);
+      holdEventLoop(4200);
       await client.exists("/");
       tell({ states });
       await client.close();
@@ -372,7 +373,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     async binding() {
       const zk = await bare();
       const told = Promise.race(["connecting", "close"].map((event) => once(zk, event).then(() => event)));
-      block(4200);
+      holdEventLoop(4200);
       tell({ told: await told });
       process.exit(0);
     },
@@ -431,11 +432,6 @@ const scenarios: Readonly<Record<string, Scenario>> = {
 async function inThread(what: string): Promise<void> {
   const thread = new Worker(new URL(import.meta.url), { argv: ["within a worker thread", what, connectString] });
   await once(thread, "exit");
-}
-
-function block(ms: number): void {
-  const until = performance.now() + ms;
-  while (performance.now() < until);
 }
 
 async function stillThere(refs: readonly WeakRef<object>[]): Promise<number> {
