@@ -152,14 +152,13 @@ export class Search {
 
   #scene(now: number): Scene {
     const { againMs } = this.#plan.pace;
+    // One open stream that waits for its turn is enough. More of them would only add to the load of a slow server.
+    const isEnough = ({ stage, startedAt }: Attempt): boolean =>
+      stage === "resolving" || stage === "ready" || now - startedAt < againMs;
     return {
       isReady: this.#ready !== undefined,
       turnEndsAt: this.#asked === undefined ? Number.NEGATIVE_INFINITY : this.#asked.since + this.#turnMs(this.#asked),
-      isUnderWay: (candidate) =>
-        [...this.#attempts].some(
-          (attempt) =>
-            attempt.isAt(candidate) && (candidate.address === undefined || now - attempt.startedAt < againMs),
-        ),
+      isUnderWay: (candidate) => [...this.#attempts].some((attempt) => attempt.isAt(candidate) && isEnough(attempt)),
     };
   }
 

@@ -227,6 +227,16 @@ describe("the search for a server", () => {
     await opened.session.close();
   });
 
+  it("keeps one spare connection to a server that does not answer, however long it waits", async () => {
+    const servers = ensemble(3);
+    for (const server of servers) mute(server);
+    const opened = open(network, { servers: listed(3), attemptTimeoutMs: 100_000, connectTimeoutMs: 100_000 });
+    await advance(90_000);
+    const spares = servers.map(({ connections }) => connections.filter(({ handshake }) => !handshake).length);
+    await opened.session.close();
+    expect(spares).toEqual([1, 1, 1]);
+  });
+
   it("tells every server that is being tried, and the true bound of each attempt", async () => {
     const servers = ensemble(3);
     for (const server of servers) cutOff(server);
