@@ -93,10 +93,11 @@ test("a storm of 10,000 updates over 50 keys: the tree ends as the server does",
 test("200 sessions watch one znode: one change reaches each of them, once", async () => {
   const path = `/storm-${count++}`;
   await observer.create(path, "0");
-  // So many at once, on a machine with much else to do.
-  const options = { connectTimeoutMs: 100_000 };
-  const clients = await Promise.all(Array.from({ length: sessions }, () => connect(ensemble.connectString, options)));
+  const options = { connectTimeoutMs: 100_000, sessionTimeoutMs: 60_000 };
+  const clients: Client[] = [];
   try {
+    // On a busy machine, a handshake behind hundreds of others can take longer than its session lasts.
+    while (clients.length < sessions) clients.push(await connect(ensemble.connectString, options));
     const configs = await Promise.all(
       clients.map((client) => ConfigWatcher.open(client, path, { default: -1 as unknown })),
     );
