@@ -10,10 +10,15 @@ export async function liveSessions(ensemble: Servers): Promise<ReadonlySet<bigin
   return new Set([...(await listedSessions(ensemble)), ...(await listedSessions(ensemble))]);
 }
 
-async function listedSessions(ensemble: Servers): Promise<readonly bigint[]> {
-  const leader = await eventually(() => ensemble.leader());
-  const [sessions] = (await ensemble.fourLetter(leader.id, "dump")).split("ephemeral nodes dump:");
-  return [...(sessions ?? "").matchAll(/^\s+(0x[0-9a-f]+)/gm)].map(([, id]) => BigInt(id as string));
+/** Waits for a leader that answers: another fault may kill or depose one right after it was found. */
+function listedSessions(ensemble: Servers): Promise<readonly bigint[]> {
+  return eventually(async () => {
+    const leader = await ensemble.leader();
+    if (leader === undefined) return undefined;
+    const [sessions = ""] = (await ensemble.fourLetter(leader.id, "dump")).split("ephemeral nodes dump:");
+    if (!sessions.includes("Session Sets")) return undefined;
+    return [...sessions.matchAll(/^\s+(0x[0-9a-f]+)/gm)].map(([, id]) => BigInt(id as string));
+  });
 }
 
 export async function isLive(ensemble: Servers, sessionId: bigint): Promise<boolean> {
