@@ -4,6 +4,7 @@ import { connected, quick } from "../support/connected.ts";
 import { untilConfirmed } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
+import { storedValue } from "../support/stored-value.ts";
 import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 scenario(
@@ -24,7 +25,7 @@ scenario(
       });
     }
     let written = 0;
-    let last: number | undefined;
+    let isDone = false;
     world.process("writer", async () => {
       await using client = await connected(zookeeper);
       const write = async (): Promise<void> => {
@@ -39,11 +40,12 @@ scenario(
       };
       for (; world.now < storm.until; await pause(1_500)) await write().catch(() => {});
       await untilConfirmed(write);
-      last = written;
+      isDone = true;
     });
     await throughStorm(world);
-    await eventually(world, () => {
-      assert.notEqual(last, undefined, "nothing was written");
+    await eventually(world, async () => {
+      assert.ok(isDone, "nothing was written");
+      const last = await storedValue(zookeeper, "/common/left");
       assert.deepEqual(Object.fromEntries(values), { a: last, b: last, c: last });
     });
   },

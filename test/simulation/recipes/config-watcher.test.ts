@@ -5,6 +5,7 @@ import { untilConfirmed } from "../support/outcomes.ts";
 import { pause } from "../support/pause.ts";
 import { releases } from "../support/releases.ts";
 import { scenario } from "../support/scenario.ts";
+import { storedValue } from "../support/stored-value.ts";
 import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 for (const version of releases) {
@@ -27,7 +28,7 @@ for (const version of releases) {
         });
       }
       let written = 0;
-      let last: number | undefined;
+      let isDone = false;
       world.process("writer", async () => {
         await using client = await connected(zookeeper);
         // It is there already if the writer was started again.
@@ -37,11 +38,12 @@ for (const version of releases) {
         }
         const size = ++written;
         await untilConfirmed(() => client.set("/config", JSON.stringify({ size })));
-        last = size;
+        isDone = true;
       });
       await throughStorm(world);
-      await eventually(world, () => {
-        assert.notEqual(last, undefined, "nothing was written");
+      await eventually(world, async () => {
+        assert.ok(isDone, "nothing was written");
+        const { size: last } = (await storedValue(zookeeper, "/config")) as { size: number };
         assert.deepEqual(Object.fromEntries(values), { a: last, b: last, c: last });
       });
     },

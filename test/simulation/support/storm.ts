@@ -16,10 +16,10 @@ export function throughStorm(world: World): Promise<void> {
 const patienceMs = 60_000;
 
 /** Waits until `check` throws no more. After a minute of the world it rejects with what is still thrown. */
-export async function eventually(world: World, check: () => void): Promise<void> {
+export async function eventually(world: World, check: () => Promise<void> | void): Promise<void> {
   for (const latest = world.now + patienceMs; ; await world.run("200ms")) {
     try {
-      return check();
+      return await check();
     } catch (error) {
       if (world.now >= latest) throw error;
     }
