@@ -120,3 +120,7 @@ export {
   type WriteResult,
   writeOver,
 } from "./write-over.ts";
+export * from "./exports/locks.ts";
+export * from "./exports/values.ts";
+export * from "./exports/formats.ts";
+export * from "./exports/time.ts";
