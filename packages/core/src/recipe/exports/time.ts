@@ -1,1 +1,1 @@
-export {};
+export { ServerClock } from "../server-clock.ts";
