@@ -292,7 +292,7 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
   const { session, lease } = own;
   lease.assertHeld();
   const ownName = nodeName(lease.path);
-  const { path } = await session.create(joinPath(line.directory, behind(ownName, line.marker)), data, {
+  const { path, stat } = await session.create(joinPath(line.directory, behind(ownName, line.marker)), data, {
     mode: "ephemeral-sequential",
     protected: true,
   });
@@ -308,6 +308,7 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
   return new NodeLease({
     session,
     path,
+    czxid: stat.czxid,
     fencingToken: lease.fencingToken,
     subject,
     resource,

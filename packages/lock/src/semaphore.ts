@@ -177,7 +177,14 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     const taken = await this.#permits.take(session, permits);
     const leases = taken?.map(
       ({ path, stat }) =>
-        new NodeLease({ ...this.#held, resource: this.resource, session, path, fencingToken: stat.czxid }),
+        new NodeLease({
+          ...this.#held,
+          resource: this.resource,
+          session,
+          path,
+          czxid: stat.czxid,
+          fencingToken: stat.czxid,
+        }),
     );
     const [only, ...others] = leases ?? [];
     return leases === undefined || (only !== undefined && others.length === 0) ? only : new JointLease(session, leases);

@@ -6,12 +6,22 @@ import { nodeName, parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import type { OneShot, OneShotKind } from "../watch/one-shots.ts";
 
+/** One znode, as opposed to any later znode with the same path. */
+export interface ZnodeIdentity {
+  readonly path: string;
+  /** Default: the czxid that the first read finds. */
+  readonly czxid?: bigint | undefined;
+}
+
 /**
  * Reports when a znode is gone, even if it is gone already. The request that arms the watch leaves together with all other requests of this tick. The
  * watch is armed again after every other event, after connection loss and after a refusal. It reports nothing after the session ended: follow the
  * session's signal.
  *
- * A session gets no events of a znode that it may not read. The watch then follows the directory, which costs a listing for each change in it.
+ * A znode with the same path and another czxid counts as gone. Pass the czxid to also detect a replacement before the first read.
+ *
+ * A session gets no events of a znode that it may not read. The watch then follows the directory, which costs a listing for each change in it and
+ * shows only names.
  */
 export class DeletionWatch {
   /** Called once. */
@@ -20,6 +30,7 @@ export class DeletionWatch {
   readonly #onRefused: ((error: NoAuthError) => void) | undefined;
   readonly #session: Session;
   readonly #path: string;
+  #czxid: bigint | undefined;
   #isGone = false;
   #stopped = false;
   #cancel: () => void = () => {};
@@ -28,9 +39,15 @@ export class DeletionWatch {
   readonly #stopLooking: () => void;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(session: Session, path: string, onDeleted: () => void, onRefused?: (error: NoAuthError) => void) {
+  constructor(
+    session: Session,
+    znode: string | ZnodeIdentity,
+    onDeleted: () => void,
+    onRefused?: (error: NoAuthError) => void,
+  ) {
     this.#session = session;
-    this.#path = path;
+    this.#path = typeof znode === "string" ? znode : znode.path;
+    this.#czxid = typeof znode === "string" ? undefined : znode.czxid;
     this.onDeleted = onDeleted;
     this.#onRefused = onRefused;
     this.#stopLooking = lookAgain(session, () => {
@@ -68,14 +85,25 @@ export class DeletionWatch {
     );
     this.#cancel = cancel;
     cancelBefore();
-    reply.catch((error: unknown) => {
-      if (this.#stopped || this.#session.signal.aborted) return;
-      if (error instanceof ConnectionLossError) this.#armWhenConnected();
-      else if (error instanceof NoNodeError) this.#gone();
-      else if (error instanceof NoAuthError) this.#followDirectory();
-      // A temporary refusal, such as SESSION_MOVED or THROTTLED_OP.
-      else if (error instanceof ServerError) this.#timer = setTimeout(() => this.#armWhenConnected(), refusedPauseMs);
-    });
+    reply.then(
+      ({ stat }) => this.#found(stat.czxid),
+      (error: unknown) => this.#failed(error),
+    );
+  }
+
+  /** After a disconnect, a server reports a znode that was deleted and created again as changed, not as deleted. */
+  #found(czxid: bigint): void {
+    this.#czxid ??= czxid;
+    if (czxid !== this.#czxid && !this.#session.signal.aborted) this.#gone();
+  }
+
+  #failed(error: unknown): void {
+    if (this.#stopped || this.#session.signal.aborted) return;
+    if (error instanceof ConnectionLossError) this.#armWhenConnected();
+    else if (error instanceof NoNodeError) this.#gone();
+    else if (error instanceof NoAuthError) this.#followDirectory();
+    // A transient error, such as SESSION_MOVED or THROTTLED_OP.
+    else if (error instanceof ServerError) this.#timer = setTimeout(() => this.#armWhenConnected(), refusedPauseMs);
   }
 
   #followDirectory(): void {
@@ -117,7 +145,7 @@ const refusedPauseMs = 500;
  */
 export function deletionOf(
   session: Session,
-  path: string,
+  znode: string | ZnodeIdentity,
   signal: AbortSignal | undefined,
 ): { readonly done: Promise<void>; readonly cancel: () => void } {
   let cancel = (): void => {};
@@ -133,7 +161,7 @@ export function deletionOf(
     cancel = () => settle(resolve);
     const offEnd = onAbort(session.signal, end);
     const offAbort = onAbort(signal, abort);
-    const watch = new DeletionWatch(session, path, cancel, (error) => settle(() => reject(error)));
+    const watch = new DeletionWatch(session, znode, cancel, (error) => settle(() => reject(error)));
     if (session.signal.aborted) end();
     else if (signal?.aborted) abort();
   });

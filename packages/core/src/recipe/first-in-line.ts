@@ -42,7 +42,7 @@ export async function firstInLine(
 ): Promise<NodeLease | undefined> {
   const { waits = true, signal, subject, onSuspended, logger, giveBack } = options;
   const place = await lineUp(session, line, options);
-  const { path, czxid: fencingToken } = place;
+  const { path, czxid } = place;
   if (isFirst(place)) options.onFirst?.(place.names);
   else {
     // This frees the names, as lines may be long.
@@ -68,12 +68,13 @@ export async function firstInLine(
   return new NodeLease({
     session,
     path,
-    fencingToken,
+    czxid,
+    fencingToken: czxid,
     subject,
     resource: options.resource,
     onSuspended,
     logger,
-    watch: turn.watch ?? (options.isLong === true ? new DeletionWatch(session, path, () => {}) : undefined),
+    watch: turn.watch ?? (options.isLong === true ? new DeletionWatch(session, place, () => {}) : undefined),
     giveBack: giveBack && (() => giveBack(path)),
   });
 }
@@ -170,7 +171,7 @@ export async function untilFirst(place: Place, signal: AbortSignal | undefined):
       const blocker = joinPath(line.directory, standing.blocker);
       const before = neighbourAt(session, blocker, line);
       const gone = deletionOf(session, blocker, signal);
-      own ??= new DeletionWatch(session, path, gone.cancel);
+      own ??= new DeletionWatch(session, place, gone.cancel);
       own.onDeleted = gone.cancel;
       await gone.done;
       if (own.isGone) break;

@@ -76,9 +76,11 @@ export function suspendedPolicy(
 export interface NodeLeaseOptions {
   /** The session that owns the znode. */
   readonly session: Session;
-  /** The holder's ephemeral znode, under a name that nobody else uses. */
+  /** The holder's ephemeral znode. Fenced transactions and the default release go by this path: use a name that never repeats. */
   readonly path: string;
-  /** The czxid of that znode. */
+  /** The czxid of that znode. The lease is lost if the path has another czxid. Default: the czxid that the watch reads first. */
+  readonly czxid?: bigint | undefined;
+  /** Usually that czxid. */
   readonly fencingToken: bigint;
   /** The held resource, for messages: such as `lock /locks/orders`. */
   readonly subject: string;
@@ -167,7 +169,7 @@ export class NodeLease implements Lease {
   #endedAt = Number.POSITIVE_INFINITY;
 
   constructor(options: NodeLeaseOptions) {
-    const { session, path, fencingToken, subject, onSuspended, logger, watch } = options;
+    const { session, path, czxid, fencingToken, subject, onSuspended, logger, watch } = options;
     this.fencingToken = fencingToken;
     this.path = path;
     this.#session = session;
@@ -175,7 +177,7 @@ export class NodeLease implements Lease {
     this.#resource = options.resource;
     this.#logger = logger;
     this.#versioned = options.versioned;
-    this.#takeBack = options.giveBack ?? (() => deleteOwn(session, path));
+    this.#takeBack = options.giveBack ?? (() => this.#deleteZnode());
     if (leaseChannel.hasSubscribers) this.#tell("acquired");
 
     const offSuspended =
@@ -195,7 +197,7 @@ export class NodeLease implements Lease {
       watch.onDeleted = onDeleted;
     } else if (!session.signal.aborted) {
       this.#stopWaiting = unwatchedIn(session).add(() => {
-        this.#watch = new DeletionWatch(session, path, onDeleted);
+        this.#watch = new DeletionWatch(session, { path, czxid }, onDeleted);
       });
     }
     if (session.signal.aborted) this.#loseSession();
@@ -274,6 +276,11 @@ export class NodeLease implements Lease {
     this.#end();
     this.#watch?.abandon();
     await this.#takeBack();
+  }
+
+  /** A znode that is known to be gone is not deleted: its path may belong to another holder by now. */
+  #deleteZnode(): Promise<void> {
+    return this.#watch?.isGone === true ? Promise.resolve() : deleteOwn(this.#session, this.path);
   }
 
   async #endBy(write: () => Promise<void>): Promise<void> {
