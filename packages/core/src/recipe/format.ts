@@ -2,10 +2,15 @@ import { types } from "node:util";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { chain, isPromise, type MaybePromise } from "../maybe-promise.ts";
+import { DecodedSize, valueLimits } from "./decoded-size.ts";
+import { parseBoundedJson } from "./parse-json.ts";
+import { LimitError, TextError } from "./text-error.ts";
+
+export { TextError };
 
 /**
  * Combines codec and schema: from bytes to a value that fits, and back. Never throws, and never shows anything of the data. Reads text that Curator
- * has compressed like any other.
+ * has compressed like any other. Data beyond `valueLimits` is invalid, for readers and for writers.
  */
 export class Format<Value> {
   readonly codec: LoadedCodec;
@@ -16,22 +21,44 @@ export class Format<Value> {
     this.#schema = schema;
   }
 
-  read(data: Uint8Array | null): MaybePromise<Reading<Value>> {
-    return chain(this.decode(data), (decoded) => (decoded.kind === "value" ? this.validate(decoded.value) : decoded));
+  /** @param total as for `decode()` */
+  read(data: Uint8Array | null, total?: DecodedSize): MaybePromise<Reading<Value>> {
+    return chain(this.decode(data, total), (decoded) =>
+      decoded.kind === "value" ? this.validate(decoded.value) : decoded,
+    );
   }
 
-  decode(stored: Uint8Array | null): MaybePromise<Reading<unknown>> {
+  /** @param total one limit for several values that are held together. Invalid data counts too, which bounds the time spent on it. */
+  decode(stored: Uint8Array | null, total?: DecodedSize): MaybePromise<Reading<unknown>> {
+    const size = new DecodedSize();
+    // Parsers return slices of the text, which keep all of it in memory.
+    let textBytes = stored?.length ?? 0;
+    const counted = (reading: Reading<unknown>): Reading<unknown> => {
+      try {
+        total?.add(Math.max(textBytes, size.bytes));
+        return reading;
+      } catch (error) {
+        return reading.kind === "invalid" ? reading : this.#undecodable(error);
+      }
+    };
+    const failed = (error: unknown): Reading<unknown> => {
+      if (error instanceof LimitError) textBytes = Math.max(textBytes, valueLimits.textBytes);
+      return counted(this.#undecodable(error));
+    };
+    const measured = (value: unknown): Reading<unknown> => {
+      size.addValue(value);
+      return counted({ kind: "value", value });
+    };
     try {
       const data = this.#isText ? unzipped(stored ?? empty) : (stored ?? empty);
+      textBytes = Math.max(textBytes, data.length);
       if (!this.codec.acceptsEmpty && data.length === 0) return { kind: "missing" };
+      // Text that is too long for gzip could not be written over a compressed znode.
+      if (this.#isText && data.length > maxBytes) throw new LimitError(`exceeds the text limit of ${maxBytes} bytes`);
       const decoded = this.codec.decode(data);
-      if (!isPromise(decoded)) return { kind: "value", value: decoded };
-      return decoded.then(
-        (value): Reading<unknown> => ({ kind: "value", value }),
-        (error: unknown) => this.#undecodable(error),
-      );
+      return isPromise(decoded) ? decoded.then(measured).then(undefined, failed) : measured(decoded);
     } catch (error) {
-      return this.#undecodable(error);
+      return failed(error);
     }
   }
 
@@ -42,7 +69,7 @@ export class Format<Value> {
   /** Encodes the value and reads it back: a value that is accepted here but refused by every reader would cut them all off. */
   async write(value: unknown): Promise<({ readonly kind: "value" } & Written<Value>) | Invalid> {
     const data = await this.#encode(value);
-    if (data === undefined) return unencodable(`cannot be written as ${this.codec.label}`);
+    if (data === undefined) return unencodable(exceededLimit(value) ?? `cannot be written as ${this.codec.label}`);
     const reading = await this.read(data);
     if (reading.kind === "value") return { kind: "value", data, value: reading.value };
     return reading.kind === "invalid" ? reading : unencodable("is empty");
@@ -78,6 +105,16 @@ export class Format<Value> {
 }
 
 const empty = new Uint8Array();
+
+/** An encoder overflows the stack on a deep value, which says nothing about the limit. */
+function exceededLimit(value: unknown): string | undefined {
+  try {
+    new DecodedSize().addValue(value);
+    return undefined;
+  } catch (error) {
+    return error instanceof LimitError ? error.message : undefined;
+  }
+}
 
 function undecodable(message: string): Invalid {
   return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };
@@ -164,7 +201,7 @@ function threw(): Invalid {
 }
 
 /**
- * - `undecodable`: the codec could not read the bytes.
+ * - `undecodable`: the codec could not read the bytes, or the value exceeds a limit of size or depth.
  * - `schema`: the decoded value does not fit the schema.
  * - `unencodable`: the codec cannot write the value.
  */
@@ -192,53 +229,73 @@ const withheld = "does not fit the schema (the message is withheld: it quotes th
 
 /**
  * Removes the data from a schema library's issues. Messages of zod name types, but those of valibot and arktype quote the value, which may be a
- * password. A message that shares a run of characters with any value is withheld; keys may be named.
+ * password. A message that shares a run of characters with any value is withheld; keys may be named. Keeps the first 100 issues.
  */
 export function safeIssues(issues: readonly SchemaIssue[], value: unknown): ValueIssue[] {
-  const texts = textsIn(value);
-  return issues.map(({ message, path = [] }) => ({
-    message: quotes(message, texts) ? withheld : message,
+  const kept = issues.slice(0, maxIssues);
+  const quotes = quoteDetector(
+    kept.map(({ message }) => message),
+    value,
+  );
+  return kept.map(({ message, path = [] }) => ({
+    message: quotes(message) ? withheld : message,
     // Array.from, not the path's own map(): arktype's paths are a special kind of array.
     path: Array.from(path, (segment) => (typeof segment === "object" ? segment.key : segment)),
   }));
 }
 
-/** Texts share shorter runs by chance, so a shorter value counts only as a word of its own. */
+const maxIssues = 100;
+/** A longer message is withheld unseen: it quotes the value, or thousands of keys. */
+const maxMessageLength = 10_000;
+/** Strings share shorter runs by chance, so a shorter value counts only as a word of its own. */
 const runLength = 4;
+const chunkLength = 64 * 1024;
 
-function quotes(message: string, { whole, short }: Texts): boolean {
-  for (let start = 0; start + runLength <= message.length; start++) {
-    if (whole.includes(message.slice(start, start + runLength))) return true;
-  }
-  return message.split(/[^\p{L}\p{N}.+-]+/u).some((word) => short.has(word));
-}
-
-interface Texts {
-  /** All values, plain and as JSON writes them, with a separator that no message has. */
-  readonly whole: string;
-  readonly short: ReadonlySet<string>;
-}
-
-function textsIn(value: unknown): Texts {
-  const parts: string[] = [];
-  const short = new Set<string>();
-  const seen = new Set<object>();
-  const visit = (item: unknown): void => {
-    if (item instanceof Uint8Array) parts.push(Buffer.from(item).toString("latin1"), [...item].join(","));
-    else if (types.isDate(item)) parts.push(String(item), Number.isNaN(item.getTime()) ? "" : item.toISOString());
-    else if (typeof item === "object" && item !== null) {
-      if (seen.has(item)) return;
-      seen.add(item);
-      const items: Iterable<unknown> = item instanceof Map || item instanceof Set ? item : Object.values(item);
-      for (const inner of items) visit(inner);
-    } else if (typeof item === "string" || typeof item === "number" || typeof item === "bigint") {
-      const text = String(item);
-      if (text.length < runLength) short.add(text);
-      else parts.push(text, JSON.stringify(text));
-    }
+/** Indexes the messages and passes over the value once, so that memory does not grow with the value. */
+function quoteDetector(messages: readonly string[], value: unknown): (message: string) => boolean {
+  const wordsOf = (message: string): string[] => message.split(/[^\p{L}\p{N}.+-]+/u);
+  const checked = messages.filter(({ length }) => length <= maxMessageLength);
+  const unseenRuns = new Set(checked.flatMap(runsOf));
+  const unseenWords = new Set(checked.flatMap(wordsOf));
+  const see = (text: string): void => {
+    for (let at = 0; at + runLength <= text.length; at++) unseenRuns.delete(text.slice(at, at + runLength));
   };
-  visit(value);
-  return { whole: parts.join("\u0000"), short };
+  forEachLeaf(value, new Set(), (leaf) => {
+    if (typeof leaf === "string" && leaf.length < runLength) return void unseenWords.delete(leaf);
+    for (let at = 0; at < leaf.length; at += chunkLength) {
+      const chunk = leaf.slice(at, at + chunkLength + runLength);
+      if (typeof chunk !== "string") {
+        see(Buffer.from(chunk).toString("latin1"));
+        see(chunk.join(","));
+        continue;
+      }
+      const escaped = JSON.stringify(chunk);
+      see(escaped);
+      if (escaped.length > chunk.length + 2) see(chunk);
+    }
+  });
+  return (message) =>
+    message.length > maxMessageLength ||
+    runsOf(message).some((run) => !unseenRuns.has(run)) ||
+    wordsOf(message).some((word) => !unseenWords.has(word));
+}
+
+function runsOf(text: string): string[] {
+  return Array.from({ length: text.length - runLength + 1 }, (_, at) => text.slice(at, at + runLength));
+}
+
+/** Passes bytes as they are, and dates and numbers as strings. */
+function forEachLeaf(item: unknown, seen: Set<object>, visit: (leaf: string | Uint8Array) => void): void {
+  if (item instanceof Uint8Array) visit(item);
+  else if (types.isDate(item)) {
+    visit(String(item));
+    if (!Number.isNaN(item.getTime())) visit(item.toISOString());
+  } else if (typeof item === "object" && item !== null) {
+    if (seen.has(item)) return;
+    seen.add(item);
+    const items: Iterable<unknown> = item instanceof Map || item instanceof Set ? item : Object.values(item);
+    for (const inner of items) forEachLeaf(inner, seen, visit);
+  } else if (typeof item === "string" || typeof item === "number" || typeof item === "bigint") visit(String(item));
 }
 
 /**
@@ -312,7 +369,7 @@ export const builtInCodecs: Readonly<Record<BuiltInCodecName, LoadedCodec>> = {
     name: "json",
     label: "JSON",
     acceptsEmpty: false,
-    decode: (data) => JSON.parse(utf8(data)) as unknown,
+    decode: (data) => parseBoundedJson(utf8(data)),
     encode: jsonOf,
   },
 
@@ -368,19 +425,23 @@ function utf16Mark(data: Uint8Array): "utf-16le" | "utf-16be" | undefined {
 function offence(data: Uint8Array): string {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   const replacement = Buffer.from("\ufffd");
+  const text = bytes.toString("utf8");
   let at = 0;
-  for (const part of bytes.toString("utf8").split("\ufffd")) {
-    at += Buffer.byteLength(part);
+  for (let from = 0; ; at += replacement.length) {
+    const found = text.indexOf("\ufffd", from);
+    at += Buffer.byteLength(text.slice(from, found === -1 ? undefined : found));
     // The data may hold the replacement character itself.
-    if (!bytes.subarray(at, at + replacement.length).equals(replacement)) break;
-    at += replacement.length;
+    if (!replacement.every((byte, offset) => bytes[at + offset] === byte)) break;
+    from = found + 1;
   }
-  const line = bytes.toString("latin1", 0, at).split(/\r\n|\r|\n/).length;
+  let line = 1;
+  for (let before = 0; before < at; before++) {
+    if (bytes[before] === 0x0a || (bytes[before] === 0x0d && bytes[before + 1] !== 0x0a)) line++;
+  }
   return `byte ${at + 1}, line ${line}`;
 }
 
-/** Far more than the text of a compressed znode needs, and little enough to be no danger. */
-const maxBytes = 16 * 1024 * 1024;
+const maxBytes = valueLimits.textBytes;
 
 /** Whether the data is gzip: Curator compresses znodes this way (`compressed()`). No UTF-8 text begins with these bytes. */
 export function isGzip(data: Uint8Array | null | undefined): data is Uint8Array {
@@ -398,7 +459,8 @@ export function unzipped(data: Uint8Array): Uint8Array {
     return gunzipSync(data, { maxOutputLength: maxBytes });
   } catch (error) {
     const isTooLarge = (error as { readonly code?: unknown }).code === "ERR_BUFFER_TOO_LARGE";
-    throw new TextError(isTooLarge ? `is compressed from more than ${maxBytes} bytes` : "is not valid gzip");
+    if (isTooLarge) throw new LimitError(`is compressed from more than ${maxBytes} bytes`);
+    throw new TextError("is not valid gzip");
   }
 }
 
@@ -415,8 +477,3 @@ function zippedLike(before: Uint8Array | null | undefined, data: Uint8Array): Ui
   }
   return gzipSync(data);
 }
-
-/**
- * Bytes that should be text cannot be read. The message shows nothing of the data, and continues a sentence that begins with the name of the bytes.
- */
-export class TextError extends Error {}

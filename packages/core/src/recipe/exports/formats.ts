@@ -1,1 +1,3 @@
-export {};
+export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "../decoded-size.ts";
+export { parseJson } from "../parse-json.ts";
+export { LimitError } from "../text-error.ts";

@@ -1,0 +1,82 @@
+import { LimitError } from "./text-error.ts";
+
+/** A heap of 256 MB survives any data within these limits, while it also holds the previous value. */
+export const valueLimits = {
+  /** Bytes of text, after decompression. */
+  textBytes: 16 * 1024 * 1024,
+  /** Levels of nested objects and arrays. `isDeepStrictEqual()` overflows the default stack before 1,500. */
+  depth: 1_000,
+  /** The estimate of `DecodedSize`. */
+  decodedBytes: 32 * 1024 * 1024,
+} as const;
+
+/** Estimated bytes, to which each character of a string or a key adds one. */
+export const sizes = { object: 64, primitive: 24, key: 16 } as const;
+
+/** Estimates the memory that decoded values take. Every method throws a `LimitError` as soon as a limit is exceeded. */
+export class DecodedSize {
+  readonly #maxBytes: number;
+  #bytes = 0;
+
+  constructor(maxBytes: number = valueLimits.decodedBytes) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  add(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes > this.#maxBytes) throw new LimitError(`exceeds the decoded size limit of ${this.#maxBytes} bytes`);
+  }
+
+  /** Counts a plain object or an array once for each reference to it, because readers expand aliases. Ignores circular references. */
+  addValue(value: unknown): void {
+    this.#visit(value, [], new Set());
+  }
+
+  #visit(value: unknown, ancestors: object[], instances: Set<object>): void {
+    if (typeof value === "string") return this.add(sizes.primitive + value.length);
+    if (typeof value !== "object" || value === null) return this.add(sizes.primitive);
+    this.add(sizes.object);
+    if (ArrayBuffer.isView(value)) return this.add(value.byteLength);
+    if (ancestors.includes(value)) return;
+    if (!isPlainData(value)) {
+      if (instances.has(value)) return;
+      instances.add(value);
+    }
+    assertDepth(ancestors.push(value));
+    if (Array.isArray(value) || value instanceof Set) {
+      for (const item of value) this.#visit(item, ancestors, instances);
+    } else if (value instanceof Map) {
+      for (const entry of value) for (const item of entry) this.#visit(item, ancestors, instances);
+    } else {
+      let slots = 0;
+      for (const key of Object.keys(value)) {
+        this.add(sizes.key + key.length);
+        slots = Math.max(slots, slotBytes(key));
+        this.#visit((value as Record<string, unknown>)[key], ancestors, instances);
+      }
+      this.add(slots);
+    }
+    ancestors.pop();
+  }
+}
+
+function isPlainData(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null || Array.isArray(value);
+}
+
+/** V8 stores small integer keys in an array with a slot for every smaller integer: `{ 1023: 0 }` takes 12 KB. */
+export function slotBytes(key: string): number {
+  if (key.length > 4 || key.charCodeAt(0) > 0x39) return 0;
+  const index = Number(key);
+  return Number.isInteger(index) && index > 0 && index < 5_000 ? 12 * index : 0;
+}
+
+/** @throws LimitError */
+export function assertDepth(depth: number, maxDepth: number = valueLimits.depth): void {
+  if (depth > maxDepth) throw new LimitError(`exceeds the nesting limit of ${maxDepth} levels`);
+}
