@@ -3,11 +3,11 @@ import { LimitError } from "./text-error.ts";
 /** A heap of 256 MB survives any data within these limits, while it also holds the previous value. */
 export const valueLimits = {
   /** Bytes of text, after decompression. */
-  textBytes: 16 * 1024 * 1024,
+  textBytes: 16_777_216,
   /** Levels of nested objects and arrays. `isDeepStrictEqual()` overflows the default stack before 1,500. */
   depth: 1_000,
   /** The estimate of `DecodedSize`. */
-  decodedBytes: 32 * 1024 * 1024,
+  decodedBytes: 33_554_432,
 } as const;
 
 /** Estimated bytes, to which each character of a string or a key adds one. */
