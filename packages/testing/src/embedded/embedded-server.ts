@@ -7,8 +7,14 @@ import { dumpText } from "./dump.ts";
 import { EmbeddedServerError } from "./errors.ts";
 import type { FailureMatch } from "./faults/failures.ts";
 import { type Leaks, leaksOf } from "./leaks.ts";
-import { type EmbeddedServerOptions, type ResolvedServerOptions, resolveServerOptions } from "./options.ts";
+import {
+  checkSequenceCounter,
+  type EmbeddedServerOptions,
+  type ResolvedServerOptions,
+  resolveServerOptions,
+} from "./options.ts";
 import { ServerCore } from "./server-core.ts";
+import { ephemeralOverflow } from "./sessions/ephemeral-limit.ts";
 import { type TreeSnapshot, takeSnapshot } from "./tree/snapshot.ts";
 
 /**
@@ -138,6 +144,18 @@ export class EmbeddedServer implements AsyncDisposable {
     this.#core.state.reap();
   }
 
+  /**
+   * Sets the number of the next sequential child of a znode, as if it had had that many children.
+   *
+   * @throws EmbeddedServerError if the znode does not exist, or `next` is not within 0 to 2^31 - 1
+   */
+  setSequenceCounter(path: string, next: number): void {
+    checkSequenceCounter(next);
+    const { tree } = this.#core.state;
+    if (tree.get(path) === undefined) throw new EmbeddedServerError(`znode ${path} does not exist`);
+    tree.setSequenceCounter(path, next);
+  }
+
   /** The tree as JSON. */
   snapshot(): TreeSnapshot {
     return takeSnapshot(this.#core.state.tree, this.#core.state.lastZxid);
@@ -166,7 +184,12 @@ export class EmbeddedServer implements AsyncDisposable {
     return this.#core.fourLetterWord(word) ?? "";
   }
 
-  /** Cuts every connection and closes the port. Idempotent. */
+  /**
+   * Cuts every connection and closes the port. Idempotent.
+   *
+   * @throws EmbeddedServerError after stopping, if a session has or had more ephemeral znodes than a real ensemble survives: their paths exceed
+   * twice `maxRequestBytes`. The server serves no client after the end of such a session.
+   */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -189,8 +212,12 @@ export class EmbeddedServer implements AsyncDisposable {
   async #stop(): Promise<void> {
     await this.#restarting;
     this.#state = "stopped";
+    const { state } = this.#core;
+    let error = state.fatalError;
+    for (const sessionId of state.sessions.all.keys()) error ??= ephemeralOverflow(state, sessionId);
     this.#core.stop();
     await this.#listener?.close();
+    if (error !== undefined) throw error;
   }
 
   async #listen(port: number): Promise<void> {

@@ -3,6 +3,7 @@ import { type RandomSource, systemRandom } from "@quorate/core";
 import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
 import type { ConnectionOptions } from "./connection/connection-host.ts";
 import { EmbeddedServerError } from "./errors.ts";
+import { maxSequence } from "./tree/znode.ts";
 import { resolveVersion, type ServerVersion } from "./version.ts";
 
 /** The server's own certificate, and its demands on those of its clients; see `tls.createServer`. */
@@ -47,6 +48,8 @@ export interface EmbeddedServerOptions {
   readonly handshakeTimeoutMs?: number;
   /** Largest request, bytes (`jute.maxbuffer`); a larger one costs the client its connection. Default 1 048 575. */
   readonly maxRequestBytes?: number;
+  /** Whether hard quotas in `/zookeeper/quota` reject writes, as with `zookeeper.enforceQuota`. Requires version 3.7 or later. Default false. */
+  readonly enforceQuota?: boolean;
   /** A client with more unread bytes than this loses its connection at the next watch event. Default 8 MiB. */
   readonly maxQueuedBytes?: number;
   /** Source of passwords and nonces. Default: the system's. */
@@ -69,6 +72,7 @@ export const serverOptions: OptionNames<EmbeddedServerOptions> = settings({
   superDigest: true,
   handshakeTimeoutMs: true,
   maxRequestBytes: true,
+  enforceQuota: true,
   maxQueuedBytes: true,
   random: true,
 });
@@ -81,6 +85,7 @@ export interface ResolvedServerOptions {
   readonly version: ServerVersion;
   readonly tickTimeMs: number;
   readonly containerCheckIntervalMs: number;
+  readonly enforceQuota: boolean;
   readonly random: RandomSource;
   readonly connections: ConnectionOptions;
 }
@@ -99,12 +104,18 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
   if (minSessionTimeoutMs > maxSessionTimeoutMs) {
     throw new EmbeddedServerError(`minSessionTimeoutMs ${minSessionTimeoutMs} is above maxSessionTimeoutMs`);
   }
+  const version = resolveVersion(options.version);
+  const { enforceQuota = false } = options;
+  if (enforceQuota && !version.rules.hasHardQuotas) {
+    throw new EmbeddedServerError(`option enforceQuota requires version 3.7 or later, got ${version.release}`);
+  }
   return {
     listen: options.listen ?? true,
     port: options.port ?? 0,
     host: options.host ?? "127.0.0.1",
     tls: options.tls,
-    version: resolveVersion(options.version),
+    version,
+    enforceQuota,
     tickTimeMs,
     containerCheckIntervalMs: positive("containerCheckIntervalMs", options.containerCheckIntervalMs ?? 60_000),
     random: options.random ?? systemRandom,
@@ -120,6 +131,12 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
       requireSasl: options.requireSasl ?? false,
     },
   };
+}
+
+/** @throws EmbeddedServerError unless `next` is a value that a sequence counter can have */
+export function checkSequenceCounter(next: number): void {
+  if (Number.isInteger(next) && next >= 0 && next <= maxSequence) return;
+  throw new EmbeddedServerError(`the sequence counter must be an integer from 0 to ${maxSequence}, got ${next}`);
 }
 
 /** Times and sizes are positive and travel as 32 bits. */

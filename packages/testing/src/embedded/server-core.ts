@@ -45,7 +45,16 @@ export class ServerCore implements ConnectionHost {
     this.#tickTimeMs = tickTimeMs;
     this.#version = version;
     const withSasl = connections.saslUsers !== undefined;
-    this.state = new ServerState({ rules: version.rules, tickTimeMs, random, withSasl, containerCheckIntervalMs });
+    this.state = new ServerState({
+      rules: version.rules,
+      tickTimeMs,
+      random,
+      withSasl,
+      containerCheckIntervalMs,
+      maxRequestBytes: connections.maxRequestBytes,
+      enforceQuota: options.enforceQuota,
+      onFatal: () => this.dropAll(),
+    });
     this.authority = authority ?? new Standalone(this.state, this.conditions);
     this.silent = new ExpiryQueue(tickTimeMs, (connection) => connection.drop("half-open"));
   }

@@ -1,6 +1,8 @@
 import type { RandomSource } from "@quorate/core";
 import { AccessControl } from "./acl/access-control.ts";
 import { wallClockMs } from "./clock.ts";
+import type { EmbeddedServerError } from "./errors.ts";
+import { ephemeralOverflow } from "./sessions/ephemeral-limit.ts";
 import type { Session } from "./sessions/session.ts";
 import { SessionTracker } from "./sessions/session-tracker.ts";
 import { DataTree } from "./tree/data-tree.ts";
@@ -16,6 +18,10 @@ export interface ServerStateOptions {
   readonly random: RandomSource;
   readonly withSasl: boolean;
   readonly containerCheckIntervalMs: number;
+  readonly maxRequestBytes: number;
+  readonly enforceQuota: boolean;
+  /** Called when a session has ended that would have destroyed a real ensemble. */
+  onFatal(): void;
 }
 
 /** Everything that a server knows: znodes, sessions and watches. It does no I/O. Its only timers expire sessions and reap znodes. */
@@ -25,14 +31,26 @@ export class ServerState {
   readonly tree: DataTree;
   readonly sessions: SessionTracker;
   readonly access: AccessControl;
+  readonly maxRequestBytes: number;
+  readonly enforceQuota: boolean;
+  readonly #options: ServerStateOptions;
   readonly #reaper: Reaper;
   #lastZxid = 0n;
+  /** Set once the end of a session has destroyed this server. */
+  fatalError: EmbeddedServerError | undefined;
 
-  constructor({ rules, tickTimeMs, random, withSasl, containerCheckIntervalMs }: ServerStateOptions) {
+  constructor(options: ServerStateOptions) {
+    const { rules, tickTimeMs, random, withSasl, containerCheckIntervalMs } = options;
+    this.#options = options;
+    this.maxRequestBytes = options.maxRequestBytes;
+    this.enforceQuota = options.enforceQuota;
     this.rules = rules;
     this.watches = new Watches(rules);
     // The configuration became a znode together with the request that changes it.
-    this.tree = new DataTree((change) => this.watches.changed(change), { hasConfig: !rules.unknown.has("reconfig") });
+    this.tree = new DataTree((change) => this.watches.changed(change), {
+      hasConfig: !rules.unknown.has("reconfig"),
+      sequenceSticks: rules.sequenceSticks,
+    });
     this.#reaper = new Reaper(containerCheckIntervalMs, () => this.reap());
     this.access = new AccessControl({ withSasl });
     this.sessions = new SessionTracker({
@@ -53,8 +71,8 @@ export class ServerState {
   }
 
   /** Runs one transaction. A failed one takes a zxid too, as on a standalone server. */
-  write<T>(change: (transaction: Transaction) => T): T {
-    const result = this.apply({ zxid: this.#lastZxid + 1n, time: BigInt(wallClockMs()) }, change);
+  write<T>(change: (transaction: Transaction) => T, committedZxid: bigint = this.#lastZxid): T {
+    const result = this.apply({ zxid: this.#lastZxid + 1n, time: BigInt(wallClockMs()), committedZxid }, change);
     this.#watchForReaping();
     return result;
   }
@@ -114,6 +132,8 @@ export class ServerState {
 
   /** One transaction deletes the ephemeral znodes. A local session has none, and takes no zxid. */
   #sessionEnded(session: Session, how: "closed" | "expired"): void {
+    this.fatalError ??= ephemeralOverflow(this, session.id);
+    if (this.fatalError !== undefined) return this.#options.onFatal();
     if (!session.isLocal) {
       this.write((transaction) => {
         for (const path of [...this.tree.lifetimes.ephemeralsOf(session.id)]) this.tree.delete(path, transaction);

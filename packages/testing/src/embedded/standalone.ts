@@ -5,17 +5,23 @@ import type { Command } from "./requests/commands.ts";
 import { type Outcome, outcomeOf } from "./requests/outcome.ts";
 import type { ServerState } from "./server-state.ts";
 import type { Session } from "./sessions/session.ts";
+import type { Transaction } from "./tree/znode.ts";
 
 /** A server that decides by itself. */
 export class Standalone implements Authority {
   readonly mode = "standalone";
-  readonly isServing = true;
   readonly #state: ServerState;
   readonly #conditions: Conditions;
+  /** The last zxid before this turn. Requests that arrive in one turn count as in flight together. */
+  #committedZxid: bigint | undefined;
 
   constructor(state: ServerState, conditions: Conditions) {
     this.#state = state;
     this.#conditions = conditions;
+  }
+
+  get isServing(): boolean {
+    return this.#state.fatalError === undefined;
   }
 
   openSession(timeoutMs: number, opened: (session: Session) => void): void {
@@ -45,7 +51,12 @@ export class Standalone implements Authority {
 
   change(command: Command, caller: Caller, request: unknown, changed: (outcome: Outcome) => void): void {
     const state = this.#state;
-    changed(outcomeOf(() => state.write((transaction) => command.run(state, caller, request, transaction))));
+    if (this.#committedZxid === undefined) {
+      this.#committedZxid = state.lastZxid;
+      void Promise.resolve().then(() => (this.#committedZxid = undefined));
+    }
+    const run = (transaction: Transaction): unknown => command.run(state, caller, request, transaction);
+    changed(outcomeOf(() => state.write(run, this.#committedZxid)));
   }
 
   sync(done: () => void): void {

@@ -9,6 +9,12 @@ export interface Rules {
   readonly existsNeedsRead: boolean;
   /** After a reconnect, too, only sessions that may read a znode get the events that they missed. */
   readonly missedEventsNeedRead: boolean;
+  /** The sequence counter stays at 2^31 - 1. Before 3.6 it wraps to -2^31. */
+  readonly sequenceSticks: boolean;
+  /** The transaction that ends a session lists its ephemeral paths (from 3.6 on). */
+  readonly closeListsEphemerals: boolean;
+  /** The release can enforce quotas (from 3.7 on). */
+  readonly hasHardQuotas: boolean;
   /** Requests that the release does not know. It answers UNIMPLEMENTED, and hangs up. */
   readonly unknown: ReadonlySet<WireOp>;
 }
@@ -36,7 +42,7 @@ interface Change {
   readonly fix?: string;
 }
 
-const changes: Readonly<Record<Exclude<keyof Rules, "unknown">, Change>> = {
+const changes: Readonly<Record<Extract<keyof Rules, `${string}Read`>, Change>> = {
   eventsNeedRead: { since: { 8: 4, 9: 2 }, fix: "CVE-2024-23944" },
   existsNeedsRead: { since: { 8: 4, 9: 2 } },
   missedEventsNeedRead: { since: { 8: 7, 9: 6 }, fix: "CVE-2026-59739" },
@@ -76,6 +82,9 @@ export function resolveVersion(version: string = defaultVersion): ServerVersion 
       eventsNeedRead: has(eventsNeedRead),
       existsNeedsRead: has(existsNeedsRead),
       missedEventsNeedRead: has(missedEventsNeedRead),
+      sequenceSticks: Number(line) >= 6,
+      closeListsEphemerals: Number(line) >= 6,
+      hasHardQuotas: Number(line) >= 7,
       unknown: new Set(unknown.map(([name]) => name as WireOp)),
     },
   };

@@ -1,6 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import type { ServerState } from "../server-state.ts";
 import { isValidPath } from "../tree/paths.ts";
+import type { Usage } from "../tree/quotas.ts";
 import type { Znode } from "../tree/znode.ts";
 import { refusal } from "./refusal.ts";
 
@@ -16,6 +17,11 @@ export function checkPath(path: string): void {
  */
 export function checkHasParent(path: string): void {
   if (!path.includes("/") || path.includes("\0")) throw refusal(ErrorCode.BAD_ARGUMENTS);
+}
+
+/** @throws Refusal QUOTA_EXCEEDED */
+export function checkQuota(server: ServerState, path: string, change: Usage): void {
+  if (server.enforceQuota && server.tree.quotas.isExceededBy(path, change)) throw refusal(ErrorCode.QUOTA_EXCEEDED);
 }
 
 /** @throws Refusal NO_NODE */

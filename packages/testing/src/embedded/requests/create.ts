@@ -5,7 +5,7 @@ import { container, type Lifetime, persistent } from "../tree/lifetime.ts";
 import { parentOf } from "../tree/paths.ts";
 import type { Transaction, Znode } from "../tree/znode.ts";
 import type { Caller } from "./caller.ts";
-import { checkHasParent, checkPath, existing } from "./checks.ts";
+import { checkHasParent, checkPath, checkQuota, existing } from "./checks.ts";
 import { type CreateFlags, createFlags, sequenceSuffix } from "./create-mode.ts";
 import { refusal } from "./refusal.ts";
 
@@ -37,10 +37,11 @@ export function create(server: ServerState, caller: Caller, creation: Creation, 
   const acl = server.access.resolve(request.acl, caller.identities);
   const parent = existing(server, parentOf(request.path));
   server.access.check(parent.acl, Permission.create, caller.identities);
-  const path = flags.isSequential ? request.path + sequenceSuffix(parent.creations) : request.path;
+  const path = flags.isSequential ? request.path + sequenceSuffix(parent.nextSequence(transaction)) : request.path;
   checkPath(path);
   if (server.tree.get(path) !== undefined) throw refusal(ErrorCode.NODE_EXISTS);
   if (parent.lifetime.kind === "ephemeral") throw refusal(ErrorCode.NO_CHILDREN_FOR_EPHEMERALS);
+  checkQuota(server, path, { count: 1, bytes: request.data?.length ?? 0 });
   const lifetime = lifetimeOf(creation.op, flags, caller, ttlMs);
   const node = server.tree.create(path, { data: request.data, acl: shared(acl), lifetime }, transaction);
   return { path, node };

@@ -70,7 +70,7 @@ function getData(server: ServerState, caller: Caller, { path, watch }: Watchable
 function getChildren(server: ServerState, caller: Caller, { path, watch }: WatchableRequest): GetChildren2Reply {
   const node = readable(server, caller, path);
   if (watch) server.watches.children.add(path, caller.watcher, "one-shot");
-  return { children: [...node.children], stat: node.stat() };
+  return { children: node.children.list(), stat: node.stat() };
 }
 
 function getAcl(server: ServerState, { identities }: Caller, { path }: { readonly path: string }): GetAclReply {

@@ -3,7 +3,7 @@ import type { ServerState } from "../server-state.ts";
 import { parentOf } from "../tree/paths.ts";
 import type { Transaction } from "../tree/znode.ts";
 import type { Caller } from "./caller.ts";
-import { checkHasParent, checkPath, checkVersion, existing } from "./checks.ts";
+import { checkHasParent, checkPath, checkQuota, checkVersion, existing } from "./checks.ts";
 import { refusal } from "./refusal.ts";
 
 export function deleteNode(
@@ -31,6 +31,7 @@ export function setData(
   const node = existing(server, path);
   server.access.check(node.acl, Permission.write, identities);
   checkVersion(node.version, version);
+  checkQuota(server, path, { count: 0, bytes: (data?.length ?? 0) - (node.data?.length ?? 0) });
   return { stat: server.tree.setData(path, data, transaction).stat() };
 }
 

@@ -4,6 +4,7 @@ import { differences } from "./differences.ts";
 import { persistent } from "./lifetime.ts";
 import { Lifetimes } from "./lifetimes.ts";
 import { nameOf, parentOf } from "./paths.ts";
+import { Quotas, type Usage } from "./quotas.ts";
 import type { TreeChange } from "./tree-change.ts";
 import { type Transaction, Znode, type ZnodeContent } from "./znode.ts";
 
@@ -12,17 +13,25 @@ const configPath = "/zookeeper/config";
 const commonPaths: readonly string[] = ["/", "/zookeeper", "/zookeeper/quota"];
 const beginning: Transaction = { zxid: 0n, time: 0n };
 
+interface TreeOptions {
+  readonly hasConfig?: boolean;
+  readonly sequenceSticks?: boolean;
+}
+
 /** The znodes, with everything that is counted about them. The tree knows nothing of permissions, requested versions or clients. */
 export class DataTree {
   readonly #nodes = new Map<string, Znode>();
   readonly #onChange: (change: TreeChange) => void;
   readonly #ownPaths: ReadonlySet<string>;
   readonly lifetimes: Lifetimes = new Lifetimes();
+  readonly quotas: Quotas = new Quotas(this.#nodes);
+  readonly #sequenceSticks: boolean;
   /** The steps that take back the transaction under way; undefined outside of one. */
   #undo: (() => void)[] | undefined;
-  #unseen: TreeChange[] = [];
+  #unseen: (readonly [TreeChange, Usage])[] = [];
 
-  constructor(onChange: (change: TreeChange) => void, { hasConfig = true }: { readonly hasConfig?: boolean } = {}) {
+  constructor(onChange: (change: TreeChange) => void, { hasConfig = true, sequenceSticks = true }: TreeOptions = {}) {
+    this.#sequenceSticks = sequenceSticks;
     this.#onChange = onChange;
     this.#ownPaths = new Set(hasConfig ? [...commonPaths, configPath] : commonPaths);
     this.reset();
@@ -45,16 +54,21 @@ export class DataTree {
   create(path: string, content: ZnodeContent, transaction: Transaction): Znode {
     const node = new Znode(content, transaction);
     const parent = this.#existing(parentOf(path));
-    const { pzxid } = parent;
+    const { pzxid, creations, overflow } = parent;
     this.#insert(path, node, parent);
-    parent.creations = (parent.creations + 1) | 0;
-    parent.pzxid = transaction.zxid;
+    const next = (parent.nextSequence(transaction) + 1) | 0;
+    if (this.#sequenceSticks && next <= creations) {
+      // The server takes a counter that does not grow for a replayed transaction, and keeps the parent's stat (ZOOKEEPER-3249).
+      parent.overflow = { next, zxid: transaction.zxid };
+    } else {
+      parent.creations = next;
+      parent.pzxid = transaction.zxid;
+    }
     this.#undo?.push(() => {
       this.#remove(path, node, parent);
-      parent.creations = (parent.creations - 1) | 0;
-      parent.pzxid = pzxid;
+      Object.assign(parent, { pzxid, creations, overflow });
     });
-    this.#changed({ type: "created", path, acl: node.acl, parentAcl: parent.acl });
+    this.#changed({ type: "created", path, acl: node.acl, parentAcl: parent.acl }, { count: 1, bytes: sizeOf(node) });
     return node;
   }
 
@@ -68,7 +82,7 @@ export class DataTree {
       this.#insert(path, node, parent);
       parent.pzxid = pzxid;
     });
-    this.#changed({ type: "deleted", path, acl: node.acl, parentAcl: parent.acl });
+    this.#changed({ type: "deleted", path, acl: node.acl, parentAcl: parent.acl }, { count: -1, bytes: -sizeOf(node) });
   }
 
   setData(path: string, data: Uint8Array | null, { zxid, time }: Transaction): Znode {
@@ -79,7 +93,8 @@ export class DataTree {
     node.mzxid = zxid;
     node.mtime = time;
     this.#undo?.push(() => Object.assign(node, before));
-    this.#changed({ type: "dataChanged", path, acl: node.acl, parentAcl: node.acl });
+    const bytes = sizeOf(node) - sizeOf(before);
+    this.#changed({ type: "dataChanged", path, acl: node.acl, parentAcl: node.acl }, { count: 0, bytes });
     return node;
   }
 
@@ -88,6 +103,12 @@ export class DataTree {
     node.acl = acl;
     node.aversion = (node.aversion + 1) | 0;
     return node;
+  }
+
+  /** Sets the number of the next sequential child. Does nothing if the znode does not exist. */
+  setSequenceCounter(path: string, next: number): void {
+    const node = this.get(path);
+    if (node !== undefined) Object.assign(node, { creations: next, overflow: undefined });
   }
 
   /** Undoes everything done within `change` if it throws. Watches see the changes afterwards, or not at all. */
@@ -99,7 +120,7 @@ export class DataTree {
       this.#undo = undefined;
       const changes = this.#unseen;
       this.#unseen = [];
-      for (const seen of changes) this.#onChange(seen);
+      for (const [seen, usage] of changes) this.#changed(seen, usage);
       return result;
     } catch (error) {
       for (const step of undo.toReversed()) step();
@@ -154,8 +175,13 @@ export class DataTree {
     this.lifetimes.remove(path, node);
   }
 
-  #changed(change: TreeChange): void {
-    if (this.#undo === undefined) this.#onChange(change);
-    else this.#unseen.push(change);
+  #changed(change: TreeChange, usage: Usage): void {
+    if (this.#undo !== undefined) return void this.#unseen.push([change, usage]);
+    this.quotas.record(change.path, usage);
+    this.#onChange(change);
   }
+}
+
+function sizeOf({ data }: Pick<Znode, "data">): number {
+  return data?.length ?? 0;
 }

@@ -13,7 +13,7 @@ export function overdue(tree: DataTree): readonly string[] {
 
 function isOverdue({ lifetime, creations, mtime }: Znode, now: number): boolean {
   // A container that never had a child stays: a client may just have made it for one.
-  if (lifetime.kind === "container") return creations > 0;
+  if (lifetime.kind === "container") return creations !== 0;
   return lifetime.kind === "ttl" && now - Number(mtime) > lifetime.ttlMs;
 }
 

@@ -1,4 +1,5 @@
 import type { Acl, Stat } from "@quorate/protocol";
+import { ChildSet } from "./child-set.ts";
 import type { Lifetime } from "./lifetime.ts";
 
 /** The transaction of a change. */
@@ -6,6 +7,8 @@ export interface Transaction {
   readonly zxid: bigint;
   /** Wall clock, milliseconds since 1970. */
   readonly time: bigint;
+  /** Transactions after this zxid were still in flight when this one was ordered. Default: none was. */
+  readonly committedZxid?: bigint;
 }
 
 export interface ZnodeContent {
@@ -14,7 +17,10 @@ export interface ZnodeContent {
   readonly lifetime: Lifetime;
 }
 
-const none: ReadonlySet<string> = new Set();
+const none = new ChildSet();
+
+/** The highest sequence number. */
+export const maxSequence: number = 2 ** 31 - 1;
 
 /** One znode. Only the tree changes it. */
 export class Znode {
@@ -30,7 +36,9 @@ export class Znode {
   aversion = 0;
   /** Number of children ever created, and so the number of the next sequential one. */
   creations = 0;
-  #children: Set<string> | undefined;
+  /** Past `maxSequence` the counter goes on from -2^31, but only as long as the transaction `zxid` is in flight. */
+  overflow: { readonly next: number; readonly zxid: bigint } | undefined;
+  #children: ChildSet | undefined;
 
   constructor({ data, acl, lifetime }: ZnodeContent, { zxid, time }: Transaction) {
     this.data = data;
@@ -44,12 +52,17 @@ export class Znode {
   }
 
   /** Names, not paths. */
-  get children(): ReadonlySet<string> {
+  get children(): Omit<ChildSet, "add" | "delete"> {
     return this.#children ?? none;
   }
 
+  /** The number of a sequential child that `transaction` creates. */
+  nextSequence({ zxid, committedZxid = zxid - 1n }: Transaction): number {
+    return this.overflow !== undefined && this.overflow.zxid > committedZxid ? this.overflow.next : this.creations;
+  }
+
   addChild(name: string): void {
-    this.#children ??= new Set();
+    this.#children ??= new ChildSet();
     this.#children.add(name);
   }
 

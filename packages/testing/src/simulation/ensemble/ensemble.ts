@@ -1,12 +1,21 @@
 import { InvalidArgumentError } from "@quorate/core";
-import { type EmbeddedServerOptions, resolveServerOptions } from "../../embedded/options.ts";
+import { checkSequenceCounter, type EmbeddedServerOptions, resolveServerOptions } from "../../embedded/options.ts";
+import { ephemeralOverflow } from "../../embedded/sessions/ephemeral-limit.ts";
 import type { Ground } from "../ground.ts";
 import type { Host } from "../time/host.ts";
 import { Member, type Peers } from "./member.ts";
 import { majorityOf } from "./peers.ts";
+import type { Entry } from "./proposal.ts";
+import type { Leader } from "./roles.ts";
 
 /** Range for the time that an election takes, milliseconds. */
 const electionMs = [200, 400] as const;
+
+/** How often an operator checks for a leader while there is none, milliseconds. */
+const operatorPollMs = 100;
+
+/** With eager reaping, the longest time between a change and the next check for empty containers, milliseconds. */
+const eagerReapMs = 50;
 
 /** A server takes the options of the embedded one, but its tick is ZooKeeper's usual one of 2,000 ms by default. */
 export interface EnsembleSettings
@@ -21,6 +30,8 @@ export interface EnsembleSettings
     | "requireSasl"
     | "digestAlgorithm"
     | "superDigest"
+    | "maxRequestBytes"
+    | "enforceQuota"
   > {
   /** Default 3. */
   readonly members?: number;
@@ -34,6 +45,10 @@ export class SimulatedEnsemble {
   readonly #referee: Host;
   #epoch = 0;
   #isElecting = false;
+  /** The zxid of the last committed change. */
+  #lastZxid = 0n;
+  #reapsEagerly = false;
+  #isReapDue = false;
 
   /** @param name the beginning of its members' names */
   constructor(ground: Ground, name: string, { members: size = 3, ...options }: EnsembleSettings) {
@@ -47,6 +62,7 @@ export class SimulatedEnsemble {
       options: resolveServerOptions({ tickTimeMs: 2_000, ...options, listen: false, random: ground.random }),
       looks: () => this.#electSoon(),
       died: (member) => this.#died(member),
+      applied: (member, entry) => this.#applied(member, entry),
     };
     this.members = Array.from({ length: size }, (_, index) => new Member(index + 1, peers));
   }
@@ -105,6 +121,53 @@ export class SimulatedEnsemble {
   heal(): void {
     this.#ground.story.add(() => "all servers can talk to each other");
     this.#silence(() => false);
+  }
+
+  /** Deletes the empty containers and the expired TTL znodes, as soon as there is a leader. */
+  reapContainers(): void {
+    this.#atLeader((leading) => leading.reap());
+  }
+
+  /** While this is on, the leader deletes a container within 50 ms of its last child. A real leader may do that at any moment. */
+  setEagerReaping(isOn: boolean): void {
+    this.#ground.story.add(() => `eager reaping of containers is ${isOn ? "on" : "off"}`);
+    this.#reapsEagerly = isOn;
+    if (isOn) this.reapContainers();
+  }
+
+  /**
+   * Sets the number of the next sequential child of a znode, as soon as there is a leader. Does nothing if the znode does not exist then.
+   *
+   * @throws EmbeddedServerError if `next` is not within 0 to 2^31 - 1
+   */
+  setSequenceCounter(path: string, next: number): void {
+    checkSequenceCounter(next);
+    this.#atLeader((leading) => leading.propose({ kind: "sequence", path, next }));
+  }
+
+  #atLeader(act: (leading: Leader) => void): void {
+    const { leader } = this;
+    const retry = (): void => void this.#referee.after(operatorPollMs, () => this.#atLeader(act));
+    if (leader?.host.isRunning !== true) return retry();
+    leader.host.after(0, () => (leader.role.name === "leading" ? act(leader.role) : retry()));
+  }
+
+  #applied({ state }: Member, { zxid, proposal }: Entry): void {
+    // Other members, and those that replay their logs, apply the same change again.
+    if (zxid <= this.#lastZxid) return;
+    this.#lastZxid = zxid;
+    if (this.#reapsEagerly) this.#reapSoon();
+    const overflow = proposal.kind === "request" ? ephemeralOverflow(state, proposal.sessionId) : undefined;
+    if (overflow !== undefined) this.#ground.watch("the ensemble", () => Promise.reject(overflow));
+  }
+
+  #reapSoon(): void {
+    if (this.#isReapDue) return;
+    this.#isReapDue = true;
+    this.#referee.after(this.#ground.random.between(0, eagerReapMs), () => {
+      this.#isReapDue = false;
+      this.reapContainers();
+    });
   }
 
   #tell(id: number, what: string): void {

@@ -41,9 +41,7 @@ export class Leading implements Leader {
     self.log.promised = epoch;
     this.#expiry = new ExpiryQueue(self.tickTimeMs, (sessionId) => this.propose({ kind: "close", sessionId }));
     this.#every(self.tickTimeMs / 2, () => this.#beat());
-    this.#every(self.containerCheckIntervalMs, () => {
-      if (this.#isActive) for (const path of overdue(self.state.tree)) this.propose({ kind: "reap", path });
-    });
+    this.#every(self.containerCheckIntervalMs, () => this.reap());
   }
 
   get isActive(): boolean {
@@ -53,6 +51,10 @@ export class Leading implements Leader {
   /** Begins. A server on its own needs no votes, so it commits at once. */
   start(): void {
     this.#commit();
+  }
+
+  reap(): void {
+    if (this.#isActive) for (const path of overdue(this.#self.state.tree)) this.propose({ kind: "reap", path });
   }
 
   admit(peer: Peer): void {
@@ -88,7 +90,8 @@ export class Leading implements Leader {
     const { log, host } = this.#self;
     const zxid = (BigInt(this.epoch) << 32n) + BigInt(++this.#counter);
     const err = this.#considered(proposal, ticket);
-    const entry = { zxid, time: BigInt(Math.floor(host.wallMs)), proposal, err, ticket };
+    const committedZxid = this.#self.state.lastZxid;
+    const entry = { zxid, time: BigInt(Math.floor(host.wallMs)), committedZxid, proposal, err, ticket };
     this.#self.tellStory(entry);
     const at = log.length;
     log.append(entry);

@@ -31,6 +31,8 @@ export interface Peers {
   looks(): void;
   /** The others notice it, because its connections close. */
   died(member: Member): void;
+  /** A member has applied a change. */
+  applied(member: Member, entry: Entry): void;
 }
 
 /** One server. Its copy of the znodes comes from the same changes in the same order as every other copy. */
@@ -225,6 +227,7 @@ export class Member implements Self, Authority {
 
   #apply(entry: Entry): void {
     const outcome = apply(this.state, entry);
+    this.#peers.applied(this, entry);
     const { proposal, ticket } = entry;
     if (ticket?.memberId === this.id) {
       const answered = this.#waiting.get(ticket.number);

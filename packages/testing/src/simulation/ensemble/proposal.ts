@@ -18,7 +18,8 @@ export type Proposal =
       readonly request: unknown;
     }
   /** An empty container, or a znode whose time to live is over. */
-  | { readonly kind: "reap"; readonly path: string };
+  | { readonly kind: "reap"; readonly path: string }
+  | { readonly kind: "sequence"; readonly path: string; readonly next: number };
 
 export interface Entry extends Transaction {
   readonly proposal: Proposal;
@@ -59,7 +60,11 @@ function made(state: ServerState, proposal: Proposal, transaction: Transaction):
       return session;
     }
     case "reap":
+      // The path may belong to another znode by now.
+      if (!tree.lifetimes.reapable.has(proposal.path)) return undefined;
       return tree.get(proposal.path)?.children.size === 0 ? tree.delete(proposal.path, transaction) : undefined;
+    case "sequence":
+      return tree.setSequenceCounter(proposal.path, proposal.next);
     case "request": {
       const session = sessions.all.get(proposal.sessionId);
       if (session === undefined) throw refusal(ErrorCode.SESSION_EXPIRED);
@@ -72,6 +77,7 @@ function made(state: ServerState, proposal: Proposal, transaction: Transaction):
 /** Leaves out the data, which may be secret. */
 export function inWords({ proposal, err }: Entry): string {
   if (proposal.kind === "reap") return `${proposal.path} is reaped`;
+  if (proposal.kind === "sequence") return `the sequence counter of ${proposal.path} is set to ${proposal.next}`;
   const session = `session 0x${proposal.sessionId.toString(16)}`;
   if (proposal.kind === "open") return `${session} begins`;
   if (proposal.kind === "close") return `${session} ends`;

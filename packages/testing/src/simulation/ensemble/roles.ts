@@ -56,6 +56,8 @@ export interface Leader {
   lost(peer: Peer): void;
   /** Gives a change its place in the order, and tells the followers. */
   propose(proposal: Proposal, ticket?: Ticket): void;
+  /** Proposes to delete the empty containers and the expired TTL znodes. */
+  reap(): void;
   /** A follower has this much of the log on its disk. */
   acknowledged(peer: Peer, length: number): void;
   /** A follower gives a sign of life, with the sessions whose clients it has heard from, and their timeouts. */

@@ -1,0 +1,25 @@
+import { EmbeddedServerError } from "../errors.ts";
+import type { ServerState } from "../server-state.ts";
+
+/** The header of the transaction, its digest and the length of its list of paths. */
+const overheadBytes = 48;
+
+/**
+ * The transaction that ends a session lists all its ephemeral paths. Servers cannot read one that exceeds `jute.maxbuffer` plus its allowance
+ * (ZOOKEEPER-4306): followers drop out, and no member can load its own log again.
+ *
+ * @returns the error to report if the end of this session would have that effect
+ */
+export function ephemeralOverflow(
+  { rules, tree, maxRequestBytes }: ServerState,
+  sessionId: bigint,
+): EmbeddedServerError | undefined {
+  const bytes = overheadBytes + tree.lifetimes.pathBytesOf(sessionId);
+  const limit = maxRequestBytes + Math.max(maxRequestBytes, 1024);
+  if (!rules.closeListsEphemerals || bytes <= limit) return undefined;
+  const { size } = tree.lifetimes.ephemeralsOf(sessionId);
+  return new EmbeddedServerError(
+    `session 0x${sessionId.toString(16)} owns ${size} ephemeral znodes: the transaction that ends it takes ${bytes} bytes, ` +
+      `and more than ${limit} bytes destroy a real ensemble (ZOOKEEPER-4306)`,
+  );
+}
