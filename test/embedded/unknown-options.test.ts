@@ -1,5 +1,5 @@
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import { type Client, connect, openAcl } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
@@ -90,4 +90,99 @@ test("one object of options goes through all the calls that a program passes it 
     return Buffer.from((await client.get("/shared/data", options)).data ?? []).toString();
   }, options);
   expect(result).toBe("2");
+});
+
+const forms: Readonly<Record<string, (name: string, value: unknown) => object>> = {
+  "an own property": (name, value) => ({ [name]: value, timeoutMs: 30_000 }),
+  "an inherited property": (name, value) => Object.create({ timeoutMs: 30_000, [name]: value }),
+  "a getter of a class": (name, value) =>
+    new (class {
+      readonly timeoutMs = 30_000;
+      get [name](): unknown {
+        return value;
+      }
+    })(),
+};
+
+const safetyCalls: readonly (readonly [
+  call: string,
+  name: string,
+  value: unknown,
+  run: (options: never) => unknown,
+])[] = [
+  ["client.set()", "ifVersion", 0, (options) => client.set(path, "", options)],
+  ["client.set()", "acl", openAcl, (options) => client.set(path, "", options)],
+  ["client.set()", "mode", "ephemeral", (options) => client.set(path, "", options)],
+  ["client.set()", "with", () => {}, (options) => client.set(path, "", options)],
+  ["client.delete()", "ifVersion", 0, (options) => client.delete(path, options)],
+  ["client.setAcl()", "ifVersion", 0, (options) => client.setAcl(path, openAcl, options)],
+  ["client.create()", "version", 0, (options) => client.create(path, "", options)],
+  ["client.get()", "quorum", true, (options) => client.get(path, options)],
+  ["transaction.set()", "ifVersion", 0, (options) => client.transaction().set(path, "", options)],
+  ["transaction.commit()", "version", 0, (options) => client.transaction().create(path).commit(options)],
+  ["counter.set()", "version", 0, (options) => new AtomicCounter(client, path).set(1, options)],
+  ["value.set()", "ifVersion", 0, (options) => new SharedValue(client, path).set(1, options)],
+  ["value.update()", "version", 0, (options) => new SharedValue(client, path, { initial: 0 }).update(() => 1, options)],
+  ["barrier.set()", "mode", "ephemeral", (options) => new Barrier(client, path).set(options)],
+  ["barrier.remove()", "version", 0, (options) => new Barrier(client, path).remove(options)],
+  ["mutex.acquire()", "ttlMs", 1_000, (options) => new Mutex(client, path).acquire(options)],
+  ["queue.put()", "acl", openAcl, (options) => new Queue(client, path).put(1, options)],
+  ["queue.put()", "with", () => {}, (options) => new Queue(client, path).put(1, options)],
+];
+
+test.each(safetyCalls)("%s rejects the safety option %s instead of ignoring it", async (_, name, value, run) => {
+  for (const [form, optionsWith] of Object.entries(forms)) {
+    const calling = async (): Promise<unknown> => run(optionsWith(name, value) as never);
+    const message = expect.stringContaining(`has no option "${name}"`);
+    await expect(calling(), form).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message });
+  }
+  expect(await client.exists(path)).toBeUndefined();
+});
+
+test("increment() rejects id, which would not make it idempotent", async () => {
+  const options = { id: "request-1", timeoutMs: 30_000 };
+  await expect(new AtomicCounter(client, path).increment(options)).rejects.toThrow('has no option "id"');
+});
+
+test.each(Object.entries(forms))("set() applies a version that is %s", async (_, optionsWith) => {
+  const value = new SharedValue(client, "/versioned");
+  await value.set(1);
+  const stale = optionsWith("version", 99);
+  await expect(client.set(value.path, "2", stale)).rejects.toMatchObject({ code: "BAD_VERSION" });
+  await expect(value.set(2, stale)).rejects.toMatchObject({ code: "BAD_VERSION" });
+});
+
+test("reads and locks accept the options of a write, and delete() accepts those of create()", async () => {
+  const creating = { timeoutMs: 30_000, acl: openAcl, mode: "ephemeral" } as const;
+  const writing = { timeoutMs: 30_000, version: 0 };
+  await client.create("/passed-on", "1", creating);
+  await client.get("/passed-on", creating);
+  await client.exists("/passed-on", writing);
+  await new Mutex(client, "/passed-on-lock").run(() => client.set("/passed-on", "2", writing), writing);
+  await client.delete("/passed-on", creating);
+  expect(await client.exists("/passed-on")).toBeUndefined();
+});
+
+test("set() accepts the options object that create() has used, but never one with another write's condition", async () => {
+  const creating = { timeoutMs: 30_000, acl: openAcl };
+  await client.create("/used", "1", creating);
+  await client.set("/used", "2", creating);
+  const writing = { timeoutMs: 30_000, version: 1 };
+  await client.set("/used", "3", writing);
+  const counter = new AtomicCounter(client, "/used", { layout: "text" });
+  await expect(counter.set(4, writing)).rejects.toThrow('has no option "version"');
+});
+
+test("a fetch Request serves as options although it has a mode", async () => {
+  await client.create("/request");
+  const stat = await client.set("/request", "1", new Request("http://localhost/"));
+  expect(stat.version).toBe(1);
+});
+
+test("sync() and countDown() use the inherited signal of an AbortController", async () => {
+  const controller = new AbortController();
+  controller.abort();
+  await expect(client.sync("/", controller)).rejects.toMatchObject({ code: "ABORTED" });
+  const latch = new CountDownLatch(client, path, { count: 1 });
+  await expect(latch.countDown(controller)).rejects.toMatchObject({ code: "ABORTED" });
 });

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from "./errors/client-errors.ts";
+import { ignorableOptions, safetyOptions } from "./foreign-options.ts";
 
 interface Subject {
   readonly op: string;
@@ -17,25 +18,16 @@ export interface OptionNames<Options extends object> {
 /** The compiler refuses a table that lacks an option or has one too many. */
 type NameTable<Options extends object> = { readonly [Name in keyof Options]-?: true };
 
-/** The options of all calls that take a `signal` or `timeoutMs`. */
-const passedOn = new Set<string>();
-
-function note(names: object): void {
-  if ("signal" in names || "timeoutMs" in names) for (const name in names) passedOn.add(name);
-}
-
 /** The options of a constructor, or of another one-time setup. */
 export function settings<Options extends object>(names: NameTable<Options>): OptionNames<Options> {
-  note(names);
   return { names, isBounded: false, isShared: false };
 }
 
 /**
  * The options of a call with bounds. Programs make one object of options and pass it on from call to call, so a call with a bound also accepts the
- * options of other calls.
+ * options of other calls, except safety options that it would have to ignore: see `foreign-options.ts`.
  */
 export function callOptions<Options extends object>(names: NameTable<Options>): OptionNames<Options> {
-  note(names);
   return { names, isBounded: "signal" in names && "timeoutMs" in names, isShared: true };
 }
 
@@ -49,17 +41,41 @@ export const boundNames: OptionNames<{ readonly signal?: unknown; readonly timeo
 export const followNames: OptionNames<{ readonly signal?: unknown }> = callOptions({ signal: true });
 
 /**
- * Checks options for callers without a type checker. It accepts undefined values, and instances of classes: their fields serve purposes of their own.
+ * Checks options for callers without a type checker. It accepts undefined values. Inherited properties and the fields of class instances have purposes
+ * of their own, so it checks them only for safety options such as `version`.
  *
  * @throws InvalidArgumentError if the options are not an object, and on an option that the call does not have
  */
 export function checkOptions(options: object, known: OptionNames<object>, subject: Subject): void {
   checkObject(options, subject);
+  if (!isPlain(options)) {
+    checkInstance(options, known, subject);
+    return;
+  }
   for (const name in options) {
     // Nearly every read passes here, and this line is several times as quick as the table.
     if (known.isBounded && (name === "signal" || name === "timeoutMs")) continue;
-    if ((known.names as Readonly<Record<string, unknown>>)[name] !== true) checkUnknown(options, name, known, subject);
+    if ((known.names as Fields)[name] !== true) checkForeign(options, name, known, subject);
+    else if (isRemembered(options, name)) usedOptions.set(options, [...(usedOptions.get(options) ?? []), name]);
   }
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * For each options object with a bound, the options that a call has used. They have had their effect, so later calls accept that object: `set()` after
+ * `create()` with its `acl`, or the client's calls within a custom recipe. This never applies to the condition of a write.
+ */
+const usedOptions = new WeakMap<object, readonly string[]>();
+
+function isRemembered(options: object, name: string): boolean {
+  const { signal, timeoutMs } = options as Fields;
+  if ((signal ?? timeoutMs) === undefined || ignorableOptions.has(name)) return false;
+  return safetyOptions.get(name)?.isCondition !== true && !wasUsed(options, name);
+}
+
+function wasUsed(options: object, name: string): boolean {
+  return usedOptions.get(options)?.includes(name) === true;
 }
 
 /**
@@ -73,20 +89,34 @@ export function checkObject(options: unknown, subject: Subject): void {
   );
 }
 
-function checkUnknown(options: object, name: string, known: OptionNames<object>, { op, path }: Subject): void {
-  const isGiven = Object.hasOwn(options, name) && (options as Readonly<Record<string, unknown>>)[name] !== undefined;
-  if (!isGiven || isInstance(options)) return;
-  if (known.isShared && passedOn.has(name) && (known === boundNames || hasBound(options, known))) return;
+function checkForeign(options: object, name: string, known: OptionNames<object>, subject: Subject): void {
+  if ((options as Fields)[name] === undefined) return;
+  const safety = safetyOptions.get(name);
+  if (safety === undefined && !Object.hasOwn(options, name)) return;
+  const isIgnorable = ignorableOptions.has(name) || safety?.isIrrelevantTo(subject.op) || wasUsed(options, name);
+  if (isIgnorable && known.isShared && (known === boundNames || hasBound(options, known))) return;
+  throw unknownOption(name, known, subject);
+}
+
+/** Reads each safety option by name, because `for...in` skips the getters of a class. */
+function checkInstance(options: object, known: OptionNames<object>, subject: Subject): void {
+  for (const [name, { matches, isIrrelevantTo }] of safetyOptions) {
+    if (name in known.names || isIrrelevantTo(subject.op)) continue;
+    if (matches((options as Fields)[name])) throw unknownOption(name, known, subject);
+  }
+}
+
+function unknownOption(name: string, known: OptionNames<object>, { op, path }: Subject): InvalidArgumentError {
   const names = Object.keys(known.names);
   const nearest = nearestName(name, names);
   const help = nearest === undefined ? `it takes ${names.join(", ")}` : `did you mean ${nearest}?`;
-  throw new InvalidArgumentError(`${op} has no option ${shown(name)}: ${help}`, { op, path });
+  return new InvalidArgumentError(`${op} has no option ${shown(name)}: ${help}`, { op, path });
 }
 
 /** Checks the prototype, not the constructor: plain objects may come from another realm. */
-function isInstance(options: object): boolean {
+function isPlain(options: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(options);
-  return prototype !== null && Object.getPrototypeOf(prototype) !== null;
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 /** Whether the options hold a bound that the call takes. */

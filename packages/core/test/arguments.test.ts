@@ -13,8 +13,6 @@ const setUp: OptionNames<{ readonly signal?: AbortSignal; readonly connectTimeou
   connectTimeoutMs: true,
   signal: true,
 });
-// What another call takes.
-callOptions<{ readonly signal?: AbortSignal; readonly owner?: string }>({ signal: true, owner: true });
 
 const { signal } = new AbortController();
 
@@ -67,5 +65,19 @@ describe("what is refused", () => {
     expect(check(options, known)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/a", message: expect.stringContaining(message) }),
     );
+  });
+});
+
+describe("the options of a custom recipe", () => {
+  const recipeNames = callOptions<{ signal?: AbortSignal; flavour?: string }>({ signal: true, flavour: true });
+
+  it("do not become valid for other calls when the recipe is defined", () => {
+    expect(check({ signal, flavour: "mint" }, ownNames)).toThrow('has no option "flavour"');
+  });
+
+  it("can be passed on by the recipe that accepted them", () => {
+    const options = { signal, flavour: "mint" };
+    check(options, recipeNames)();
+    expect(check(options, ownNames)).not.toThrow();
   });
 });

@@ -106,13 +106,13 @@ export class CountDownLatch {
   async countDown(options: CountDownOptions = {}): Promise<CountDown> {
     const subject = { op: "countDown", path: this.path };
     checkOptions(options, countDownOptions, subject);
-    const { id = systemRandom.uuid(), ...bounds } = options;
+    const { id = systemRandom.uuid() } = options;
     if (typeof id !== "string" || id === "" || id.includes("/")) {
       throw new InvalidArgumentError(`id ${JSON.stringify(id)} is not one component of a path`, subject);
     }
     const child = joinPath(this.path, id);
     validatePath(child, "countDown");
-    return within(bounds, subject, async (inner) => {
+    return within(options, subject, async (inner) => {
       const repeated = await this.#countOnce(child, inner);
       return { count: (await inAnySession(() => this.#state(inner))).count, repeated };
     });

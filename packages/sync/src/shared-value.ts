@@ -92,10 +92,10 @@ export class SharedValue<Value = unknown, Input = Value> {
   async set(value: Input, options: SharedSetOptions = {}): Promise<SharedVersion<Value>> {
     const subject = { op: "set", path: this.path };
     checkOptions(options, setOptions, subject);
-    const { version, ...bounds } = options;
+    const { version, signal, timeoutMs } = options;
     checkVersion(version, this.path);
     const isMeant = (node: Znode | undefined): boolean => version === undefined || stampOf(node).version === version;
-    return this.#typed.change("set", bounds, async (write, inner, overtaken) => {
+    return this.#typed.change("set", { signal, timeoutMs }, async (write, inner, overtaken) => {
       const { data, value: stored } = await this.#typed.written(value, "set");
       let base = overtaken === 0 ? await this.#read(inner) : await this.#newest(inner);
       // The connected server may lag behind the one that returned the version.
@@ -163,7 +163,7 @@ export class SharedValue<Value = unknown, Input = Value> {
    */
   watch(options: SharedWatchOptions = {}): AsyncIterableIterator<SharedState<Value>, void, undefined> {
     checkOptions(options, boundNames, { op: "watch", path: this.path });
-    return stoppable(options.signal, (signal) => this.#watch({ ...options, signal }));
+    return stoppable(options.signal, (signal) => this.#watch({ signal, timeoutMs: options.timeoutMs }));
   }
 
   async *#watch(

@@ -227,14 +227,14 @@ export abstract class ZnodeOperations implements BasicOperations {
   async sync(path: string, options: SyncOptions = {}): Promise<void> {
     validatePath(path, "sync");
     checkOptions(options, syncOptions, { op: "sync", path });
-    const { quorum, ...bounds } = options;
+    const { quorum, signal, timeoutMs } = options;
     const { caller } = this;
     const onServer = caller.chroot.toServer(path);
     if (checkedFlag("quorum", quorum, { op: "sync", path })) {
-      const inner = { ...bounds, [subject]: { op: "sync", path } };
+      const inner = { signal, timeoutMs, [subject]: { op: "sync", path } };
       return quorumSync((operation) => caller.call(operation, "read", inner), onServer, caller.random.uuid());
     }
-    await caller.call({ op: "sync", path: onServer }, "read", bounds);
+    await caller.call({ op: "sync", path: onServer }, "read", options);
   }
 
   /** Collects several writes that apply as one: all or none. */

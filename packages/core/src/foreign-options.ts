@@ -1,0 +1,74 @@
+/**
+ * The options of other calls that a call may ignore. Programs pass one options object from call to call for its `signal` and `timeoutMs`. The lists
+ * are fixed, so validation does not depend on which packages a program imports.
+ */
+
+/** Options that any call can ignore without harm. */
+export const ignorableOptions: ReadonlySet<string> = words(`
+  signal timeoutMs
+  connectTimeoutMs sessionTimeoutMs operationTimeoutMs attemptTimeoutMs sessionMarginMs waitForSession tls auth readOnly followEnsemble retry
+  maxRequestBytes driver logger random
+  parents recursive data maxDepth watchAt unreadable bufferSize joining leaving members check intervalMs
+  owner onRevoke permits graceMs priority delayMs limit
+  codec schema default snapshotFile snapshotAfterMs history author path allowChanges after
+  name address port sslPort payload uriSpec enabled serviceType registrationTimeUTC springCloud strategy filter ejection atLeast
+  suffix names keyOf isFailure attempts dispatcher
+  nodes observers provider tickTimeMs initLimit syncLimit image zookeeperHome config systemProperties files labels startTimeoutMs
+`);
+
+/** An option whose caller relies on a condition or a protection. A call that does not take it rejects it, unless it cannot matter to that call. */
+export interface SafetyOption {
+  /** Whether the option cannot matter to the call with this `op`. */
+  readonly isIrrelevantTo: (op: string) => boolean;
+  /** Whether a field of a class instance holds this option. Such a field may have another purpose, like the `mode` of a fetch `Request`. */
+  readonly matches: (value: unknown) => boolean;
+  /** Whether it is the condition of a write. Each write has to apply a condition itself, even if an earlier call has used the same options object. */
+  readonly isCondition?: true;
+}
+
+/** Calls that store nothing for their caller. */
+const reads = words(`
+  get exists children getAcl ephemerals countDescendants whoAmI sync whenConnected addAuth ensembleConfig states watch cache changes open close
+  holder queue leader participants observe members owners watchAlive history next services discover waitFor count isSet wait size stats list
+  inspect updates tree znode search configVersions ready
+`);
+
+/** Calls that wait for a lease. They do not replace existing data. */
+const acquisitions = words("acquire tryAcquire run lead terms enter leave take consume");
+
+const deletions = words("delete remove");
+const plainWrites = words("create set setAcl delete transaction");
+
+/** Calls that have an effect again when they are repeated: their caller could take `id` for an idempotency key. */
+const accumulations = words("put add subtract increment decrement");
+
+const isNumber = (value: unknown): boolean => typeof value === "number";
+const isTrue = (value: unknown): boolean => value === true;
+const isCreateMode = (value: unknown): boolean =>
+  typeof value === "string" && /^(?:persistent|ephemeral|container)/.test(value);
+
+function writeCondition(matches: SafetyOption["matches"]): SafetyOption {
+  return { isIrrelevantTo: (op) => reads.has(op) || acquisitions.has(op), matches, isCondition: true };
+}
+
+function znodeProperty(matches: SafetyOption["matches"]): SafetyOption {
+  return { isIrrelevantTo: (op) => reads.has(op) || deletions.has(op), matches };
+}
+
+export const safetyOptions: ReadonlyMap<string, SafetyOption> = new Map([
+  ["version", writeCondition(isNumber)],
+  ["ifVersion", writeCondition(isNumber)],
+  ["fromConfig", writeCondition((value) => typeof value === "bigint")],
+  ["with", writeCondition((value) => typeof value === "function")],
+  ["acl", znodeProperty(Array.isArray)],
+  ["mode", znodeProperty(isCreateMode)],
+  ["ttlMs", znodeProperty(isNumber)],
+  ["protected", znodeProperty(isTrue)],
+  ["healthCheck", znodeProperty(() => false)],
+  ["quorum", { isIrrelevantTo: (op) => plainWrites.has(op), matches: isTrue }],
+  ["id", { isIrrelevantTo: (op) => !accumulations.has(op), matches: () => false }],
+]);
+
+function words(list: string): ReadonlySet<string> {
+  return new Set(list.trim().split(/\s+/));
+}
