@@ -19,6 +19,8 @@ export interface Authority {
   readonly mode: string;
   /** Whether anybody can decide. If not, the server turns clients away. */
   readonly isServing: boolean;
+  /** The zxid that the server counts as reached without any transaction: for a leader, the start of its epoch. */
+  readonly initialZxid: bigint;
   openSession(timeoutMs: number, opened: (session: Session) => void): void;
   /** Undefined: the session has ended, or its password differs. */
   resumeSession(claim: Claim, resumed: (session: Session | undefined) => void): void;

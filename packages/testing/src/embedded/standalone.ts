@@ -10,6 +10,7 @@ import type { Transaction } from "./tree/znode.ts";
 /** A server that decides by itself. */
 export class Standalone implements Authority {
   readonly mode = "standalone";
+  readonly initialZxid = 0n;
   readonly #state: ServerState;
   readonly #conditions: Conditions;
   /** The last zxid before this turn. Requests that arrive in one turn count as in flight together. */

@@ -17,3 +17,11 @@ export interface Ground {
   /** Calls an action. If it fails, the run fails. */
   watch(name: string, action: () => unknown, isWanted?: () => boolean): void;
 }
+
+/** The parts of a world that faults use. */
+export interface Stage extends Ground {
+  /** Runs an action outside of all processes, after this many milliseconds. */
+  later(delayMs: number, action: () => void): void;
+  /** @returns a function that ends the period */
+  beginQuietPeriod(): () => void;
+}

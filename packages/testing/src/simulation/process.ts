@@ -1,14 +1,18 @@
-import type { Ground } from "./ground.ts";
-import type { Host } from "./time/host.ts";
+import type { Stage } from "./ground.ts";
+import { type Duration, millisecondsOf } from "./time/duration.ts";
+import { checkClockOffset, type Host } from "./time/host.ts";
 
 /** A program of yours on a machine of its own. */
 export class SimulatedProcess {
   readonly name: string;
-  readonly #ground: Ground;
+  readonly #ground: Stage;
   readonly #main: () => unknown;
   #host: Host;
+  #clockOffsetMs = 0;
+  /** Identifies the crash loop in progress. */
+  #crashLoop: symbol | undefined;
 
-  constructor(ground: Ground, name: string, main: () => unknown) {
+  constructor(ground: Stage, name: string, main: () => unknown) {
     this.name = name;
     this.#ground = ground;
     this.#main = main;
@@ -60,12 +64,44 @@ export class SimulatedProcess {
     this.#host.setClockRate(rate);
   }
 
+  /** Steps the machine's wall clock to this far ahead of the true time; 0 corrects it. The offset survives restarts and changes no timer. */
+  setClockOffset(offsetMs: number): void {
+    checkClockOffset(offsetMs);
+    this.#tell(`has a wall clock that is off by ${offsetMs} ms`);
+    this.#clockOffsetMs = offsetMs;
+    this.#host.clockOffsetMs = offsetMs;
+  }
+
+  /**
+   * Kills and restarts the program now, and again after each `uptime`, until `stopCrashLoop()`. Its old sessions live until they time out.
+   *
+   * @throws RangeError unless `uptime` is positive
+   */
+  startCrashLoop(uptime: Duration = "1s"): void {
+    const uptimeMs = millisecondsOf(uptime);
+    if (uptimeMs === 0) throw new RangeError("uptime must be positive, got 0");
+    const loop = Symbol();
+    this.#crashLoop = loop;
+    const crash = (): void => {
+      if (this.#crashLoop !== loop) return;
+      this.restart();
+      this.#ground.later(uptimeMs, crash);
+    };
+    crash();
+  }
+
+  /** Lets the program's last start run on. */
+  stopCrashLoop(): void {
+    this.#crashLoop = undefined;
+  }
+
   #tell(what: string): void {
     this.#ground.story.add(() => `${this.name} ${what}`);
   }
 
   #start(): Host {
     const host = this.#ground.host(this.name);
+    host.clockOffsetMs = this.#clockOffsetMs;
     host.onDeath(() => this.#ground.network.breakConnections(host));
     host.after(0, () => {
       this.#ground.watch(this.name, this.#main, () => host.isAlive);

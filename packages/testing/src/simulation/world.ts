@@ -1,8 +1,9 @@
 import type { Transport } from "@quorate/core";
 import { type EnsembleSettings, SimulatedEnsemble } from "./ensemble/ensemble.ts";
-import { type Course, drawFaults, type FaultOptions, type Stage } from "./faults/draw-faults.ts";
+import { type Course, drawFaults, type FaultOptions, type FaultTargets } from "./faults/draw-faults.ts";
 import { Network } from "./network/network.ts";
 import { SimulatedProcess } from "./process.ts";
+import { QuietPeriods } from "./quiet-periods.ts";
 import { SeededRandom } from "./random.ts";
 import { Story } from "./story.ts";
 import { type Duration, millisecondsOf } from "./time/duration.ts";
@@ -19,8 +20,16 @@ export interface World {
   ensemble(options?: EnsembleSettings): SimulatedEnsemble;
   /** Runs `main` as a process on a machine of its own. If it throws or rejects, the run fails. */
   process(name: string, main: () => unknown): SimulatedProcess;
-  /** From now on servers, processes and the network between them fail, as the seed decides. */
+  /**
+   * From now on servers, processes and the network between them fail, as the seed decides.
+   *
+   * @throws InvalidArgumentError on an unknown kind or an invalid path
+   */
   faults(options?: FaultOptions): void;
+  /** Starts a quiet period: `waitWhileQuiet()` blocks, and at the end the servers delete their empty containers. */
+  quiet(duration: Duration): void;
+  /** Resolves when no quiet period is in progress. Await it wherever your simulation generates load. */
+  waitWhileQuiet(): Promise<void>;
   /** Runs an action at a time of this world. */
   at(time: Duration, action: () => unknown): void;
   /** Resolves when this much time of this world has passed. */
@@ -30,7 +39,10 @@ export interface World {
 /** After this many occurrences, everything else that goes on in this process gets its chance. */
 const occurrencesInARow = 64;
 
-export class SimulatedWorld implements World, Stage, Surroundings {
+/** The time that healthy servers need to delete their empty containers, milliseconds. */
+const reapMs = 10;
+
+export class SimulatedWorld implements World, FaultTargets, Surroundings {
   readonly course: Course;
   readonly random: SeededRandom;
   readonly network: Network;
@@ -44,6 +56,7 @@ export class SimulatedWorld implements World, Stage, Surroundings {
   readonly #outside: Host;
   readonly #following: (() => void)[] = [];
   readonly soon = (run: () => void): void => void this.#following.push(run);
+  readonly #quietPeriods = new QuietPeriods();
   #lastHostId = 0;
   #failure: { readonly error: unknown } | undefined;
   #isOver = false;
@@ -91,6 +104,24 @@ export class SimulatedWorld implements World, Stage, Surroundings {
 
   faults(options: FaultOptions = {}): void {
     drawFaults(this, options);
+  }
+
+  quiet(duration: Duration): void {
+    this.later(millisecondsOf(duration), this.beginQuietPeriod());
+  }
+
+  waitWhileQuiet(): Promise<void> {
+    return this.#quietPeriods.wait(this.current);
+  }
+
+  beginQuietPeriod(): () => void {
+    this.story.add(() => "a quiet period begins");
+    const end = this.#quietPeriods.begin();
+    return () => {
+      this.story.add(() => "a quiet period ends");
+      for (const ensemble of this.ensembles) ensemble.reapContainers();
+      this.later(reapMs, end);
+    };
   }
 
   at(time: Duration, action: () => unknown): void {

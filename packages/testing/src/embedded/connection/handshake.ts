@@ -27,7 +27,7 @@ export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handsha
     !authority.isServing ||
     (conditions.isReadOnly && !request.readOnly) ||
     // The client knows more than this server does.
-    request.lastZxidSeen > state.lastZxid ||
+    (request.lastZxidSeen > state.lastZxid && request.lastZxidSeen > authority.initialZxid) ||
     // A read-only server knows only sessions of its own.
     (conditions.isReadOnly && session?.isLocal === false);
   if (isRefused) return shaken({ kind: "refused" });

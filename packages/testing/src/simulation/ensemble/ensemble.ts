@@ -2,10 +2,12 @@ import { InvalidArgumentError } from "@quorate/core";
 import { checkSequenceCounter, type EmbeddedServerOptions, resolveServerOptions } from "../../embedded/options.ts";
 import { ephemeralOverflow } from "../../embedded/sessions/ephemeral-limit.ts";
 import type { Ground } from "../ground.ts";
-import type { Host } from "../time/host.ts";
+import { type Duration, millisecondsOf } from "../time/duration.ts";
+import { checkClockOffset, type Host } from "../time/host.ts";
+import { type Commit, type EnsembleSnapshot, History } from "./history.ts";
 import { Member, type Peers } from "./member.ts";
 import { majorityOf } from "./peers.ts";
-import type { Entry } from "./proposal.ts";
+import { checkDeletable, type Entry } from "./proposal.ts";
 import type { Leader } from "./roles.ts";
 
 /** Range for the time that an election takes, milliseconds. */
@@ -45,8 +47,7 @@ export class SimulatedEnsemble {
   readonly #referee: Host;
   #epoch = 0;
   #isElecting = false;
-  /** The zxid of the last committed change. */
-  #lastZxid = 0n;
+  readonly #history = new History(() => this.#ground.now);
   #reapsEagerly = false;
   #isReapDue = false;
 
@@ -145,6 +146,51 @@ export class SimulatedEnsemble {
     this.#atLeader((leading) => leading.propose({ kind: "sequence", path, next }));
   }
 
+  /**
+   * Deletes a znode and all its descendants in one transaction, as an operator who ignores ACLs, as soon as there is a leader. A leader that
+   * fails at that moment may lose the transaction: `onCommit()` reports whether it happened.
+   *
+   * @throws InvalidArgumentError for the root, a path in `/zookeeper`, or an invalid path
+   */
+  delete(path: string): void {
+    checkDeletable(path);
+    this.#atLeader((leading) => leading.propose({ kind: "delete", path }));
+  }
+
+  /** Takes a backup of the committed data, as it is now or as it was `ago`. */
+  snapshot({ ago = 0 }: { readonly ago?: Duration } = {}): EnsembleSnapshot {
+    return this.#history.snapshot(this.#ground.now - millisecondsOf(ago));
+  }
+
+  /**
+   * Stops all members, replaces their data by a backup, and starts them. The sessions of the backup return with their ephemeral znodes, and
+   * later sessions are unknown. The next epoch is the one after the backup's: if there was an election in between, zxids go back and repeat.
+   *
+   * @throws RangeError if this ensemble did not take the snapshot
+   */
+  restore(snapshot: EnsembleSnapshot): void {
+    this.#history.restore(snapshot, (entries) => {
+      this.#ground.story.add(() => `an operator restores the backup of ${(snapshot.takenAt / 1000).toFixed(3)} s`);
+      for (const member of this.members) member.kill();
+      for (const member of this.members) member.restore(entries);
+      this.#epoch = this.member(1).log.epoch;
+      for (const member of this.members) member.start();
+      return this.member(1).state;
+    });
+  }
+
+  /** Steps a member's wall clock to this far ahead of the true time; 0 corrects it. The leader's clock sets `ctime` and `mtime`. */
+  setClockOffset(id: number, offsetMs: number): void {
+    checkClockOffset(offsetMs);
+    this.#tell(id, `has a wall clock that is off by ${offsetMs} ms`);
+    this.member(id).setClockOffset(offsetMs);
+  }
+
+  /** Calls `listener` after each change of the data, before any client learns of it. If it throws, the run fails. It must be synchronous. */
+  onCommit(listener: (commit: Commit) => void): void {
+    this.#history.listen(listener);
+  }
+
   #atLeader(act: (leading: Leader) => void): void {
     const { leader } = this;
     const retry = (): void => void this.#referee.after(operatorPollMs, () => this.#atLeader(act));
@@ -152,10 +198,9 @@ export class SimulatedEnsemble {
     leader.host.after(0, () => (leader.role.name === "leading" ? act(leader.role) : retry()));
   }
 
-  #applied({ state }: Member, { zxid, proposal }: Entry): void {
-    // Other members, and those that replay their logs, apply the same change again.
-    if (zxid <= this.#lastZxid) return;
-    this.#lastZxid = zxid;
+  #applied({ state }: Member, entry: Entry): void {
+    if (!this.#history.add(entry, state)) return;
+    const { proposal } = entry;
     if (this.#reapsEagerly) this.#reapSoon();
     const overflow = proposal.kind === "request" ? ephemeralOverflow(state, proposal.sessionId) : undefined;
     if (overflow !== undefined) this.#ground.watch("the ensemble", () => Promise.reject(overflow));

@@ -38,6 +38,15 @@ export class Log {
     return { from, entries: this.#entries.slice(from) };
   }
 
+  /** Replaces the whole log by that of a backup. */
+  restore(entries: readonly Entry[]): void {
+    this.#entries.length = 0;
+    for (const entry of entries) this.append(entry);
+    this.committed = entries.length;
+    this.epoch = Number(this.lastZxid >> 32n);
+    this.promised = this.epoch;
+  }
+
   /** Drops the entries that only this member had been told of, and takes the leader's instead. */
   replace(from: number, entries: readonly Entry[]): void {
     if (from < this.committed) throw new Error("a change that a majority had would be lost: the simulation is wrong");

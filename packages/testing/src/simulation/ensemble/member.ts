@@ -49,6 +49,7 @@ export class Member implements Self, Authority {
   readonly #waiting = new Map<number, (outcome: Outcome) => void>();
   #tickets = 0;
   #sessions = 0;
+  #clockOffsetMs = 0;
   /**
    * Whether this member keeps the connections of sessions that expire, and goes on answering reads and heartbeats over them. Real servers rarely do so:
    * when a client resumes its session while its last connection closes, they may forget which connection serves the session.
@@ -91,12 +92,27 @@ export class Member implements Self, Authority {
     return this.#role.isActive;
   }
 
+  get initialZxid(): bigint {
+    return this.#role.name === "leading" ? BigInt(this.#role.epoch) << 32n : 0n;
+  }
+
   kill(): void {
     this.#host.kill();
   }
 
   start(): void {
     if (!this.#host.isAlive) this.#host = this.#boot();
+  }
+
+  /** Replaces the data on the disk of a member that is down. */
+  restore(entries: readonly Entry[]): void {
+    this.log.restore(entries);
+    this.#replay();
+  }
+
+  setClockOffset(offsetMs: number): void {
+    this.#clockOffsetMs = offsetMs;
+    this.#host.clockOffsetMs = offsetMs;
   }
 
   /** The member applies the next change that a client makes here, and breaks the connection before the answer. */
@@ -239,16 +255,22 @@ export class Member implements Self, Authority {
       (outcome.reply as Session | undefined)?.connection?.drop("expired");
   }
 
+  /** Rebuilds the state in memory from the log. */
+  #replay(): void {
+    this.#core = new ServerCore(this.#peers.options, this, this.#peers.ground.soon);
+    this.#applied = 0;
+    this.commit(0);
+  }
+
   #boot(): Host {
     const { ground } = this.#peers;
     const host = ground.host(this.name, "server");
+    host.clockOffsetMs = this.#clockOffsetMs;
     host.onDeath(() => {
       this.#take(looking());
       this.#waiting.clear();
       ground.network.breakConnections(host);
-      this.#core = new ServerCore(this.#peers.options, this, ground.soon);
-      this.#applied = 0;
-      this.commit(0);
+      this.#replay();
       this.#peers.died(this);
     });
     ground.network.listen(this.name, host, (stream) => this.#core.accept(stream));

@@ -1,9 +1,12 @@
+import { InvalidArgumentError } from "@quorate/core";
 import { ErrorCode, errorName, type Id } from "@quorate/protocol";
 import type { Command } from "../../embedded/requests/commands.ts";
 import { type Outcome, outcomeOf } from "../../embedded/requests/outcome.ts";
 import { pathsOf } from "../../embedded/requests/paths-of.ts";
 import { refusal } from "../../embedded/requests/refusal.ts";
 import type { ServerState } from "../../embedded/server-state.ts";
+import { isValidPath } from "../../embedded/tree/paths.ts";
+import { walk } from "../../embedded/tree/walk.ts";
 import type { Transaction } from "../../embedded/tree/znode.ts";
 
 /** A change that gets its place in the order from the leader. Every member applies it to the same state, with the same result. */
@@ -19,6 +22,8 @@ export type Proposal =
     }
   /** An empty container, or a znode whose time to live is over. */
   | { readonly kind: "reap"; readonly path: string }
+  /** An operator deletes a znode with all its descendants. */
+  | { readonly kind: "delete"; readonly path: string }
   | { readonly kind: "sequence"; readonly path: string; readonly next: number };
 
 export interface Entry extends Transaction {
@@ -32,6 +37,12 @@ export interface Entry extends Transaction {
 export interface Ticket {
   readonly memberId: number;
   readonly number: number;
+}
+
+/** @throws InvalidArgumentError unless an operator may delete the path */
+export function checkDeletable(path: string): void {
+  if (isValidPath(path) && path !== "/" && !`${path}/`.startsWith("/zookeeper/")) return;
+  throw new InvalidArgumentError(`path must name a znode below the root and outside of /zookeeper, got ${path}`);
 }
 
 /** Only reads leave watches, so a change needs no watcher. */
@@ -63,6 +74,9 @@ function made(state: ServerState, proposal: Proposal, transaction: Transaction):
       // The path may belong to another znode by now.
       if (!tree.lifetimes.reapable.has(proposal.path)) return undefined;
       return tree.get(proposal.path)?.children.size === 0 ? tree.delete(proposal.path, transaction) : undefined;
+    case "delete":
+      for (const [path] of [...walk(tree.nodes, proposal.path)].toReversed()) tree.delete(path, transaction);
+      return undefined;
     case "sequence":
       return tree.setSequenceCounter(proposal.path, proposal.next);
     case "request": {
@@ -77,6 +91,7 @@ function made(state: ServerState, proposal: Proposal, transaction: Transaction):
 /** Leaves out the data, which may be secret. */
 export function inWords({ proposal, err }: Entry): string {
   if (proposal.kind === "reap") return `${proposal.path} is reaped`;
+  if (proposal.kind === "delete") return `an operator deletes ${proposal.path}`;
   if (proposal.kind === "sequence") return `the sequence counter of ${proposal.path} is set to ${proposal.next}`;
   const session = `session 0x${proposal.sessionId.toString(16)}`;
   if (proposal.kind === "open") return `${session} begins`;

@@ -1,19 +1,28 @@
+import { InvalidArgumentError } from "@quorate/core";
 import type { SimulatedEnsemble } from "../ensemble/ensemble.ts";
-import type { Ground } from "../ground.ts";
+import { checkDeletable } from "../ensemble/proposal.ts";
+import type { Stage } from "../ground.ts";
 import type { SimulatedProcess } from "../process.ts";
 import { SeededRandom } from "../random.ts";
 import { type Duration, millisecondsOf } from "../time/duration.ts";
-import { kinds } from "./kinds.ts";
+import { type Kind, outages } from "./kinds.ts";
+import {
+  clockStep,
+  crashLoop,
+  deletion,
+  eagerReaping,
+  quietPeriod,
+  restore,
+  serverClockStep,
+} from "./optional-kinds.ts";
 
 /** The parts of a world that can fail. */
-export interface Stage extends Ground {
+export interface FaultTargets extends Stage {
   readonly course: Course;
   readonly ensembles: readonly SimulatedEnsemble[];
   readonly processes: readonly SimulatedProcess[];
   /** Faults that have happened, by their number. */
   readonly struck: Set<number>;
-  /** Runs an action outside of all processes, after this many milliseconds. */
-  later(delayMs: number, action: () => void): void;
 }
 
 /** The inputs that decide a run. */
@@ -23,7 +32,35 @@ export interface Course {
   readonly spared: ReadonlySet<number>;
 }
 
+/** A class of faults for `world.faults()`. docs/simulation.md describes each. */
+export type FaultKind =
+  | "outages"
+  | "quiet-periods"
+  | "eager-reaping"
+  | "deletes"
+  | "restores"
+  | "clock-steps"
+  | "server-clock-steps"
+  | "crash-loops";
+
+const faultsByKind: Readonly<Record<FaultKind, readonly Kind[]>> = {
+  outages,
+  "quiet-periods": [quietPeriod],
+  "eager-reaping": [eagerReaping],
+  deletes: [deletion],
+  restores: [restore],
+  "clock-steps": [clockStep],
+  "server-clock-steps": [serverClockStep],
+  "crash-loops": [crashLoop],
+};
+
 export interface FaultOptions {
+  /** The classes to draw from, each equally often. Default `["outages"]`: faults of servers, connections and processes. */
+  readonly kinds?: readonly FaultKind[];
+  /** The subtrees in which `"deletes"` strike. Default `["/"]`: any znode outside of `/zookeeper`. */
+  readonly paths?: readonly string[];
+  /** The processes that faults strike. Default all. */
+  readonly processes?: readonly SimulatedProcess[];
   /** How often something fails, on average. Default `"6s"`. */
   readonly every?: Duration;
   /** The time of the world at which all faults end. Default never. */
@@ -33,16 +70,41 @@ export interface FaultOptions {
 /** No fault lasts longer than this, milliseconds. */
 const longestMs = 20_000;
 
+/** Numbers a choice of kinds, 0 for the default, so that calls with different kinds draw independent faults. */
+function streamOf(kinds: readonly FaultKind[]): number {
+  const known = Object.keys(faultsByKind);
+  if (kinds.length === 0 || !kinds.every((kind) => known.includes(kind))) {
+    throw new InvalidArgumentError(`kinds must be one or more of ${known.join(", ")}, got [${kinds.join(", ")}]`);
+  }
+  return kinds.reduce((bits, kind) => bits | (1 << known.indexOf(kind)), 0) - 1;
+}
+
+/** Takes one random number: its whole part selects the class, and its fraction the fault. */
+function drawKind(kinds: readonly FaultKind[], random: SeededRandom): Kind {
+  const drawn = random.float() * kinds.length;
+  const faults = faultsByKind[kinds[Math.floor(drawn)] as FaultKind];
+  return faults[Math.floor((drawn % 1) * faults.length)] as Kind;
+}
+
 /** Lets one fault after the other happen. They depend on the seed alone: a fault that is left out changes none of the others. */
-export function drawFaults(world: Stage, { every = "6s", until }: FaultOptions): void {
-  const random = new SeededRandom(world.course.seed ^ 0x5eed);
+export function drawFaults(world: FaultTargets, options: FaultOptions): void {
+  const { every = "6s", until, kinds = ["outages"], paths = ["/"], processes = world.processes } = options;
+  const stream = streamOf(kinds);
+  if (paths.length === 0) throw new InvalidArgumentError("paths must not be empty");
+  for (const path of paths) if (path !== "/") checkDeletable(path);
+  const random = new SeededRandom(world.course.seed ^ 0x5eed ^ (stream << 24));
   const meanMs = millisecondsOf(every);
   const endsAt = until === undefined ? Number.POSITIVE_INFINITY : millisecondsOf(until);
   const endings = new Set<() => void>();
-  let number = 0;
+  let number = stream * 2 ** 32;
   const next = (): void => {
     const gapMs = -Math.log(1 - random.float()) * meanMs;
-    const drawn = { kind: random.pick(kinds), server: random.float(), process: random.float(), chance: random.float() };
+    const drawn = {
+      kind: drawKind(kinds, random),
+      server: random.float(),
+      process: random.float(),
+      chance: random.float(),
+    };
     // Most faults are short; some outlast a session.
     const ms = longestMs * random.float() ** 3;
     const own = number++;
@@ -58,8 +120,8 @@ export function drawFaults(world: Stage, { every = "6s", until }: FaultOptions):
       const member =
         drawn.chance < 0.3 && leader !== undefined ? leader : members[Math.floor(drawn.server * members.length)];
       if (member === undefined) return;
-      const process = world.processes[Math.floor(drawn.process * world.processes.length)];
-      const end = drawn.kind({ ground: world, ensemble, member, process, ms, chance: drawn.chance });
+      const process = processes[Math.floor(drawn.process * processes.length)];
+      const end = drawn.kind({ ground: world, ensemble, member, process, paths, ms, chance: drawn.chance });
       if (end === undefined) return;
       endings.add(end);
       world.later(ms, () => {

@@ -1,16 +1,18 @@
 import type { SimulatedEnsemble } from "../ensemble/ensemble.ts";
 import type { Member } from "../ensemble/member.ts";
-import type { Ground } from "../ground.ts";
+import type { Stage } from "../ground.ts";
 import type { Link } from "../network/link.ts";
 import type { SimulatedProcess } from "../process.ts";
 
 /** The target of a fault, and the numbers that shape it. */
 export interface Scene {
-  readonly ground: Ground;
+  readonly ground: Stage;
   readonly ensemble: SimulatedEnsemble;
   readonly member: Member;
   /** Undefined if there are no processes. */
   readonly process: SimulatedProcess | undefined;
+  /** The subtrees in which an operator deletes. */
+  readonly paths: readonly string[];
   /** Duration of the fault, milliseconds. */
   readonly ms: number;
   /** Selects one of the forms that this kind of fault has. */
@@ -18,7 +20,7 @@ export interface Scene {
 }
 
 /** Makes the fault. @returns a function that ends it; nothing, if the fault is over at once or does not apply */
-type Kind = (scene: Scene) => (() => void) | undefined;
+export type Kind = (scene: Scene) => (() => void) | undefined;
 
 function links({ ground, member, process }: Scene): readonly [toMember: Link, toProcess: Link] | undefined {
   if (process === undefined) return undefined;
@@ -101,4 +103,4 @@ const ofProcesses: readonly Kind[] = [
   },
 ];
 
-export const kinds: readonly Kind[] = [...ofMembers, ...ofMembers, ...ofProcesses];
+export const outages: readonly Kind[] = [...ofMembers, ...ofMembers, ...ofProcesses];

@@ -10,6 +10,11 @@ const roundingMs = 1e-6;
 /** The longest time that a program's first turn takes after a freeze, milliseconds. */
 const slowTurnMs = 2;
 
+/** @throws RangeError unless the offset is finite */
+export function checkClockOffset(offsetMs: number): void {
+  if (!Number.isFinite(offsetMs)) throw new RangeError(`offsetMs must be a finite number, got ${offsetMs}`);
+}
+
 /** The purpose of a host. The servers of a simulation use neither promises nor ticks. */
 export type Use = "program" | "server";
 
@@ -45,6 +50,8 @@ export class Host implements Place {
   readonly name: string;
   readonly id: number;
   readonly isPlain: boolean;
+  /** How far the wall clock is ahead of the true time, milliseconds. */
+  clockOffsetMs = 0;
   readonly #timeline: Timeline;
   readonly #alarms = new Set<Alarm>();
   readonly #onDeath = new Set<() => void>();
@@ -88,7 +95,7 @@ export class Host implements Place {
 
   /** Gives the value of `Date.now()`. */
   get wallMs(): number {
-    return beginningMs + this.uptimeMs;
+    return beginningMs + this.uptimeMs + this.clockOffsetMs;
   }
 
   /** Runs something here after this many milliseconds of the world. */

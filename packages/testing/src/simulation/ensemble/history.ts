@@ -1,0 +1,87 @@
+import type { ServerState } from "../../embedded/server-state.ts";
+import type { Entry } from "./proposal.ts";
+
+/** A znode after a commit. The object changes with later commits: copy what you keep. */
+export interface CommittedZnode {
+  readonly data: Uint8Array | null;
+  readonly czxid: bigint;
+  readonly mzxid: bigint;
+  readonly version: number;
+}
+
+/** A change of an ensemble's data. */
+export type Commit = {
+  readonly zxid: bigint;
+  /** All znodes after the change, by path. Valid only during the call of the listener. */
+  readonly znodes: ReadonlyMap<string, CommittedZnode>;
+} & (
+  | /** A client's write (a rejected one too), the start or end of a session, or a change that the servers made by themselves. */
+  { readonly kind: "transaction" }
+  /** An operator deleted `path` with all its descendants. */
+  | { readonly kind: "delete"; readonly path: string }
+  /** The data went back to `snapshot`. */
+  | { readonly kind: "restore"; readonly snapshot: EnsembleSnapshot }
+);
+
+/** A backup of an ensemble: its znodes, its sessions and its epoch. */
+export interface EnsembleSnapshot {
+  /** The last transaction in the backup. */
+  readonly zxid: bigint;
+  /** The backup holds the changes up to this time of the world, except those that an earlier restore has undone. Milliseconds. */
+  readonly takenAt: number;
+}
+
+interface Dated {
+  readonly entry: Entry;
+  readonly at: number;
+}
+
+/** The committed changes of an ensemble, each once. */
+export class History {
+  readonly #now: () => number;
+  readonly #listeners: ((commit: Commit) => void)[] = [];
+  readonly #snapshots = new WeakMap<EnsembleSnapshot, readonly Dated[]>();
+  #changes: Dated[] = [];
+  #isRestoring = false;
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  listen(listener: (commit: Commit) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** @returns false if the change is known already: every member applies it, and again when it replays its log */
+  add(entry: Entry, { tree }: ServerState): boolean {
+    const { zxid, proposal } = entry;
+    if (this.#isRestoring || zxid <= (this.#changes.at(-1)?.entry.zxid ?? 0n)) return false;
+    this.#changes.push({ entry, at: this.#now() });
+    const cause = proposal.kind === "delete" ? proposal : ({ kind: "transaction" } as const);
+    for (const listener of this.#listeners) listener({ ...cause, zxid, znodes: tree.nodes });
+    return true;
+  }
+
+  snapshot(takenAt: number): EnsembleSnapshot {
+    const changes = this.#changes.filter(({ at }) => at <= takenAt);
+    const snapshot = { zxid: changes.at(-1)?.entry.zxid ?? 0n, takenAt };
+    this.#snapshots.set(snapshot, changes);
+    return snapshot;
+  }
+
+  /**
+   * @param load gives the entries to the members, and returns the state of one
+   * @throws RangeError if this ensemble did not take the snapshot
+   */
+  restore(snapshot: EnsembleSnapshot, load: (entries: readonly Entry[]) => ServerState): void {
+    const changes = this.#snapshots.get(snapshot);
+    if (changes === undefined) throw new RangeError("the snapshot must come from snapshot() of the same ensemble");
+    // Members that stop replay their old logs, and none of that is new.
+    this.#isRestoring = true;
+    const { tree } = load(changes.map(({ entry }) => entry));
+    this.#isRestoring = false;
+    this.#changes = [...changes];
+    for (const listener of this.#listeners)
+      listener({ kind: "restore", snapshot, zxid: snapshot.zxid, znodes: tree.nodes });
+  }
+}
