@@ -6,13 +6,14 @@ import {
   backOffMs,
   boundNames,
   checkOptions,
+  isFresh,
   isUnserved,
   type OptionNames,
   onAbort,
   pause,
+  readBase,
   readNewest,
   settings,
-  unlessMissing,
   validatePath,
   within,
   writeOver,
@@ -56,7 +57,8 @@ export interface CompareAndSetResult extends CounterChange {
  * late tries again after a random time, which grows with each attempt. Requests to one object at the same time share one write: keep the object.
  *
  * A lost answer neither loses nor doubles a change. If the znode does not show whether the change was applied, the call rejects with
- * ConnectionLossError or SessionExpiredError and `outcome: "unknown"`.
+ * ConnectionLossError or SessionExpiredError and `outcome: "unknown"`. If the znode is recreated with the same version while a write is in flight,
+ * the changes of that write reject with ZnodeReplacedError.
  */
 export class AtomicCounter {
   readonly path: string;
@@ -236,20 +238,16 @@ interface CombinerOptions {
   readonly initial: bigint;
 }
 
-/**
- * The time for which the last number read or written is used without another read, milliseconds. The version protects each write in any case,
- * except after somebody deletes the znode, makes a new one and brings it to the same version.
- */
-const trustedMs = 1_000;
-
 /** Changes that wait at the same time share one write, and each gets its own result. Only one write is under way at a time. */
 export class Combiner {
   readonly #options: CombinerOptions;
-  readonly #waiting: PendingChange[] = [];
+  /** The changes that are not part of the write in flight, in the order of their calls. */
+  #waiting = new Set<PendingChange>();
   #isServing = false;
   /** Aborts when no change waits any more. */
   #served = new AbortController();
-  #known: { readonly node: Znode | undefined; readonly atMs: number } | undefined;
+  /** The last state that was read or written. The next write needs no read if it follows in the same tick. */
+  #known: Znode | undefined;
 
   constructor(options: CombinerOptions) {
     this.#options = options;
@@ -264,7 +262,7 @@ export class Combiner {
       { op, path, options: boundNames, outcome },
       (inner) =>
         new Promise<CounterChange>((resolve, reject) => {
-          const unfollow = onAbort(inner.signal, () => this.#leave());
+          const unfollow = onAbort(inner.signal, () => this.#leave(waiting));
           const waiting: PendingChange = {
             op,
             bounds: inner,
@@ -284,15 +282,15 @@ export class Combiner {
             isTold: false,
           };
           pending = waiting;
-          this.#waiting.push(waiting);
+          this.#waiting.add(waiting);
           void this.#serve();
         }),
     );
   }
 
-  #leave(): void {
-    this.#dropGone();
-    if (this.#waiting.length === 0) this.#served.abort();
+  #leave(pending: PendingChange): void {
+    this.#waiting.delete(pending);
+    if (this.#waiting.size === 0) this.#served.abort();
   }
 
   async #serve(): Promise<void> {
@@ -308,21 +306,27 @@ export class Combiner {
   }
 
   #hasWork(): boolean {
-    this.#dropGone();
-    if (this.#waiting.length > 0 && this.#served.signal.aborted) this.#served = new AbortController();
-    return this.#waiting.length > 0;
+    if (this.#waiting.size > 0 && this.#served.signal.aborted) this.#served = new AbortController();
+    return this.#waiting.size > 0;
   }
 
-  #dropGone(): void {
-    if (this.#waiting.some(isGone)) this.#waiting.splice(0, Infinity, ...this.#waiting.filter((one) => !isGone(one)));
+  #takeWaiting(): readonly PendingChange[] {
+    const batch = [...this.#waiting].filter((pending) => !isGone(pending));
+    this.#waiting.clear();
+    return batch;
+  }
+
+  /** Puts changes that were not applied before all later ones. */
+  #requeue(batch: readonly PendingChange[]): void {
+    for (const pending of batch) pending.isSent = false;
+    this.#waiting = new Set([...batch.filter((pending) => !isGone(pending)), ...this.#waiting]);
   }
 
   /** @returns false if somebody else wrote first */
   async #attempt(): Promise<boolean> {
     const base = await this.#base();
     if (base === undefined) return true;
-    this.#dropGone();
-    const batch = this.#waiting.splice(0);
+    const batch = this.#takeWaiting();
     if (batch.length === 0) return true;
     try {
       return await this.#write(batch, base.node);
@@ -336,8 +340,7 @@ export class Combiner {
   /** Changes with a time limit of their own go on waiting for a server. */
   #fail(batch: readonly PendingChange[], error: unknown): void {
     const stay = isUnserved(error) ? batch.filter(isPatient) : [];
-    for (const pending of stay) pending.isSent = false;
-    this.#waiting.unshift(...stay);
+    this.#requeue(stay);
     for (const pending of batch) if (stay.length === 0 || !isPatient(pending)) pending.reject(error);
   }
 
@@ -358,12 +361,11 @@ export class Combiner {
     const result = await writeOver(client, path, node, data, { acl, isAwaited });
     if (result.kind === "overtaken") {
       this.#known = undefined;
-      for (const pending of batch) pending.isSent = false;
-      this.#waiting.unshift(...batch);
+      this.#requeue(batch);
       return false;
     }
     const { stat } = result;
-    this.#known = client.state === "connected" ? { node: { data, stat }, atMs: performance.now() } : undefined;
+    this.#known = { data, stat };
     conclude(batch, conclusions, { data, stat });
     return true;
   }
@@ -375,8 +377,8 @@ export class Combiner {
       throw asNotApplied(error);
     });
     const { conclusions, writes } = planOf(batch, this.#numberIn(node, batch[0]?.op), isStored(node));
-    this.#known = { node, atMs: performance.now() };
-    if (writes) this.#waiting.unshift(...batch);
+    this.#known = node;
+    if (writes) this.#requeue(batch);
     else conclude(batch, conclusions, node);
   }
 
@@ -384,11 +386,11 @@ export class Combiner {
   async #base(): Promise<{ readonly node: Znode | undefined } | undefined> {
     const { client, path } = this.#options;
     const known = this.#known;
-    if (known !== undefined && performance.now() - known.atMs < trustedMs && client.state === "connected") return known;
+    if (known !== undefined && isFresh(known)) return { node: known };
     try {
-      return { node: await unlessMissing(client.get(path)) };
+      return { node: await readBase(client, path) };
     } catch (error) {
-      this.#fail(this.#waiting.splice(0), asNotApplied(error));
+      this.#fail(this.#takeWaiting(), asNotApplied(error));
       return undefined;
     }
   }

@@ -22,6 +22,7 @@ import {
   isLoss,
   isStoredIn,
   type OptionNames,
+  readBase,
   readNewest,
   settings,
   stoppable,
@@ -41,12 +42,15 @@ const notApplied = (): "not-applied" => "not-applied";
  * One value that several processes read, change and follow. The znode's data is only the encoded value, as with Curator's `SharedValue`.
  *
  * Each change is written only over the version that was read. If the answer to a write was lost and the znode does not show the result, the call
- * rejects with ConnectionLossError or SessionExpiredError and `outcome: "unknown"`.
+ * rejects with ConnectionLossError or SessionExpiredError and `outcome: "unknown"`. A change that was computed from a deleted znode is not written
+ * to its successor, unless the znode is recreated while the write is in flight: the call then rejects with ZnodeReplacedError.
  */
 export class SharedValue<Value = unknown, Input = Value> {
   readonly path: string;
   readonly #client: Client;
   readonly #typed: TypedValue<Value, SharedValueInvalidError>;
+  /** The state that this object returned last. It shows which znode a caller's version number refers to. */
+  #returned: SharedStamp | undefined;
 
   /**
    * Opens nothing.
@@ -78,7 +82,9 @@ export class SharedValue<Value = unknown, Input = Value> {
    */
   get(bounds: Bounds = {}): Promise<SharedVersion<Value>> {
     const subject = { op: "get", path: this.path, options: boundNames, outcome: notApplied };
-    return within(bounds, subject, async (inner) => this.#versionIn(await this.#newest(inner), "get"));
+    return within(bounds, subject, async (inner) =>
+      this.#returning(await this.#versionIn(await this.#newest(inner), "get")),
+    );
   }
 
   /**
@@ -94,22 +100,25 @@ export class SharedValue<Value = unknown, Input = Value> {
     checkOptions(options, setOptions, subject);
     const { version, signal, timeoutMs } = options;
     checkVersion(version, this.path);
-    const isMeant = (node: Znode | undefined): boolean => version === undefined || stampOf(node).version === version;
+    let known = this.#returned;
+    const isMeant = (node: Znode | undefined): boolean =>
+      version === undefined || (stampOf(node).version === version && !isReused(stampOf(node), known));
     return this.#typed.change("set", { signal, timeoutMs }, async (write, inner, overtaken) => {
       const { data, value: stored } = await this.#typed.written(value, "set");
       let base = overtaken === 0 ? await this.#read(inner) : await this.#newest(inner);
       // The connected server may lag behind the one that returned the version.
       if (!isMeant(base)) base = await this.#newest(inner);
       if (!isMeant(base)) throw new BadVersionError(badVersionCode, subject);
-      const stat = await write(base, data, { isIdempotent: version === undefined });
-      return stat && versionOf(stored, { stat });
+      known = stampOf(base);
+      const isUnconditional = version === undefined;
+      const stat = await write(base, data, { isIdempotent: isUnconditional, isUnconditional });
+      return stat && this.#returning(versionOf(stored, { stat }));
     });
   }
 
   /**
    * Replaces the value that the caller saw, if it is still there. It compares `version` and `mzxid`, which reveals that the same value was
-   * written again in between. ZooKeeper itself compares only the version. So it misses a znode that was deleted, made anew and written as often
-   * between the last look and the write, which takes a round trip.
+   * written again in between, or that the znode was recreated.
    *
    * @param seen the result of `get()`, `set()`, `update()`, `watch()` or a failed `compareAndSet()`
    * @throws as `set()`
@@ -122,9 +131,11 @@ export class SharedValue<Value = unknown, Input = Value> {
       }
       const { data, value } = await this.#typed.written(next, op);
       const base = await this.#newest(inner);
-      if (stampOf(base).mzxid !== seen.mzxid) return { swapped: false, current: await this.#stateOf(base, op) };
+      const { version, mzxid } = stampOf(base);
+      if (mzxid !== seen.mzxid || version !== seen.version)
+        return { swapped: false, current: await this.#stateOf(base, op) };
       const stat = await write(base, data);
-      return stat && { swapped: true, current: versionOf(value, { stat }) };
+      return stat && { swapped: true, current: this.#returning(versionOf(value, { stat })) };
     });
   }
 
@@ -147,9 +158,10 @@ export class SharedValue<Value = unknown, Input = Value> {
       const { value: draft } = await this.#versionIn(base, op);
       const returned = await change(draft);
       const { data, value } = await this.#typed.written(returned === undefined ? draft : returned, op);
-      if (isStoredIn(base, this.#typed.format.packedLike(base?.data, data))) return { before, after: before };
+      if (isStoredIn(base, this.#typed.format.packedLike(base?.data, data)))
+        return { before, after: this.#returning(before) };
       const stat = await write(base, data);
-      return stat && { before, after: versionOf(value, { stat }) };
+      return stat && { before, after: this.#returning(versionOf(value, { stat })) };
     });
   }
 
@@ -183,9 +195,15 @@ export class SharedValue<Value = unknown, Input = Value> {
 
   async #stateOf(node: Znode | undefined, op: string): Promise<SharedState<Value>> {
     const reading = await this.#typed.read(node, op);
+    this.#returned = stampOf(node);
     if (reading.kind === "value") return versionOf(reading.value, node);
     if (reading.kind === "missing") return { kind: "missing", ...stampOf(node) };
     return { kind: "invalid", error: this.#typed.refusal("what is stored is refused", reading, op), ...stampOf(node) };
+  }
+
+  #returning(state: SharedVersion<Value>): SharedVersion<Value> {
+    this.#returned = { version: state.version, mzxid: state.mzxid };
+    return state;
   }
 
   #newest(bounds: Bounds): Promise<Znode | undefined> {
@@ -193,8 +211,14 @@ export class SharedValue<Value = unknown, Input = Value> {
   }
 
   #read(bounds: Bounds): Promise<Znode | undefined> {
-    return asRead(unlessMissing(this.#client.get(this.path, bounds)));
+    return asRead(readBase(this.#client, this.path, bounds));
   }
+}
+
+/** Whether the version number of `current` already belonged to another write when `known` was read: the znode was recreated or restored since. */
+function isReused(current: SharedStamp, known: SharedStamp | undefined): boolean {
+  if (known === undefined || current.version < 0) return false;
+  return current.version <= known.version && current.mzxid !== known.mzxid;
 }
 
 /** Marks the error of a read as not applied, because a read changes nothing. */
@@ -234,7 +258,10 @@ const valueOptions: OptionNames<SharedValueOptions> = settings({
 });
 
 export interface SharedSetOptions extends Bounds {
-  /** Writes only over this version; -1: only if there is no znode. Default: writes over any state. */
+  /**
+   * Writes only over this version; -1: only if there is no znode. Default: writes over any state. A recreated znode uses the same numbers again: the
+   * call rejects a number that may refer to the old znode until this object has returned a state of the new one. `compareAndSet()` is exact.
+   */
   readonly version?: number | undefined;
 }
 

@@ -225,14 +225,12 @@ describe("overtaken", () => {
     expect(await mine.get()).toBe(9n);
   });
 
-  test("a number known for long is read again", async ({ zookeeper }) => {
+  test("increment() reads the number of a recreated znode that has the same version", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     await counter.increment();
     await client.delete(path);
     await client.create(path, Buffer.from("0000000000000064", "hex"));
-    // The version is the same again: for a second it would be built upon.
-    await new Promise((resolve) => setTimeout(resolve, 1_050));
     expect(await counter.increment()).toMatchObject({ before: 100n, after: 101n });
   });
 });

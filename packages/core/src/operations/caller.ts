@@ -48,6 +48,8 @@ export interface CallerOptions {
 
 const sent: unique symbol = Symbol("sent");
 export const subject: unique symbol = Symbol("subject");
+export const beforeLateWrite: unique symbol = Symbol("beforeLateWrite");
+export const storedVersion: unique symbol = Symbol("storedVersion");
 
 /** Messages from a composed operation to the calls that it makes. The keys are symbols, so that no option of the caller's has these names. */
 export interface CallBounds extends Bounds {
@@ -55,6 +57,10 @@ export interface CallBounds extends Bounds {
   readonly [sent]?: () => void;
   /** For errors: the method and path that the application called, if the request is another. */
   readonly [subject]?: CallSubject;
+  /** Awaited before a write is retried, or is sent after a wait for a connection. It throws if the write is out of date by then. */
+  readonly [beforeLateWrite]?: (() => Promise<void>) | undefined;
+  /** For `set()`: a `version` that was read from a stat. It is negative after 2^31 writes, which the option does not allow. */
+  readonly [storedVersion]?: number;
 }
 
 /** Sends operations by a route: waits for a connection, repeats requests where that is safe, and keeps to the caller's bounds. */
@@ -137,19 +143,29 @@ export class Caller {
     let first = failed;
     let lost = failed && lossIn(failed);
     let isSent = false;
+    let isLate = failed !== undefined;
     const attempt = async (signal: AbortSignal): Promise<Reply<Name>> => {
       if (first !== undefined) {
         const { error } = first;
         first = undefined;
         throw error;
       }
-      if (!this.#route.connected) await this.#route.whenConnected({ signal, limit });
+      if (!this.#route.connected) {
+        isLate = true;
+        await this.#route.whenConnected({ signal, limit });
+      }
       if (lost !== undefined && intent === "checked-write") {
         const isNew = await wasNotApplied(this.#route, operation as Operation, lost, random);
         // This ends the retries: the caller gets the error of the lost attempt, see below.
         if (!isNew) throw new Error("nobody can tell whether it was applied");
         lost = undefined;
       }
+      const recheck = bounds[beforeLateWrite];
+      if (isLate && intent !== "read" && recheck !== undefined) {
+        await recheck();
+        signal.throwIfAborted();
+      }
+      isLate = true;
       const { sessionId, seenZxid } = this.#route;
       try {
         isSent = true;

@@ -14,7 +14,7 @@ import type { Capability } from "../driver/capability.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { NoNodeError, NotEmptyError, unlessMissing } from "../errors/server-errors.ts";
 import { ancestors, isWithin, joinPath } from "../path.ts";
-import { type CallBounds, type Caller, quorumSync, subject, withinAll } from "./caller.ts";
+import { type CallBounds, type Caller, quorumSync, storedVersion, subject, withinAll } from "./caller.ts";
 import {
   type CreateOperation,
   type CreateOptions,
@@ -144,7 +144,7 @@ export abstract class ZnodeOperations implements BasicOperations {
   async set(path: string, data: Data, options: VersionOptions = {}): Promise<Stat> {
     validatePath(path, "set");
     checkOptions(options, versionOptions, { op: "set", path });
-    const version = checkedVersion(options.version, { op: "set", path });
+    const version = (options as CallBounds)[storedVersion] ?? checkedVersion(options.version, { op: "set", path });
     const reply = await this.caller.call(
       { op: "setData", path: this.caller.chroot.toServer(path), data: bytesOf(data, { op: "set", path }), version },
       version === -1 ? "write" : "checked-write",

@@ -13,6 +13,7 @@ import {
   type ValueIssue,
   type Written,
 } from "./format.ts";
+import { RetryTurns } from "./retry-turns.ts";
 import { backOffMs, type WriteOverOptions, writeOver } from "./write-over.ts";
 
 export interface TypedValueOptions<Value, E extends InvalidValueError>
@@ -33,6 +34,7 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
   readonly format: Format<Value>;
   readonly #client: Client;
   readonly #options: TypedValueOptions<Value, E>;
+  readonly #retries = new RetryTurns();
   /** The bytes of the stand-in value: each reader gets its own copy from them. */
   #standIn: Uint8Array | undefined;
 
@@ -77,7 +79,7 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
 
   /**
    * Changes the value by compare-and-set. `attempt` reads the znode, and writes over the version that it read. If it returns undefined, because
-   * someone else wrote first, it is called again after a random time.
+   * someone else wrote first, it is called again after a random time. The retries of one object run one at a time.
    *
    * @throws the errors of `attempt` and of `writeOver()`; TimeoutError, AbortedError with the `outcome`
    */
@@ -99,7 +101,8 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
         return undefined;
       };
       for (let overtaken = 0; ; overtaken++) {
-        const result = await attempt(write, inner, overtaken);
+        const run = (): Promise<Result | undefined> => attempt(write, inner, overtaken);
+        const result = await (overtaken === 0 ? run() : this.#retries.run(inner.signal, run));
         if (result !== undefined) return result;
         await pause(backOffMs(overtaken), inner.signal);
       }
@@ -121,7 +124,7 @@ export interface Present<Value> {
 export type Write = (
   base: Znode | undefined,
   data: Uint8Array,
-  options?: Pick<WriteOverOptions, "isIdempotent" | "transaction">,
+  options?: Pick<WriteOverOptions, "isIdempotent" | "isUnconditional" | "transaction">,
 ) => Promise<Stat | undefined>;
 
 /** The details of a value that does not fit. */

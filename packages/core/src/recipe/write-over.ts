@@ -1,10 +1,12 @@
-import type { Acl, Stat } from "@quorate/protocol";
+import { type Acl, ErrorCode, type Stat } from "@quorate/protocol";
 import type { Bounds } from "../bounds/bounded.ts";
 import type { Client } from "../client/client.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
 import { BadVersionError, NodeExistsError, NoNodeError, unlessMissing } from "../errors/server-errors.ts";
+import { beforeLateWrite, type CallBounds, storedVersion } from "../operations/caller.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { systemRandom } from "../random.ts";
+import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
 
 export interface WriteOverOptions extends Bounds {
   /** The ACL of a new znode. Default the client's. */
@@ -13,6 +15,8 @@ export interface WriteOverOptions extends Bounds {
   readonly parents?: true | "container" | undefined;
   /** Whether the author of these bytes makes no difference: after a lost answer it is enough that the znode holds them. Default false. */
   readonly isIdempotent?: boolean | undefined;
+  /** Whether the data does not depend on the base, so that it may replace the value of a recreated znode too. Default false. */
+  readonly isUnconditional?: boolean | undefined;
   /** Writes the znode together with others. Default: the znode alone. */
   readonly transaction?: OverTransaction | undefined;
   /** Called when no server can tell the fate of a write, with the error that is thrown otherwise. Returns whether to go on looking. Default: no. */
@@ -21,8 +25,12 @@ export interface WriteOverOptions extends Bounds {
 
 /** One write of a znode and of others that belong to it. */
 export interface OverTransaction {
-  /** Writes over the base and over nothing else. Called again if the write provably was not applied. */
-  commit(data: Uint8Array): Promise<Stat>;
+  /**
+   * Writes over the version of the base. Called again if the write provably was not applied.
+   *
+   * @param bounds pass them to the call that writes: they make it check the base again if the write is delayed by a reconnect
+   */
+  commit(data: Uint8Array, bounds: Bounds): Promise<Stat>;
   /** Asks the other znodes about a write whose answer was lost. After `unknown`, the znode itself has to tell. */
   fate(): Promise<Fate>;
 }
@@ -34,12 +42,15 @@ export type WriteResult = { readonly kind: "written"; readonly stat: Stat } | { 
 export type Fate = WriteResult | { readonly kind: "not-applied" } | { readonly kind: "unknown" };
 
 /**
- * Writes over the state that the caller read, or creates the znode if there was none; never writes over anything else. It makes up for a lost answer
- * if there is no doubt. The version lets only one write follow the base, so the write may be repeated, in another session too; and if someone else's
- * write followed the base, ours was never applied.
+ * Writes over the state that the caller read, or creates the znode if there was none. It recovers from a lost response if the outcome can be proven.
+ * The version lets only one write follow the base, so the write may be retried, in another session too; and if another write followed the base, this
+ * one was never applied.
  *
- * @throws ConnectionLossError, SessionExpiredError with `outcome: "unknown"` if nothing tells whether the znode holds our write: someone else may
- *   have written the same bytes, or has written since; the errors of `client.set()` and `client.create()`
+ * The server compares only the version. So this first checks that the znode is still the one that was read, unless `readBase()`, `readNewest()` or
+ * an earlier write returned the base in this tick. It checks again whenever the write is delayed or retried.
+ *
+ * @throws ConnectionLossError, SessionExpiredError with `outcome: "unknown"` if the znode does not show whether the write was applied;
+ *   ZnodeReplacedError if the znode was recreated between the check and the write; the errors of `client.set()` and `client.create()`
  */
 export async function writeOver(
   client: Client,
@@ -48,11 +59,29 @@ export async function writeOver(
   data: Uint8Array,
   options: WriteOverOptions = {},
 ): Promise<WriteResult> {
-  const { acl, parents = "container", isIdempotent = false, transaction, isAwaited = () => false, ...bounds } = options;
-  const write = async (): Promise<Stat> => {
-    if (transaction !== undefined) return transaction.commit(data);
-    if (base !== undefined) return client.set(path, data, { ...bounds, version: base.stat.version });
+  const { acl, parents = "container", isIdempotent = false, transaction, isAwaited = () => false } = options;
+  const { signal, timeoutMs } = options;
+  const bounds = { signal, timeoutMs };
+  const guarded = options.isUnconditional === true ? undefined : base;
+  let isOutdated = false;
+  const checkBase = async (): Promise<void> => {
+    if (guarded === undefined) return;
+    isOutdated = !isSameWrite(await currentStat(client, path, bounds), guarded.stat);
+    if (isOutdated) throw new BadVersionError(ErrorCode.BAD_VERSION, { op: "set", path });
+  };
+  const send = async (): Promise<Stat> => {
+    const writing: CallBounds = { signal, timeoutMs, [beforeLateWrite]: checkBase };
+    if (transaction !== undefined) return transaction.commit(data, writing);
+    if (base !== undefined)
+      return client.set(path, data, Object.assign(writing, { [storedVersion]: base.stat.version }));
     return (await client.create(path, data, { ...bounds, parents, ...(acl && { acl }) })).stat;
+  };
+  const write = async (): Promise<Stat> => {
+    if (guarded !== undefined && !isFresh(guarded)) await checkBase();
+    const stat = await send();
+    if (guarded !== undefined) assertFollows(stat, guarded.stat, path);
+    markFresh(stat);
+    return stat;
   };
   const look = async (): Promise<Fate> => {
     // A quorum sync is ordered after the lost write, which may still be under way.
@@ -78,14 +107,32 @@ export async function writeOver(
     }
     if (fate.kind === "unknown") throw lost;
     if (fate.kind !== "not-applied") return fate;
+    // The transaction sees the version of the base, but it is the result of another write: the data was restored.
+    if (isOutdated) throw lost;
   }
+}
+
+/** The sync leaves together with the read. It keeps a lagging server from showing a znode that was deleted. */
+async function currentStat(client: Client, path: string, bounds: Bounds): Promise<Stat | undefined> {
+  try {
+    return (await Promise.all([client.sync(path, bounds), client.exists(path, bounds)]))[1];
+  } catch (error) {
+    throw asNotApplied(error);
+  }
+}
+
+/** @throws ZnodeReplacedError */
+function assertFollows(written: Stat, base: Stat, path: string): void {
+  // A transaction may not know the czxid. Version -1 comes after 2^32 - 1 writes, and matches any version.
+  const isOtherZnode = written.czxid > 0n && written.czxid !== base.czxid;
+  if (!isOtherZnode && (base.version !== -1 || written.version === 0)) return;
+  const message = `set ${path}: the znode was replaced while the write was in flight, and the write has overwritten its value`;
+  throw new ZnodeReplacedError(message, { op: "set", path });
 }
 
 /** The fate of a write of `data` over `base`, judged by the znode's current state. */
 function fateIn(found: Znode | undefined, base: Znode | undefined, data: Uint8Array, isIdempotent: boolean): Fate {
-  if (found?.stat.czxid === base?.stat.czxid && found?.stat.version === base?.stat.version) {
-    return { kind: "not-applied" };
-  }
+  if (isSameWrite(found?.stat, base?.stat)) return { kind: "not-applied" };
   if (found === undefined) return { kind: "unknown" };
   const isSame = isStoredIn(found, data);
   if (isSame && isIdempotent) return { kind: "written", stat: found.stat };
@@ -93,7 +140,7 @@ function fateIn(found: Znode | undefined, base: Znode | undefined, data: Uint8Ar
   const isNext =
     base === undefined
       ? found.stat.version === 0
-      : found.stat.czxid === base.stat.czxid && found.stat.version === base.stat.version + 1;
+      : found.stat.czxid === base.stat.czxid && found.stat.version === ((base.stat.version + 1) | 0);
   return isNext && !isSame ? { kind: "overtaken" } : { kind: "unknown" };
 }
 
@@ -140,8 +187,8 @@ export async function readNewest(
   bounds: Bounds,
 ): Promise<Znode | undefined> {
   // A deposed leader answers a plain sync until it learns of its successor.
-  await client.sync(path, { ...bounds, quorum: true });
-  return unlessMissing(client.get(path, bounds));
+  await client.sync(path, { signal: bounds.signal, timeoutMs: bounds.timeoutMs, quorum: true });
+  return readBase(client, path, bounds);
 }
 
 /** Milliseconds. The longer one is for dozens of callers that meet: failed attempts cost the servers as much as others. */

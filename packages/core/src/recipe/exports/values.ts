@@ -1,1 +1,1 @@
-export {};
+export { isFresh, isSameWrite, readBase } from "../write-base.ts";

@@ -1,0 +1,58 @@
+import { QuorateError, type Stat } from "@quorate/protocol";
+import type { Bounds } from "../bounds/bounded.ts";
+import type { Client } from "../client/client.ts";
+import { unlessMissing } from "../errors/server-errors.ts";
+import type { Znode } from "../operations/znode-types.ts";
+
+/**
+ * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares only its version, which starts
+ * again at 0 in a recreated znode and goes back in a restored one. So a write has to follow directly on a response that showed its base.
+ */
+
+/** When each stat of the current tick was received, by `performance.now()`. */
+const receivedAt = new WeakMap<Stat, number>();
+
+/** A tick can last long if a callback blocks the event loop. Milliseconds. */
+const maxAgeMs = 20;
+
+/** Records that a server has just returned this stat. */
+export function markFresh(stat: Stat): void {
+  receivedAt.set(stat, performance.now());
+  process.nextTick(forget, stat);
+}
+
+function forget(stat: Stat): void {
+  receivedAt.delete(stat);
+}
+
+/** Whether a server returned this state a moment ago, and the process has not waited for anything since. Another read would prove no more. */
+export function isFresh({ stat }: Znode): boolean {
+  return performance.now() - (receivedAt.get(stat) ?? Number.NEGATIVE_INFINITY) <= maxAgeMs;
+}
+
+/** Reads the base for `writeOver()`, which does not read it again if it is called in the same tick. Undefined if the znode does not exist. */
+export async function readBase(client: Pick<Client, "get">, path: string, bounds?: Bounds): Promise<Znode | undefined> {
+  const node = await unlessMissing(client.get(path, bounds));
+  if (node !== undefined) markFresh(node.stat);
+  return node;
+}
+
+/** Whether both stats show the result of the same write. It compares the time too, because a restored ensemble uses zxids again. */
+export function isSameWrite(one: Stat | undefined, other: Stat | undefined): boolean {
+  return (
+    one?.czxid === other?.czxid &&
+    one?.version === other?.version &&
+    one?.mzxid === other?.mzxid &&
+    one?.mtime === other?.mtime
+  );
+}
+
+/**
+ * The znode was deleted and recreated while a compare-and-set was in flight, and it had the same version again. The write replaced the value of the
+ * new znode with one that was computed from the old znode. Check the stored value; do not retry.
+ */
+export class ZnodeReplacedError extends QuorateError {
+  static override readonly name: string = "ZnodeReplacedError";
+  readonly code = "ZNODE_REPLACED";
+  readonly outcome = "unknown";
+}
