@@ -265,6 +265,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     checkBounds(options, { op: "close", options: closeOptions });
     const { timeoutMs = 2_000 } = options;
+    this.#core.announceClose((error) => this.logger.error("a recipe failed to clean up before close()", { error }));
     this.#shutDown(undefined, timeoutMs);
     await this.closed;
   }

@@ -95,6 +95,13 @@ export interface NodeLeaseOptions {
    * same name.
    */
   readonly versioned?: { readonly path: string; readonly version: number } | undefined;
+  /** Further znodes that every fenced transaction checks. The lease is lost if one is missing or has another version. Default none. */
+  readonly checks?: readonly { readonly path: string; readonly version?: number | undefined }[] | undefined;
+  /**
+   * A deadline of the recipe's own, by `performance.now()` in milliseconds, which limits `validUntil` and `assertHeld()`. Call `expire()` when it
+   * passes, so that the signal aborts. Default: only the session's deadline applies.
+   */
+  readonly deadline?: (() => number) | undefined;
   /** Gives the lease back. Default: deletes the znode, over connection loss. */
   readonly giveBack?: (() => Promise<void>) | undefined;
 }
@@ -160,7 +167,8 @@ export class NodeLease implements Lease {
   readonly #stopListening: () => void;
   readonly #takeBack: () => Promise<void>;
   #stopWaiting: (() => void) | undefined;
-  readonly #versioned: NodeLeaseOptions["versioned"];
+  readonly #checks: NonNullable<NodeLeaseOptions["checks"]>;
+  readonly #deadline: NodeLeaseOptions["deadline"];
   #watch: DeletionWatch | undefined;
   #isEnding = false;
   #ending: Promise<void> | undefined;
@@ -176,7 +184,9 @@ export class NodeLease implements Lease {
     this.#subject = subject;
     this.#resource = options.resource;
     this.#logger = logger;
-    this.#versioned = options.versioned;
+    const { versioned, checks = [] } = options;
+    this.#checks = versioned === undefined ? checks : [versioned, ...checks];
+    this.#deadline = options.deadline;
     this.#takeBack = options.giveBack ?? (() => this.#deleteZnode());
     if (leaseChannel.hasSubscribers) this.#tell("acquired");
 
@@ -216,7 +226,7 @@ export class NodeLease implements Lease {
   }
 
   get validUntil(): number {
-    return Math.min(this.#session.validUntil, this.#endedAt);
+    return Math.min(this.#session.validUntil, this.#endedAt, this.#deadline?.() ?? Number.POSITIVE_INFINITY);
   }
 
   assertHeld(): void {
@@ -225,11 +235,19 @@ export class NodeLease implements Lease {
     if (performance.now() >= this.#session.validUntil) {
       throw this.#error("deadline-passed", "no server confirmed the session in time");
     }
+    if (this.#deadline !== undefined && performance.now() >= this.#deadline()) {
+      throw this.#error("deadline-passed", "it was not renewed in time");
+    }
+  }
+
+  /** Loses the lease because the `deadline` option has passed. Does nothing after a release or another loss. */
+  expire(cause?: unknown): void {
+    if (this.#released === undefined) this.#lose("deadline-passed", "it was not renewed in time", cause);
   }
 
   transaction(): LeaseTransaction {
     const { fence } = this;
-    const fences = this.#versioned === undefined ? [fence] : [fence, { ...fence, ...this.#versioned }];
+    const fences = [fence, ...this.#checks.map(({ path, version }) => ({ ...fence, path, version }))];
     return new FencedTransaction(this.#session.transaction(), fences);
   }
 

@@ -34,6 +34,7 @@ export class SessionCore implements Route, SessionLink {
   readonly #gate = new Gate();
   readonly #controller = new AbortController();
   readonly #suspensionListeners = new Set<(cause: Error) => void>();
+  readonly #closeListeners = new Set<() => void>();
   #lull: Lull | undefined;
   #info: Connected | undefined;
   #ended: Error | undefined;
@@ -128,6 +129,24 @@ export class SessionCore implements Route, SessionLink {
   onSuspended(listener: (cause: Error) => void): () => void {
     this.#suspensionListeners.add(listener);
     return () => this.#suspensionListeners.delete(listener);
+  }
+
+  /** Calls `listener` once, when `close()` is about to end this session. */
+  beforeClose(listener: () => void): () => void {
+    this.#closeListeners.add(listener);
+    return () => this.#closeListeners.delete(listener);
+  }
+
+  /** Calls the listeners of `beforeClose()`. The session still accepts their requests. */
+  announceClose(onError: (error: unknown) => void): void {
+    for (const listener of this.#closeListeners) {
+      this.#closeListeners.delete(listener);
+      try {
+        listener();
+      } catch (error) {
+        onError(error);
+      }
+    }
   }
 
   setServers(servers: readonly ServerAddress[]): void {
@@ -230,6 +249,7 @@ export class SessionCore implements Route, SessionLink {
     this.#ended = reason;
     clearTimeout(this.#timer);
     this.#suspensionListeners.clear();
+    this.#closeListeners.clear();
     void this.#session.close({ ...closing, reason });
     this.#gate.fail(notSent(reason));
     try {

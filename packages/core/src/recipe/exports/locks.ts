@@ -1,1 +1,1 @@
-export {};
+export { beforeClose } from "../before-close.ts";
