@@ -189,7 +189,7 @@ describe("answers lost", () => {
   test.each([
     ["the create's", [{ op: creates, path: /\/_c_/ }]],
     ["the listing's", [{ op: "getChildren" }]],
-    ["the create's, and that of the search for it", [{ op: creates, path: /\/_c_/ }, { op: "delete" }]],
+    ["the create's, and that of the search for it", [{ op: creates, path: /\/_c_/ }, { path: /_sync_/ }]],
   ] as readonly (readonly [string, readonly ReplyMatch[]])[])(
     "%s: it leads, with one node; none is left",
     async (_, matches) => {

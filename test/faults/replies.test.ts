@@ -91,14 +91,17 @@ describe("the servers apply it, the answer is lost", () => {
   test.each([
     { mode: "ephemeral-sequential", by: "client", also: [] },
     { mode: "persistent-sequential", by: "client", also: [] },
-    { mode: "ephemeral-sequential", by: "session", also: ["delete"] },
+    { mode: "ephemeral-sequential", by: "session", also: ["sync"] },
     { mode: "ephemeral-sequential", by: "session", also: ["getChildren", "exists"] },
   ] as const)(
     "protected create, $mode, by the $by, with lost answers to $also too: one znode, and it is told",
     async ({ mode, by, also }) => {
       const directory = `/protected-${mode}-${by}-${also.join("-")}`;
       await client.create(directory);
-      const matches = [{ op: creates, path: new RegExp(`^${directory}/`) }, ...also.map((op) => ({ op }))];
+      const matches = [
+        { op: creates, path: new RegExp(`^${directory}/`) },
+        ...also.map((op) => (op === "sync" ? { path: /_sync_/ } : { op })),
+      ];
       const operations = by === "client" ? client : client.session;
       const { path, stat } = await losing(matches, () =>
         operations.create(`${directory}/n-`, "1", { mode, protected: true }),
@@ -234,7 +237,7 @@ describe("a mutex, the answer lost", () => {
     ["to its listing", [{ op: "getChildren" }]],
     [
       "to its create and twice to the search for it",
-      [{ op: creates, path: contender }, { op: "delete" }, { op: "getChildren" }],
+      [{ op: creates, path: contender }, { path: /_sync_/ }, { op: "getChildren" }],
     ],
     ["to making the directory", [{ op: "createContainer" }]],
     ["to making the directory and to its create", [{ op: "createContainer" }, { op: creates, path: contender }]],

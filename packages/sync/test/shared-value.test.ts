@@ -380,8 +380,8 @@ describe("a lost answer", () => {
   test("of a read: it is read again", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema, initial: { n: 0 } });
-    // A sync with a quorum is a delete that the server refuses.
-    for (const op of ["delete", "getData"] as const) {
+    // A sync with a quorum is a transaction that the server rejects.
+    for (const op of ["multi", "getData"] as const) {
       const lost = zookeeper.server?.failNext({ when: "after", op });
       expect(await value.get()).toMatchObject({ value: { n: 0 } });
       expect(lost?.state).toBe("dropped");

@@ -243,7 +243,7 @@ async function wasNotApplied(
   const { seenZxid } = lost;
   if (lost.sessionId !== route.sessionId || seenZxid === undefined || !("version" in operation)) return false;
   const { op, path, version } = operation;
-  const caughtUp = quorumSync((write) => route.request(write), path, random.uuid());
+  const caughtUp = quorumSync((write) => route.request(write), route.capabilities, path, random.uuid());
   const [, stat] = await Promise.all([caughtUp, statOf(route, path)]);
   if (stat === undefined || stat.czxid > seenZxid) return false;
   return version === (op === "setAcl" ? stat.aversion : stat.version);
@@ -255,20 +255,25 @@ async function statOf(route: Route, path: string): Promise<Stat | undefined> {
 
 /**
  * Lets later reads see everything that was committed or is under way. A `sync` does not ensure that if the server in use is the leader: the leader
- * answers at once, even while proposals are pending (ZOOKEEPER-1675). But it orders every write after all of them, even a write that it refuses. So
- * this function asks to delete a znode that nobody ever created.
+ * responds immediately, even while proposals are pending (ZOOKEEPER-1675). But it orders every write after all of them, even a write that it rejects.
+ * So this function deletes a znode that does not exist.
+ *
+ * With `enableEagerACLCheck` a member rejects a forbidden write by itself, out of order and without the quorum. It does not check the operations of a
+ * transaction early. For drivers without transactions, the znode's parent does not exist either, so the member has no ACL to check.
  *
  * @param uuid a new one, so that the znode cannot exist
  */
 export async function quorumSync(
-  ask: (operation: Operation<"delete">) => Promise<unknown>,
+  send: (operation: Operation<"delete" | "multi">) => Promise<unknown>,
+  capabilities: ReadonlySet<Capability>,
   path: string,
   uuid: string,
 ): Promise<void> {
+  const deletion = { op: "delete", path: joinPath(path, `_sync_${uuid}/x`), version: -1 } as const;
   try {
-    await ask({ op: "delete", path: joinPath(path, `_sync_${uuid}`), version: -1 });
+    await send(capabilities.has("transactions") ? { op: "multi", operations: [deletion] } : deletion);
   } catch (error) {
-    // The server refused it in its turn, for either reason.
+    // The leader rejected it in order with all other writes.
     if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error;
   }
 }

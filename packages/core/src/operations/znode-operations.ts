@@ -232,7 +232,12 @@ export abstract class ZnodeOperations implements BasicOperations {
     const onServer = caller.chroot.toServer(path);
     if (checkedFlag("quorum", quorum, { op: "sync", path })) {
       const inner = { signal, timeoutMs, [subject]: { op: "sync", path } };
-      return quorumSync((operation) => caller.call(operation, "read", inner), onServer, caller.random.uuid());
+      return quorumSync(
+        (operation) => caller.call(operation, "read", inner),
+        caller.capabilities,
+        onServer,
+        caller.random.uuid(),
+      );
     }
     await caller.call({ op: "sync", path: onServer }, "read", options);
   }

@@ -203,7 +203,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     await driver.session.connect();
     await pause();
     // Behind a write, which is refused.
-    expect(driver.session.log.slice(1)).toEqual([expect.stringMatching(/^delete \/a\/_sync_/), "exists /a"]);
+    expect(driver.session.log.slice(1)).toEqual(["multi", "exists /a"]);
     await driver.session.refuse(ErrorCode.NO_NODE);
     return { result };
   }

@@ -56,7 +56,7 @@ describe("a protected create", () => {
     // Behind a write, which is refused: the next server may lag behind the one that took the create.
     expect(driver.session.log).toEqual([
       `create2 /l/${name}`,
-      expect.stringMatching(/^delete \/l\/_sync_/),
+      "multi",
       "getChildren /l",
       `exists /l/${name}0000000001`,
     ]);

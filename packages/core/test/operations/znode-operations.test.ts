@@ -59,17 +59,20 @@ it("exists() is undefined where there is nothing", async () => {
 });
 
 describe("sync with a quorum", () => {
-  it.each([ErrorCode.NO_NODE, ErrorCode.NO_AUTH])("is a write that is refused, with %i", async (code) => {
-    const { client, driver } = opened;
-    const synced = Promise.all([client.sync("/a", { quorum: true }), client.sync("/", { quorum: true })]);
-    await driver.session.refuse(code);
-    await driver.session.refuse(code);
-    await synced;
-    expect(driver.session.log).toEqual([
-      expect.stringMatching(/^delete \/a\/_sync_\w+$/),
-      expect.stringMatching(/^delete \/_sync_\w+$/),
-    ]);
-  });
+  it.each([ErrorCode.NO_NODE, ErrorCode.NO_AUTH])(
+    "sends a transaction that the server rejects with %i",
+    async (code) => {
+      const { client, driver } = opened;
+      const synced = Promise.all([client.sync("/a", { quorum: true }), client.sync("/", { quorum: true })]);
+      expect(driver.session.open.map(({ operation }) => operation)).toMatchObject([
+        { op: "multi", operations: [{ op: "delete", path: expect.stringMatching(/^\/a\/_sync_\w+\/x$/) }] },
+        { op: "multi", operations: [{ op: "delete", path: expect.stringMatching(/^\/_sync_\w+\/x$/) }] },
+      ]);
+      await driver.session.refuse(code);
+      await driver.session.refuse(code);
+      await synced;
+    },
+  );
 
   it("is asked again when its answer is lost, as nothing is written", async () => {
     const { client, driver } = opened;

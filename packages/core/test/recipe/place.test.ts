@@ -112,7 +112,7 @@ describe("a turn that comes when the session's time is up, as to a process that 
     await turns();
     expect(turn.state).toBe("pending");
     // The leader itself is asked: it knows which sessions live.
-    expect(driver.session.log).toEqual([expect.stringMatching(/^delete \/_sync_/)]);
+    expect(driver.session.log).toEqual(["multi"]);
     return turn;
   }
 
