@@ -45,6 +45,7 @@ export {
   LeaseLostError,
   type LeaseLostReason,
   type Outcome,
+  SequenceExhaustedError,
   SessionExpiredError,
   TimeoutError,
   TooLargeError,

@@ -15,12 +15,12 @@ import { contendersIn, firstIn, type LockContender, revokeMessage } from "./cont
 import { HandOffs } from "./hand-offs.ts";
 import { Lock } from "./lock.ts";
 import { type LineOptions, lineOptions, MutexLine } from "./mutex-line.ts";
-import { currentOwner, Holds, runAsOwner } from "./owner.ts";
+import { Holds, OwnerScope, withOwner } from "./owner.ts";
 
 export interface MutexOptions extends LineOptions {
   /**
    * Whether an owner that holds the lock acquires it again at once. The owner is the `owner` option of `acquire()`, or else the owner that the
-   * code runs as: in the body of `run()` and of `runAsOwner()`. Counts per Mutex object. Default false: a second `acquire()` waits for the first
+   * code runs as: in the callback of this mutex's `run()` until it settles, and in `runAsOwner()`. Counts per Mutex object. Default false: a second `acquire()` waits for the first
    * like any other.
    */
   readonly reentrant?: boolean | undefined;
@@ -63,6 +63,7 @@ export class Mutex extends Lock<AcquireOptions> {
   readonly #lock: MutexLine;
   /** Undefined unless reentrant. */
   readonly #holds: Holds | undefined;
+  readonly #owners = new OwnerScope();
   /** Undefined unless tasks hand the lock on within the process. */
   readonly #handOffs: HandOffs | undefined;
 
@@ -81,11 +82,11 @@ export class Mutex extends Lock<AcquireOptions> {
     this.#handOffs = new HandOffs(client, this.#lock, handOffs);
   }
 
-  /** With `reentrant`, the body runs as the owner of the lock. */
+  /** With `reentrant`, the body is the owner of this mutex until it settles. */
   override run<T>(body: (lease: Lease) => Promise<T> | T, options: AcquireOptions = {}): Promise<T> {
     if (this.#holds === undefined) return super.run(body, options);
-    const owner = options.owner ?? currentOwner() ?? Symbol(`holder of ${this.path}`);
-    return super.run((lease) => runAsOwner(owner, () => body(lease)), { ...options, owner });
+    const owner = this.#owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
+    return super.run((lease) => this.#owners.run(owner, () => body(lease)), withOwner(options, owner));
   }
 
   /** The holder, by the state of the connected server. Undefined if nobody holds the lock. */
@@ -131,7 +132,7 @@ export class Mutex extends Lock<AcquireOptions> {
       this.#handOffs?.acquire(signal, onRevoke) ??
       throughSessions(this.client, signal, (session) => this.#lock.hold(session, { signal, waits: true, onRevoke }));
     if (this.#holds === undefined) return acquire();
-    const owner = ownerOf(options);
+    const owner = this.#owners.ownerOf(options);
     return owner === undefined ? acquire() : this.#holds.enter(owner, signal, acquire);
   }
 
@@ -141,11 +142,7 @@ export class Mutex extends Lock<AcquireOptions> {
       this.#handOffs?.tryAcquire(signal, onRevoke) ??
       this.#lock.hold(await this.client.whenConnected({ signal }), { signal, waits: false, onRevoke });
     if (this.#holds === undefined) return acquire();
-    const owner = ownerOf(options);
+    const owner = this.#owners.ownerOf(options);
     return owner === undefined ? acquire() : this.#holds.tryEnter(owner, signal, acquire);
   }
-}
-
-function ownerOf({ owner }: AcquireOptions): unknown {
-  return owner ?? currentOwner();
 }

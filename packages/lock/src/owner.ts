@@ -1,22 +1,61 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { onAbort } from "@quorate/core/recipe";
+import { type Bounds, isPromise, onAbort } from "@quorate/core/recipe";
 
-const scopes = new AsyncLocalStorage<unknown>();
+/** A call of `run()` whose callback is the owner of one lock. */
+interface Run {
+  readonly scope: OwnerScope;
+  readonly owner: unknown;
+  /** False after the callback has settled. Timers and promises that it started keep the asynchronous context longer. */
+  isActive: boolean;
+}
 
-/** The owner that this code runs as, if it runs inside {@link runAsOwner}. */
-export function currentOwner(): unknown {
-  return scopes.getStore();
+interface Context {
+  /** The owner of the innermost `runAsOwner()`. */
+  readonly owner: unknown;
+  /** The calls of `run()` inside that, the innermost last. */
+  readonly runs: readonly Run[];
+}
+
+const contexts = new AsyncLocalStorage<Context>();
+
+/** Decides which owner acquires one lock. */
+export class OwnerScope {
+  /** The `owner` option, else the owner of an enclosing `run()` of this lock that has not ended, else the owner of `runAsOwner()`. */
+  ownerOf({ owner }: { readonly owner?: unknown }): unknown {
+    const context = contexts.getStore();
+    return (
+      owner ?? context?.runs.findLast(({ scope, isActive }) => scope === this && isActive)?.owner ?? context?.owner
+    );
+  }
+
+  /** Runs `callback` as an owner of this lock only, and only until it settles. */
+  async run<T>(owner: unknown, callback: () => Promise<T> | T): Promise<T> {
+    const outer = contexts.getStore();
+    const run: Run = { scope: this, owner, isActive: true };
+    const others = outer?.runs.filter(({ isActive }) => isActive) ?? [];
+    try {
+      const result = contexts.run({ owner: outer?.owner, runs: [...others, run] }, callback);
+      return isPromise(result) ? await result : result;
+    } finally {
+      run.isActive = false;
+    }
+  }
 }
 
 /**
  * Runs `body` as an owner. This owner acquires all locks that the body asks for, however deep in asynchronous calls, unless a call names another
- * owner. `run()` of a reentrant lock does the same for its body.
+ * owner. It stays the owner of timers and promises that outlive the body. Concurrent calls of one owner do not exclude each other.
  *
  * @param owner compared by identity (`Object.is`)
  */
 export function runAsOwner<T>(owner: unknown, body: () => T): T {
-  return scopes.run(owner, body);
+  return contexts.run({ owner, runs: [] }, body);
+}
+
+/** The same options with another owner. The bounds are read by name because they may be inherited, as the `signal` of an AbortController is. */
+export function withOwner<Options extends Bounds>(options: Options, owner: unknown): Options {
+  return { ...options, signal: options.signal, timeoutMs: options.timeoutMs, owner };
 }
 
 /** The holds of one lock by owner. Each owner has one hold, however often it acquires the lock. */

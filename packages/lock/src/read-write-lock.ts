@@ -4,8 +4,10 @@ import {
   type Contender,
   callOptions,
   checkOptions,
+  checkSequence,
   deleteOwn,
   firstInLine,
+  inOrder,
   joinPath,
   type LeasedResource,
   NodeLease,
@@ -14,12 +16,13 @@ import {
   onAbort,
   overLoss,
   throughSessions,
+  unlessUnreadable,
   untilCertain,
   type WaitingLine,
 } from "@quorate/core/recipe";
 import { contenderData, contendersIn, type LockContender } from "./contender.ts";
 import { Lock, type LockOptions, lockOptions } from "./lock.ts";
-import { currentOwner, runAsOwner } from "./owner.ts";
+import { OwnerScope, withOwner } from "./owner.ts";
 
 /** A process that holds a read-write lock or waits for it. */
 export interface ReadWriteContender extends LockContender {
@@ -30,7 +33,7 @@ export interface ReadWriteContender extends LockContender {
  * A lock that many may hold for reading or one for writing, first come first served: a reader that comes after a waiting writer waits for that
  * writer. The layout is Curator's `InterProcessReadWriteLock`: `<path>/_c_<uuid>-__READ__<sequence>` and `-__WRIT__<sequence>`, ephemeral.
  *
- * An owner (the `owner` option, or the body of `run()`) that holds a side may take it again, and a writer may also read. An owner that only
+ * An owner (the `owner` option, or the callback of this lock's `run()` until it settles) that holds a side may take it again, and a writer may also read. An owner that only
  * reads and asks to write gets an UpgradeRefusedError.
  */
 export class ReadWriteLock {
@@ -79,8 +82,7 @@ function holderCount(contenders: readonly ReadWriteContender[]): number {
 }
 
 function isBehind(other: string, writer: string): boolean {
-  const [, place = ""] = /__WRIT__(\d{10})\d*$/.exec(writer) ?? [];
-  return new RegExp(`__(READ|WRIT)__${place}\\d{10}$`).test(other);
+  return placeOf(other) === placeOf(writer);
 }
 
 export interface SideOptions extends Bounds {
@@ -97,21 +99,24 @@ const sideOptions: OptionNames<SideOptions> = callOptions({ owner: true, signal:
 export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions, Held> {
   /** The holds of this side by owner. */
   readonly holds: OwnedHolds = new OwnedHolds();
+  /** Shared by both sides. */
+  readonly owners: OwnerScope;
   readonly #line: WaitingLine;
   readonly #subject: string;
   readonly #data: string;
 
-  constructor(client: Client, line: WaitingLine, mode: "read" | "write", options: LockOptions) {
+  constructor(client: Client, line: WaitingLine, mode: "read" | "write", options: LockOptions, owners: OwnerScope) {
     super(client, line.directory, options, sideOptions, `${mode}-lock`);
+    this.owners = owners;
     this.#line = line;
     this.#subject = `${mode} lock ${line.directory}`;
     this.#data = contenderData(options.id);
   }
 
-  /** The body runs as the owner of the lock. */
+  /** The body is the owner of this read-write lock until it settles. */
   override run<T>(body: (lease: Held) => Promise<T> | T, options: SideOptions = {}): Promise<T> {
-    const owner = options.owner ?? currentOwner() ?? Symbol(`holder of ${this.path}`);
-    return super.run((lease) => runAsOwner(owner, () => body(lease)), { ...options, owner });
+    const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
+    return super.run((lease) => this.owners.run(owner, () => body(lease)), withOwner(options, owner));
   }
 
   /** Takes a hold of this side right behind another hold of the same owner, on this side or the other one. */
@@ -129,12 +134,12 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
   }
 
   protected override take(options: SideOptions, signal: AbortSignal | undefined): Promise<Held> {
-    const owner = ownerOf(options);
+    const owner = this.owners.ownerOf(options);
     return throughSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true }));
   }
 
   protected override async tryTake(options: SideOptions, signal: AbortSignal | undefined): Promise<Held | undefined> {
-    const owner = ownerOf(options);
+    const owner = this.owners.ownerOf(options);
     return this.hold(await this.client.whenConnected({ signal }), { owner, signal, waits: false });
   }
 
@@ -169,10 +174,6 @@ export interface SideHoldOptions {
   readonly waits: boolean;
 }
 
-function ownerOf({ owner }: SideOptions): unknown {
-  return owner ?? currentOwner();
-}
-
 /**
  * The readers' side. Any number read together; a reader waits for the writers that lined up before it. The owner of the write lock may also
  * read, and may go on reading after it releases the write lock. An owner that reads may read again, even while others wait.
@@ -181,7 +182,7 @@ export class ReadLock extends Side {
   readonly #write: WriteLock;
 
   constructor(client: Client, path: string, options: LockOptions, write: WriteLock) {
-    super(client, readerLine(path), "read", options);
+    super(client, readerLine(path), "read", options, write.owners);
     this.#write = write;
   }
 
@@ -212,7 +213,7 @@ export class WriteLock extends Side<WriteLease> {
 
   /** @param read the other side */
   constructor(client: Client, path: string, options: LockOptions, read: () => Side) {
-    super(client, writerLine(path), "write", options);
+    super(client, writerLine(path), "write", options, new OwnerScope());
     this.#read = read;
   }
 
@@ -291,15 +292,15 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
   const { client, line, subject, resource, data, onSuspended, onRelease } = options;
   const { session, lease } = own;
   lease.assertHeld();
-  const ownName = nodeName(lease.path);
-  const { path, stat } = await session.create(joinPath(line.directory, behind(ownName, line.marker)), data, {
+  const prefix = line.marker + formatSequence(placeOf(lease.path));
+  const { path, stat } = await session.create(joinPath(line.directory, prefix), data, {
     mode: "ephemeral-sequential",
     protected: true,
   });
   try {
-    // This lists the znodes after it made the new one, which proves that the other hold still existed by then.
-    const names = await overLoss(() => session.children(line.directory));
-    if (!names.includes(ownName)) throw lease.fence.gone();
+    // This read follows the create, which proves that the other hold still existed by then.
+    if ((await unlessUnreadable(overLoss(() => session.exists(lease.path)))) === undefined) throw lease.fence.gone();
+    await checkSequence(session, { path, sequence: Number(path.slice(path.lastIndexOf(prefix) + prefix.length)) });
     await untilCertain(session);
   } catch (error) {
     await deleteOwn(session, path);
@@ -337,13 +338,14 @@ function writerLine(directory: string): WaitingLine {
   return { directory, marker: writeMarker, others: [readMarker], handsPlacesOn: true };
 }
 
-/**
- * The name, up to its own number, of a znode that stands right behind another one. Curator names a reader behind its writer in the same way. If
- * the other znode stands behind a third one itself, its first ten digits are the place.
- */
-function behind(name: string, marker: string): string {
-  const digits = /__(?:READ|WRIT)__(-?\d+)$/.exec(name)?.[1] ?? "";
-  return marker + (digits.length > 11 ? digits.slice(0, 10) : digits);
+/** The sequence number that orders a contender. A further hold of an owner has the number of the first hold, as in Curator. */
+function placeOf(path: string): number {
+  return inOrder([nodeName(path)], readMarker, writeMarker)[0]?.sequence ?? 0;
+}
+
+/** As the server does, with `%010d`. */
+function formatSequence(sequence: number): string {
+  return sequence < 0 ? `-${String(-sequence).padStart(9, "0")}` : String(sequence).padStart(10, "0");
 }
 
 /** The owner holds the lock for reading and asked to write, so it would wait for itself. Release the read lock first. */

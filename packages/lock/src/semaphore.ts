@@ -16,6 +16,7 @@ import {
   checkOptions,
   deleteOwn,
   firstInLine,
+  inOrder,
   JointLease,
   joinPath,
   Latest,
@@ -231,7 +232,7 @@ export class Permits {
       }),
       readLimit(session, limit),
     ]);
-    return { names, limit: limitNow };
+    return { names: inOrder(names, permitMarker).map(({ name }) => name), limit: limitNow };
   }
 
   /**
@@ -267,7 +268,7 @@ export class Permits {
   /**
    * Takes this many permits.
    *
-   * @returns undefined if the limit was lowered meanwhile; none is taken then, nor after an error
+   * @returns undefined if the limit was lowered or a permit was deleted meanwhile; none is taken then, nor after an error
    */
   async take(session: Session, permits: number): Promise<Created[] | undefined> {
     const { directory, data } = this.#options;
@@ -285,10 +286,9 @@ export class Permits {
       await Promise.all(creating);
       const early = await counting;
       // Creations that were sent twice, for missing parents or a lost answer, came after the count.
-      const isComplete = created.every(({ path }) => early?.names.includes(nodeName(path)));
-      const { names, limit } = early !== undefined && isComplete ? early : await this.count(session);
+      const count = early !== undefined && includesAll(early, created) ? early : await this.count(session);
       await untilCertain(session);
-      if (names.length <= limit) return created;
+      if (count.names.length <= count.limit && includesAll(count, created)) return created;
     } catch (error) {
       await this.#giveBack(session, created);
       throw error;
@@ -316,6 +316,11 @@ export class Permits {
 
 function isRoom({ names, limit }: Count, permits: number): boolean {
   return names.length + permits <= limit;
+}
+
+function includesAll({ names }: Count, created: readonly Created[]): boolean {
+  const listed = new Set(names);
+  return created.every(({ path }) => listed.has(nodeName(path)));
 }
 
 async function eachEvent(watch: Watch, listener: () => void): Promise<void> {

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "@quorate/core";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { rejection, turns, watched } from "../../core/test/support/turns.ts";
-import type { ZnodeTree } from "../../core/test/support/znode-tree.ts";
+import { ZnodeTree } from "../../core/test/support/znode-tree.ts";
 import { Mutex } from "../src/mutex.ts";
 import { acquired, Contender, mutexOf, released, serveAll } from "./support/contender.ts";
 import { withThreeContenders } from "./support/three-contenders.ts";
@@ -120,6 +120,10 @@ describe("acquire()", () => {
   });
 
   it("stands behind whoever came before, across the wrap-around of the server's counter", async () => {
+    // Later servers do not wrap.
+    const tree = new ZnodeTree("3.5.10");
+    const [a, b] = [await Contender.connect(tree), await Contender.connect(tree)];
+    tree.create("/l");
     tree.setNextSequence("/l", 2 ** 31 - 1);
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
@@ -128,6 +132,7 @@ describe("acquire()", () => {
     expect(waiting.state).toBe("pending");
     await released(a, lease);
     await released(b, await waiting.promise);
+    for (const { client } of [a, b]) await client.close();
   });
 
   it("minds no foreign znode in the directory", async () => {

@@ -97,6 +97,12 @@ export class TooLargeError extends QuorateError {
   readonly code = "TOO_LARGE";
 }
 
+/** The directory's sequence counter is at its maximum, where the servers repeat numbers. Delete the directory, or use another one. */
+export class SequenceExhaustedError extends QuorateError {
+  static override readonly name: string = "SequenceExhaustedError";
+  readonly code = "SEQUENCE_EXHAUSTED";
+}
+
 /** The server, the driver or the runtime in use cannot do this; the message names an alternative that can. */
 export class UnsupportedError extends QuorateError {
   static override readonly name: string = "UnsupportedError";

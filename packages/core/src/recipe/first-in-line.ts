@@ -7,6 +7,7 @@ import type { LeasedResource } from "../tracing.ts";
 import { DeletionWatch, deletionOf } from "./deletion-watch.ts";
 import { isCertain, overLoss, untilCertain } from "./in-session.ts";
 import { deleteOwn, NodeLease, type SuspendedPolicy } from "./lease.ts";
+import { checkSequence, isJustWrapped } from "./sequence-counter.ts";
 
 export interface FirstInLineOptions extends LineUpOptions {
   /** The held resource, for messages: such as `lock /locks/orders`. */
@@ -116,7 +117,7 @@ export interface LineUpOptions {
  * Lines up. Create and listing leave in one write. The server answers a session's requests in order, so the listing includes the new znode: one round
  * trip. The call repeats over connection loss, and removes the new znode if the listing is refused.
  *
- * @throws the server's refusal, or the session's end
+ * @throws SequenceExhaustedError; the server's refusal, or the session's end
  */
 export async function lineUp(session: Session, line: WaitingLine, options: LineUpOptions = {}): Promise<ListedPlace> {
   const { directory, marker } = line;
@@ -129,6 +130,8 @@ export async function lineUp(session: Session, line: WaitingLine, options: LineU
   const { path, stat } = await creating;
   const name = nodeName(path);
   try {
+    const checking = checkSequence(session, { path, sequence: contenderOf(name, [marker])?.sequence ?? 0 });
+    if (checking !== undefined) await checking;
     let listing = await early;
     let standing = listing.standingOf(name, line);
     if (standing.kind === "missing") {
@@ -360,7 +363,7 @@ export function inOrder(names: readonly string[], ...markers: readonly string[])
     const contender = contenderOf(name, markers);
     if (contender !== undefined) ranked.push(contender);
   }
-  return ranked.sort(byPlace);
+  return ranked.sort(ranked.some(({ sequence }) => sequence >= 0) ? byPlaceAcrossWrap : byPlace);
 }
 
 interface Ranked extends Contender {
@@ -368,19 +371,39 @@ interface Ranked extends Contender {
   readonly rank: number;
 }
 
+/**
+ * The server's number, formatted as `%010d`. A second number ranks a contender right after the owner of the first: Curator uses such a name for the
+ * reader that a writer becomes.
+ */
+const numbers = /^(\d{10}|-\d{9,10})(\d{10}|-\d{9,10})?$/;
+
+/** Only clients make protected names, so their numbers need no padding. */
+const protectedNumber = /^(\d{1,9})$/;
+
 function contenderOf(name: string, markers: readonly string[]): Ranked | undefined {
   for (const marker of markers) {
     const at = name.lastIndexOf(marker);
-    const place = at === -1 ? null : /^(-\d+|\d{1,10})(\d*)$/.exec(name.slice(at + marker.length));
-    if (place !== null) return { name, marker, sequence: Number(place[1]), rank: Number(place[2]) };
+    if (at === -1) continue;
+    const suffix = name.slice(at + marker.length);
+    const place = numbers.exec(suffix) ?? (name.startsWith("_c_") ? protectedNumber.exec(suffix) : null);
+    if (place === null || endsLongerWord(name, at, marker)) continue;
+    return { name, marker, sequence: Number(place[1]), rank: place[2] === undefined ? -1 : Number(place[2]) >>> 0 };
   }
   return undefined;
 }
 
-/**
- * The server's counter is an int32 that wraps, so the later of two numbers is the one a short way ahead. Further digits after the first ten rank a
- * contender right behind the holder of these ten: Curator uses such a name for the reader that a writer becomes.
- */
+/** True for `lock-` in `block-`. A marker may follow a UUID directly, as kazoo's markers do. */
+function endsLongerWord(name: string, at: number, marker: string): boolean {
+  if (at === 0 || name[at - 1] === "-" || !/^[a-z]+-$/.test(marker)) return false;
+  const prefix = name.slice(0, at);
+  return /[\p{L}\d]$/u.test(prefix) && !/[\da-f-]{32}$/i.test(prefix);
+}
+
 function byPlace(a: Ranked, b: Ranked): number {
-  return (a.sequence - b.sequence) | 0 || (a.rank - b.rank) | 0;
+  return a.sequence - b.sequence || a.rank - b.rank;
+}
+
+/** The server's counter is an int32: its smallest numbers come after its greatest. */
+function byPlaceAcrossWrap(a: Ranked, b: Ranked): number {
+  return Number(isJustWrapped(a.sequence)) - Number(isJustWrapped(b.sequence)) || byPlace(a, b);
 }

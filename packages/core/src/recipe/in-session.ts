@@ -102,7 +102,13 @@ export function tidyTime(client: Client): () => number {
 }
 
 /** Codes of errors found on this side that the same request would meet again. */
-const finalCodes: ReadonlySet<unknown> = new Set<unknown>(["ENCODING", "INVALID_ARGUMENT", "TOO_LARGE", "UNSUPPORTED"]);
+const finalCodes: ReadonlySet<unknown> = new Set<unknown>([
+  "ENCODING",
+  "INVALID_ARGUMENT",
+  "SEQUENCE_EXHAUSTED",
+  "TOO_LARGE",
+  "UNSUPPORTED",
+]);
 
 /** Whether a repeat cannot help: for recipes that go on by themselves. An error that is not the SDK's own is a mistake, and stays one. */
 export function isFinalRefusal(error: unknown): boolean {

@@ -6,6 +6,7 @@ import type { Capability } from "../driver/capability.ts";
 import type { Credential } from "../driver/credentials.ts";
 import type { CloseOptions, Connected, Driver, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
 import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
+import type { Logger } from "../logger.ts";
 import type { Route } from "../operations/caller.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { SessionLink } from "./session-link.ts";
@@ -27,6 +28,7 @@ export class SessionCore implements Route, SessionLink {
   readonly watches: WatchHub;
   /** The capabilities that the driver and the session's last server share. */
   capabilities: ReadonlySet<Capability>;
+  readonly logger: Logger;
   readonly #driver: Driver;
   readonly #session: DriverSession;
   readonly #marginMs: number | undefined;
@@ -49,6 +51,7 @@ export class SessionCore implements Route, SessionLink {
     hooks: SessionHooks,
   ) {
     this.watches = watches;
+    this.logger = options.logger;
     this.#marginMs = marginMs;
     this.#hooks = hooks;
     this.#driver = driver;

@@ -13,16 +13,21 @@ const nobody: Listener = () => {};
 
 /** The embedded server's znodes and watches, without connections, timers, and sessions that expire: all of that is the test's. */
 export class ZnodeTree {
-  readonly #state = new ServerState({
-    rules: resolveVersion().rules,
-    tickTimeMs: 500,
-    random: systemRandom,
-    withSasl: false,
-    containerCheckIntervalMs: 60_000,
-  });
+  readonly #state: ServerState;
   readonly #watchers = new Map<Listener, Watcher>();
 
-  constructor() {
+  /** @param version the ZooKeeper release to imitate; default the newest */
+  constructor(version?: string) {
+    this.#state = new ServerState({
+      rules: resolveVersion(version).rules,
+      tickTimeMs: 500,
+      random: systemRandom,
+      withSasl: false,
+      containerCheckIntervalMs: 60_000,
+      maxRequestBytes: 1_048_575,
+      enforceQuota: false,
+      onFatal: () => {},
+    });
     this.#state.apply({ zxid: 100n, time: 0n }, () => {});
   }
 

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex } from "@quorate/core/recipe";
+import { hex, nextSequence, sequenceLimits } from "@quorate/core/recipe";
 import { safeLine } from "../shared/safe-text.ts";
 import { kindOf } from "../shared/stat-text.ts";
 import { readSubtree, type SubtreeNode } from "../shared/subtree.ts";
@@ -27,7 +27,7 @@ export async function checkTree(client: Client, options: TreeCheckOptions): Prom
   const onForbidden = (): void => void forbidden++;
   const nodes = await readSubtree(client, root, { maxNodes, onForbidden, signal });
   const extent = `${nodes.length} znodes looked at${forbidden === 0 ? "" : `, ${forbidden} may not be read`}`;
-  const findings = [...orphans(nodes), ...oversized(nodes, options.largeBytes)];
+  const findings = [...orphans(nodes), ...oversized(nodes, options.largeBytes), ...usedUpCounters(nodes)];
   const bound =
     nodes.length < maxNodes
       ? []
@@ -89,6 +89,20 @@ function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[]
       ),
     ),
   ];
+}
+
+function usedUpCounters(nodes: readonly SubtreeNode[]): Finding[] {
+  const { max } = sequenceLimits;
+  const counters = nodes
+    .map(({ path, stat }) => ({ path, next: nextSequence(stat) }))
+    .filter(({ next }) => next >= sequenceLimits.warning)
+    .sort((a, b) => b.next - a.next);
+  const advice = "delete the directory while it is empty to reset the counter, or use another path";
+  return some(counters, ({ path, next }) =>
+    next === max
+      ? problem("sequences", `the sequence counter of ${safeLine(path)} is exhausted, so its numbers repeat`, advice)
+      : warning("sequences", `the sequence counter of ${safeLine(path)} is at ${next} of ${max}`, advice),
+  );
 }
 
 function some<T>(items: readonly T[], finding: (item: T) => Finding): Finding[] {

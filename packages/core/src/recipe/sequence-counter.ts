@@ -1,0 +1,60 @@
+import type { Stat } from "@quorate/protocol";
+import { SequenceExhaustedError } from "../errors/client-errors.ts";
+import { parentPath } from "../path.ts";
+import { coreOf, type Session } from "../session/session.ts";
+import { overLoss } from "./in-session.ts";
+
+/** A directory's sequence counter stays at `max` on servers from 3.6 on (ZOOKEEPER-3249). Older servers wrap to negative numbers. */
+export const sequenceLimits: { readonly warning: number; readonly max: number } = {
+  warning: 2 ** 30,
+  max: 2 ** 31 - 1,
+};
+
+/** The sequence number of a directory's next child, modulo 2^31. Servers report `cversion` as twice that number less the children, in 32 bits. */
+export function nextSequence({ cversion, numChildren }: Pick<Stat, "cversion" | "numChildren">): number {
+  return (cversion + numChildren) >>> 1;
+}
+
+/** Whether a counter reaches this number right after it wraps. Creates that are in flight together at the maximum get such numbers too. */
+export function isJustWrapped(sequence: number): boolean {
+  return sequence < -(2 ** 30);
+}
+
+/**
+ * Checks that the sequence number of a new znode is unique and in order. Logs a warning, once for each client and directory, after half of the
+ * numbers are used. Sends a request only for a number at the limit. The caller deletes the znode after an error.
+ *
+ * @returns undefined if the number is valid without a request
+ * @throws SequenceExhaustedError; the server's error; the session's end
+ */
+export function checkSequence(
+  session: Session,
+  { path, sequence }: { readonly path: string; readonly sequence: number },
+): Promise<void> | undefined {
+  if (sequence === sequenceLimits.max || isJustWrapped(sequence)) return rejectIfStuck(session, parentPath(path));
+  if (sequence >= sequenceLimits.warning) warnOnce(session, parentPath(path), sequence);
+  return undefined;
+}
+
+/** The stat tells a stuck counter from one that has wrapped, whose numbers are still unique. */
+async function rejectIfStuck(session: Session, directory: string): Promise<void> {
+  const stat = await overLoss(() => session.exists(directory));
+  if (stat === undefined || nextSequence(stat) !== sequenceLimits.max) return;
+  const message = `the sequence counter of ${directory} is exhausted, so its numbers repeat: ${cure(directory)}`;
+  throw new SequenceExhaustedError(message, { op: "create", path: directory });
+}
+
+/** The directories that were warned of, by an object that the sessions of one client share. */
+const warned = new WeakMap<object, Set<string>>();
+
+function warnOnce(session: Session, directory: string, sequence: number): void {
+  const { watches, logger } = coreOf(session);
+  const directories = warned.get(watches) ?? new Set();
+  if (directories.has(directory)) return;
+  warned.set(watches, directories.add(directory));
+  logger.warn(`the sequence counter of ${directory} is at ${sequence} of ${sequenceLimits.max}: ${cure(directory)}`);
+}
+
+function cure(directory: string): string {
+  return `delete ${directory} while it is empty to reset the counter, or use another path`;
+}
