@@ -21,7 +21,7 @@ export {
   type DoubleBarrierOptions,
 } from "./double-barrier/double-barrier.ts";
 export type { FailedItem, FailedItems } from "./queue/failed-items.ts";
-export { type ItemName, parseItemName } from "./queue/layout.ts";
+export { type ItemName, parseItemName } from "./queue/item-name.ts";
 export { claimantIn, type ItemHolder, type ListedItem, type SeenItem } from "./queue/listed-item.ts";
 export type { ConsumeOptions, ListOptions, PutOptions, QueueOptions, QueueStats } from "./queue/options.ts";
 export { InvalidItemError } from "./queue/options.ts";

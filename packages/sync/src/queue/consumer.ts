@@ -1,179 +1,194 @@
-import { type Client, LeaseLostError, type Session, systemRandom, type Znode } from "@quorate/core";
-import { type Format, pause, throughSessions } from "@quorate/core/recipe";
-import { attemptsSoFar, type Claim, claimItem, readItem, Shelves, takeOut } from "./hold.ts";
-import type { ItemsView } from "./items-view.ts";
-import type { ItemName, Layout, ServerClock } from "./layout.ts";
+import { type Client, type Session, systemRandom, type Znode } from "@quorate/core";
+import { type Format, joinPath, overLoss, pause, throughSessions, unlessMissing } from "@quorate/core/recipe";
+import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
+import { attemptsSoFar, type ItemName } from "./item-name.ts";
+import type { Chooser, ItemsView } from "./items-view.ts";
+import type { Layout } from "./layout.ts";
 import { claimText } from "./listed-item.ts";
+import type { MarkerPool } from "./marker.ts";
 import type { QueueSettings } from "./options.ts";
-import { LeasedItem, type QueueItem } from "./queue-item.ts";
+import { LeasedItem } from "./queue-item.ts";
+import { type RenewalObserver, RenewedClaim } from "./renewed-claim.ts";
+import { isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
+import { isQuotaExceeded } from "./results.ts";
 
+/** What the consumers of one Queue share. */
 export interface ConsumerParts<Value> {
   readonly client: Client;
   readonly layout: Layout;
-  readonly clock: ServerClock;
   readonly view: ItemsView;
+  readonly markers: MarkerPool;
+  readonly renewals: RenewalObserver;
+  readonly requeuer: Requeuer;
   readonly format: Format<Value>;
   readonly settings: QueueSettings;
 }
 
-/** An item that is read before its turn, while the claim of the one before is under way. */
-interface Ahead {
+/** The next item, which is read while the claim of the previous one is in flight. */
+interface ReadAhead {
   readonly session: Session;
   readonly item: ItemName;
-  readonly content: Promise<Znode | undefined>;
+  readonly znode: Promise<Znode | undefined>;
 }
 
 /** The largest number of first items to choose from at random. */
 const widestChoice = 32;
 
-/** Takes items, one at a time. Several consumers of one Queue share their view of it. */
+/** Takes items, one at a time. */
 export class Consumer<Value> {
   readonly #parts: ConsumerParts<Value>;
-  readonly #shelves: Shelves;
-  readonly #id = systemRandom.uuid();
-  #claims = 0;
-  #ahead: Ahead | undefined;
+  #ahead: ReadAhead | undefined;
   /**
-   * The number of first items to choose one from. It is 1 as long as nobody gets in the way, which keeps the order. It doubles after each claim
-   * that another consumer won, and falls by one after each success.
+   * The number of first items to choose one from. It is 1 without contention, which keeps the order. It doubles after each claim that another
+   * consumer won, and falls by one after each success.
    */
   #choice = 1;
 
   constructor(parts: ConsumerParts<Value>) {
     this.#parts = parts;
-    this.#shelves = new Shelves(parts.layout, parts.clock);
   }
 
   /**
-   * Waits for an item and claims it. Call it only while in the view.
+   * Waits for an item and claims it. The caller must have entered the view.
    *
-   * @throws the signal's reason; a refusal that will not pass; ClosedError
+   * @throws the signal's reason; a permanent server error; ClosedError
    */
-  next(signal: AbortSignal): Promise<QueueItem<Value>> {
-    return throughSessions(this.#parts.client, signal, (session) => this.#nextIn(session, signal));
-  }
-
-  async #nextIn(session: Session, signal: AbortSignal): Promise<QueueItem<Value> | undefined> {
-    const { view, clock } = this.#parts;
-    for (;;) {
-      signal.throwIfAborted();
-      session.signal.throwIfAborted();
-      if (view.needsTime) await clock.read(session);
-      const item = this.#choose(session);
-      if (item === undefined) {
-        await view.changed(signal, session.signal);
-        await this.#hesitate(signal);
-      } else {
-        const taken = await this.#take(session, item, signal);
-        if (taken !== undefined) return taken;
-        await this.#hesitate(signal);
+  next(signal: AbortSignal): Promise<LeasedItem<Value>> {
+    const { client, view } = this.#parts;
+    return throughSessions(client, signal, async (session) => {
+      const item = await view.reserve(this.#choose, signal);
+      const end = endOnce(view, item, session);
+      let taken: LeasedItem<Value> | undefined;
+      try {
+        // Jitter spreads the claims of contending consumers over time.
+        if (this.#choice > 1) await pause(systemRandom.float() * this.#choice, signal);
+        if (view.isUnclaimed(item.name)) taken = await this.#take(session, item, signal, end);
+        return taken;
+      } finally {
+        if (taken === undefined) end();
       }
-    }
+    });
   }
 
   /** Prefers the item that was read ahead, if it is among the first ones. */
-  #choose(session: Session): ItemName | undefined {
-    const choice = this.#parts.view.first(this.#choice);
-    const ahead = this.#ahead?.session === session ? this.#ahead.item.name : undefined;
-    return choice.find(({ name }) => name === ahead) ?? choice[Math.floor(systemRandom.float() * choice.length)];
-  }
+  readonly #choose: Chooser = (first) => {
+    const choice = first(this.#choice);
+    if (choice.length <= 1) return choice[0];
+    return (
+      choice.find((item) => item === this.#ahead?.item) ?? choice[Math.floor(systemRandom.float() * choice.length)]
+    );
+  };
 
-  /** Spreads the attempts over time if other consumers contend. */
-  async #hesitate(signal: AbortSignal): Promise<void> {
-    if (this.#choice > 1) await pause(systemRandom.float() * this.#choice, signal);
-  }
+  /** @param end ends the item's reservation, after `skipMs` if given */
+  async #take(
+    session: Session,
+    item: ItemName,
+    signal: AbortSignal,
+    end: (skipMs?: number) => void,
+  ): Promise<LeasedItem<Value> | undefined> {
+    const { layout, renewals, settings } = this.#parts;
+    const znode = await this.#read(session, item);
+    if (znode === undefined) return undefined;
+    const read = { session, item, path: joinPath(layout.items, item.name), znode };
+    const waitMs = await renewals.waitMs(read);
+    if (waitMs > 0) return void end(waitMs);
+    signal.throwIfAborted();
+    if (attemptsSoFar(item, znode.stat) >= settings.maxAttempts) return void end(await this.#deadLetter(read));
 
-  async #take(session: Session, item: ItemName, signal: AbortSignal): Promise<LeasedItem<Value> | undefined> {
-    const { view, layout, settings } = this.#parts;
-    view.hold(item.name);
-    let taken: LeasedItem<Value> | undefined;
-    try {
-      const content = await this.#read(session, item);
-      if (content === undefined) return undefined;
-      if (attemptsSoFar(item, content) >= settings.maxAttempts) {
-        await this.#setAside(session, item, content);
-        return undefined;
-      }
-      const claiming = claimItem(session, layout, item, content, this.#nextId());
-      this.#readAhead(session);
-      const claim = await claiming;
-      this.#choice = claim === undefined ? Math.min(widestChoice, this.#choice * 2) : Math.max(1, this.#choice - 1);
-      if (claim === undefined) return undefined;
-      taken = await this.#leased(item, claim);
-      if (taken !== undefined && signal.aborted) {
-        const given = taken;
-        taken = undefined;
-        await given[Symbol.asyncDispose]();
-      }
-      return taken;
-    } finally {
-      if (taken === undefined) view.letGo(item.name);
-    }
+    const claiming = this.#claim(read);
+    this.#readAhead(session);
+    const claim = await claiming;
+    this.#choice = claim === undefined ? Math.min(widestChoice, this.#choice * 2) : Math.max(1, this.#choice - 1);
+    if (claim === undefined) return undefined;
+    const taken = await this.#lease(read, claim, end);
+    if (taken === undefined || !(signal.aborted || taken.signal.aborted)) return taken;
+    await taken[Symbol.asyncDispose]();
+    return undefined;
   }
 
   #read(session: Session, item: ItemName): Promise<Znode | undefined> {
     const ahead = this.#ahead;
     this.#ahead = undefined;
-    if (ahead?.session === session && ahead.item.name === item.name) return ahead.content;
-    return readItem(session, this.#parts.layout, item.name);
+    return ahead?.session === session && ahead.item === item ? ahead.znode : this.#get(session, item);
   }
 
   #readAhead(session: Session): void {
-    const [item] = this.#parts.view.first(1);
+    const item = this.#parts.view.peek();
     if (item === undefined) return;
-    const content = readItem(session, this.#parts.layout, item.name);
-    content.catch(() => {});
-    this.#ahead = { session, item, content };
+    const znode = this.#get(session, item);
+    znode.catch(() => {});
+    this.#ahead = { session, item, znode };
   }
 
-  /** Sets an item aside at once, and returns undefined, if it cannot be read or does not fit the schema. */
-  async #leased({ name, priority }: ItemName, claim: Claim): Promise<LeasedItem<Value> | undefined> {
-    const { client, layout, format, settings, view } = this.#parts;
-    const reading = await format.read(claim.data);
-    let hasEnded = false;
-    const item = new LeasedItem<Value>({
-      ...claim,
-      ...settings,
-      value: (reading.kind === "value" ? reading.value : undefined) as Value,
-      id: name,
-      priority,
-      queue: layout.root,
-      logger: client.logger,
-      shelves: this.#shelves,
-      onEnd: () => {
-        // This may happen only once, because another loop here may hold the item again by then.
-        if (!hasEnded) view.letGo(name);
-        hasEnded = true;
-      },
-    });
+  #get(session: Session, { name }: ItemName): Promise<Znode | undefined> {
+    return unlessMissing(overLoss(() => session.get(joinPath(this.#parts.layout.items, name))));
+  }
+
+  /** @returns undefined if another consumer has the item, or the item has changed or is gone */
+  async #claim(read: ReadItem): Promise<Claim | undefined> {
+    const claim = this.#ephemeralClaim(read);
+    try {
+      if (await claim.acquire(true)) return claim;
+      return claim.hasBrokenMarker ? await this.#claim(read) : undefined;
+    } catch (error) {
+      if (!isQuotaExceeded(error)) throw error;
+      return await RenewedClaim.acquire(read, this.#parts.layout, this.#parts.renewals);
+    }
+  }
+
+  #ephemeralClaim(read: ReadItem): EphemeralClaim {
+    const { layout, markers, settings } = this.#parts;
+    return new EphemeralClaim(read, layout, markers, claimText(systemRandom.uuid(), settings.consumerId));
+  }
+
+  /** Dead-letters the item, and returns undefined, if it cannot be decoded or fails validation. */
+  async #lease(read: ReadItem, claim: Claim, onEnd: (skipMs?: number) => void): Promise<LeasedItem<Value> | undefined> {
+    const { client, layout, format, settings, requeuer } = this.#parts;
+    const reading = await format.read(read.znode.data);
+    const value = (reading.kind === "value" ? reading.value : undefined) as Value;
+    const { logger } = client;
+    const item = new LeasedItem({ ...settings, read, claim, value, queue: layout.root, logger, requeuer, onEnd });
     if (reading.kind === "value") return item;
     const issues = reading.kind === "invalid" ? reading.issues : [{ message: "is empty", path: [] }];
-    client.logger.warn(`queue ${layout.root}: item ${name} does not fit and is set aside`, { issues });
-    await item.setAside().catch((error: unknown) => {
-      if (!(error instanceof LeaseLostError)) throw error;
-    });
+    logger.warn(`queue ${layout.root}: dead-lettering item ${item.id}, which is invalid`, { issues });
+    await LeasedItem.deadLetterInvalid(item);
     return undefined;
   }
 
   /**
-   * Sets an item aside that was claimed too often. It claims the item once more for this, which fails while a consumer still has it on its last
-   * attempt.
+   * Dead-letters an item that has used up its attempts. This needs a claim, which fails while a consumer still has the item on its last attempt.
+   *
+   * @returns how long to skip the item, milliseconds, if it could not be moved
    */
-  async #setAside(session: Session, item: ItemName, content: Znode): Promise<void> {
-    const { client, layout, settings } = this.#parts;
-    const claim = await claimItem(session, layout, item, content, this.#nextId());
-    if (claim === undefined) return;
-    const attempts = claim.attempts - 1;
-    client.logger.warn(`queue ${layout.root}: item ${item.name} is set aside after ${attempts} attempts`, {
-      maxAttempts: settings.maxAttempts,
-    });
-    const moved = { priority: item.priority, attempts, delayMs: undefined, data: claim.data };
-    await this.#shelves.onto(session, "failed", moved, async (create) => {
-      await takeOut(claim.hold, create);
-    });
+  async #deadLetter(read: ReadItem): Promise<number | undefined> {
+    const { client, layout, settings, requeuer } = this.#parts;
+    const subject = `queue ${layout.root}: item ${read.item.name}`;
+    const claim = this.#ephemeralClaim(read);
+    const attempts = attemptsSoFar(read.item, read.znode.stat);
+    try {
+      if (!(await claim.acquire(false))) return undefined;
+      const { kind } = await requeuer.move(read, claim, { directory: "failed", attempts });
+      const { maxAttempts } = settings;
+      if (kind === "applied")
+        client.logger.warn(`${subject} is dead-lettered after ${attempts} attempts`, { maxAttempts });
+      return undefined;
+    } catch (error) {
+      if (!isUnmovable(error)) throw error;
+      client.logger.warn(`${subject} cannot be dead-lettered and stays in the queue`, { error });
+      return unmovableMs;
+    } finally {
+      await claim.release();
+    }
   }
+}
 
-  #nextId(): string {
-    return claimText(`${this.#id}/${++this.#claims}`, this.#parts.settings.consumerId);
-  }
+/** Ends a reservation only once, because another loop of this process may have reserved the item by the second time. */
+function endOnce(view: ItemsView, { name }: ItemName, session: Session): (skipMs?: number) => void {
+  let hasEnded = false;
+  return (skipMs) => {
+    if (hasEnded) return;
+    hasEnded = true;
+    if (skipMs === undefined) view.unreserve(name);
+    else view.skip(name, skipMs, session);
+  };
 }

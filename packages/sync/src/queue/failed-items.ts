@@ -1,17 +1,20 @@
-import { type Client, InvalidArgumentError } from "@quorate/core";
+import { type Client, InvalidArgumentError, type Stat } from "@quorate/core";
 import {
   type Bounds,
   boundNames,
-  checkOptions,
+  errorFromServer,
   type Format,
   joinPath,
   unlessMissing,
   within,
 } from "@quorate/core/recipe";
-import { compareItems, type ItemName, type Layout, parseItemName } from "./layout.ts";
-import { type SeenItem, seenItem } from "./listed-item.ts";
+import { compareItems, type ItemName, itemId, parseItemId, parseItemName } from "./item-name.ts";
+import type { Layout } from "./layout.ts";
+import { readItems, type SeenItem } from "./listed-item.ts";
 import { checkedLimit, type ListOptions, listOptions } from "./options.ts";
-import type { Producer, PutItem } from "./producer.ts";
+import type { Producer, Unit } from "./producer.ts";
+
+const noNodeCode = -101;
 
 /** An item that was set aside. */
 export type FailedItem<Value> = SeenItem<Value>;
@@ -37,7 +40,7 @@ export class FailedItems<Value> {
     return within(options, { op: "list", path, options: listOptions }, async (bounds) => {
       const names = (await this.#names(bounds)).map(parseItemName).filter((name) => name !== undefined);
       const items = names.sort(compareItems).slice(0, limit);
-      const read = await Promise.all(items.map((item) => seenItem(this.#client, path, item, this.#format, bounds)));
+      const read = await readItems(this.#client, path, items, this.#format, bounds);
       return read.filter((item) => item !== undefined);
     });
   }
@@ -48,17 +51,16 @@ export class FailedItems<Value> {
    * @throws NoNodeError if it is not there; as `queue.put()`
    */
   async putBack(id: string, bounds: Bounds = {}): Promise<void> {
-    const { priority } = this.#parsed(id, "putBack");
-    const path = joinPath(this.#layout.failed, id);
-    const unit = {
-      items: [] as PutItem[],
-      replaces: path,
-      isSent: false,
-    };
-    const outcome = (): "unknown" | "not-applied" => (unit.isSent ? "unknown" : "not-applied");
-    await within(bounds, { op: "putBack", path, options: boundNames, outcome }, async (inner) => {
-      const { data } = await this.#client.get(path, inner);
-      unit.items.push({ priority, delayMs: 0, data: data ?? new Uint8Array() });
+    const op = "putBack";
+    const item = this.#parsed(id, op);
+    const path = joinPath(this.#layout.failed, item.name);
+    let unit: Unit | undefined;
+    const outcome = (): "unknown" | "not-applied" => (unit?.isSent === true ? "unknown" : "not-applied");
+    await within(bounds, { op, path, options: boundNames, outcome }, async (inner) => {
+      const { data, stat } = await this.#client.get(path, inner);
+      if (!identifies(id, item, stat)) throw errorFromServer(noNodeCode, { op, path });
+      const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
+      unit = { items, replaces: { path, version: stat.version }, isSent: false };
       await this.#producer.put(unit, inner.signal);
     });
   }
@@ -69,14 +71,18 @@ export class FailedItems<Value> {
    * @throws ConnectionLossError (`outcome: "unknown"`); ServerError such as NoAuthError; TimeoutError, AbortedError
    */
   async delete(id: string, bounds: Bounds = {}): Promise<void> {
-    this.#parsed(id, "delete");
-    checkOptions(bounds, boundNames, { op: "delete", path: this.#layout.failed });
-    // Items keep this version as long as they are here, so the client may repeat the deletion.
-    await unlessMissing(this.#client.delete(joinPath(this.#layout.failed, id), { ...bounds, version: 0 }));
+    const item = this.#parsed(id, "delete");
+    const path = joinPath(this.#layout.failed, item.name);
+    await within(bounds, { op: "delete", path, options: boundNames }, async (inner) => {
+      const stat = await this.#client.exists(path, inner);
+      // A server that lags may not have the item yet. With a version, the client may retry the deletion.
+      const isOther = stat === undefined ? id !== item.name : !identifies(id, item, stat);
+      if (!isOther) await unlessMissing(this.#client.delete(path, { ...inner, version: stat?.version ?? 0 }));
+    });
   }
 
   #parsed(id: string, op: string): ItemName {
-    const item = typeof id === "string" && !id.includes("/") ? parseItemName(id) : undefined;
+    const item = typeof id === "string" ? parseItemId(id) : undefined;
     if (item !== undefined) return item;
     throw new InvalidArgumentError("id is not that of an item", { op, path: this.#layout.failed });
   }
@@ -84,4 +90,9 @@ export class FailedItems<Value> {
   async #names(bounds: Bounds): Promise<readonly string[]> {
     return (await unlessMissing(this.#client.children(this.#layout.failed, bounds))) ?? [];
   }
+}
+
+/** Whether the id means this znode, and not an earlier one with the same legacy name. */
+function identifies(id: string, item: ItemName, stat: Stat): boolean {
+  return id === item.name || id === itemId(item, stat);
 }

@@ -1,7 +1,8 @@
-import type { Client } from "@quorate/core";
-import { type Bounds, type Format, joinPath, unlessMissing } from "@quorate/core/recipe";
-import { attemptsSoFar, claimPath } from "./hold.ts";
-import { compareItems, type ItemName, type Layout, parseItemName } from "./layout.ts";
+import { type Client, TooLargeError } from "@quorate/core";
+import { type Bounds, DecodedSize, type Format, joinPath, unlessMissing } from "@quorate/core/recipe";
+import { claimPath } from "./claim.ts";
+import { attemptsSoFar, compareItems, type ItemName, itemId, parseItemName } from "./item-name.ts";
+import type { Layout } from "./layout.ts";
 
 /** An item as others see it without taking it. */
 export interface SeenItem<Value> {
@@ -45,25 +46,47 @@ export function claimantIn(data: Uint8Array | null): string | undefined {
   return /^\S+ (.*)$/s.exec(Buffer.from(data ?? []).toString())?.[1];
 }
 
-/** @returns undefined if there is no such znode */
-export async function seenItem<Value>(
+/** The limit on the estimated size of all decoded values of one listing. */
+const maxListedBytes = 64 * 1024 * 1024;
+
+/**
+ * Reads and decodes items. The result has undefined for an item that is gone.
+ *
+ * @throws TooLargeError if the decoded values together exceed the limit
+ */
+export async function readItems<Value>(
   client: Client,
   directory: string,
-  item: ItemName,
+  items: readonly ItemName[],
   format: Format<Value>,
   bounds: Bounds,
-): Promise<SeenItem<Value> | undefined> {
-  const znode = await unlessMissing(client.get(joinPath(directory, item.name), bounds));
-  if (znode === undefined) return undefined;
-  const reading = await format.read(znode.data);
-  return {
-    id: item.name,
-    priority: item.priority,
-    attempts: attemptsSoFar(item, znode),
-    value: reading.kind === "value" ? reading.value : undefined,
-    isValid: reading.kind === "value",
-    data: znode.data,
-  };
+): Promise<(SeenItem<Value> | undefined)[]> {
+  const znodes = await Promise.all(
+    items.map(({ name }) => unlessMissing(client.get(joinPath(directory, name), bounds))),
+  );
+  const seen: (SeenItem<Value> | undefined)[] = [];
+  const size = new DecodedSize(Number.POSITIVE_INFINITY);
+  for (const [index, item] of items.entries()) {
+    const znode = znodes[index];
+    const reading = znode && (await format.read(znode.data));
+    const value = reading?.kind === "value" ? reading.value : undefined;
+    if (!ArrayBuffer.isView(value)) size.addValue(value);
+    if (size.bytes > maxListedBytes) {
+      const message = `list ${directory}: the decoded values exceed ${maxListedBytes} bytes; pass a limit of at most ${index}`;
+      throw new TooLargeError(message, { op: "list", path: directory });
+    }
+    seen.push(
+      znode && {
+        id: itemId(item, znode.stat),
+        priority: item.priority,
+        attempts: attemptsSoFar(item, znode.stat),
+        value,
+        isValid: reading?.kind === "value",
+        data: znode.data,
+      },
+    );
+  }
+  return seen;
 }
 
 /** The items, first those that consumers hold, then the others in the order of delivery. */
@@ -82,16 +105,15 @@ export async function listedItems<Value>(
   const rank = ({ name, dueMs = 0 }: ItemName): number => (claimed.has(name) ? -1 : dueMs);
   const items = names.map(parseItemName).filter((item) => item !== undefined);
   const first = items.sort((a, b) => rank(a) - rank(b) || compareItems(a, b)).slice(0, limit);
-  const read = await Promise.all(
-    first.map(async (item): Promise<ListedItem<Value> | undefined> => {
-      const [seen, holder] = await Promise.all([
-        seenItem(client, layout.items, item, format, bounds),
-        claimed.has(item.name) ? holderOf(client, claimPath(layout, item.name), bounds) : undefined,
-      ]);
-      return seen && { ...seen, dueMs: item.dueMs, holder };
-    }),
-  );
-  return read.filter((item) => item !== undefined);
+  const [seen, holders] = await Promise.all([
+    readItems(client, layout.items, first, format, bounds),
+    Promise.all(
+      first.map(async (item) =>
+        claimed.has(item.name) ? holderOf(client, claimPath(layout, item), bounds) : undefined,
+      ),
+    ),
+  ]);
+  return seen.flatMap((item, index) => (item ? { ...item, dueMs: first[index]?.dueMs, holder: holders[index] } : []));
 }
 
 async function holderOf(client: Client, claim: string, bounds: Bounds): Promise<ItemHolder | undefined> {

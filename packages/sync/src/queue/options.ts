@@ -10,7 +10,8 @@ import {
   unlessMissing,
 } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { type Layout, parseItemName } from "./layout.ts";
+import { parseItemName } from "./item-name.ts";
+import type { Layout } from "./layout.ts";
 
 export interface QueueOptions<Value = unknown, Input = Value> {
   /** Converts values to bytes. Default `"json"`. */

@@ -2,10 +2,8 @@ import {
   type CreateNodeOptions,
   type Data,
   type Lease,
-  LeaseLostError,
   type LeaseTransaction,
   type Logger,
-  ServerError,
   SessionExpiredError,
   type SuspendedPolicy,
 } from "@quorate/core";
@@ -14,14 +12,15 @@ import {
   boundNames,
   callOptions,
   checkOptions,
-  errorFromServer,
   NodeLease,
   type OptionNames,
   settings,
   within,
 } from "@quorate/core/recipe";
-import { type Hold, ownOperations, type Shelves, takeOut, unclaim } from "./hold.ts";
+import type { Claim, Completion, ReadItem } from "./claim.ts";
+import { itemId } from "./item-name.ts";
 import { checkedDelay } from "./options.ts";
+import { type Destination, isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
 
 /** The operations that `ack({ with })` may add to the transaction that removes the item from the queue. */
 export interface Effects {
@@ -54,7 +53,7 @@ const releaseOptions: OptionNames<ReleaseOptions> = settings({ delayMs: true });
 /** An item that a consumer holds: a lease on it. */
 export interface QueueItem<Value> extends Lease {
   readonly value: Value;
-  /** Its name in the queue. The name changes when the item is given back with a delay, or set aside. */
+  /** Never repeats for another item. A redelivery keeps it; it changes when the item is released with a delay, or dead-lettered. */
   readonly id: string;
   readonly priority: number;
   /** The number of times that it was handed out, this time included. */
@@ -63,7 +62,7 @@ export interface QueueItem<Value> extends Lease {
    * Removes the item from the queue for good. Goes on over connection loss, until a server has answered or the session has ended.
    *
    * @throws LeaseLostError: it is not ours any more, and nothing was done; SessionExpiredError, ClosedError (`outcome: "unknown"`) if the
-   *   session ended before the answer came; the ServerError of an effect; TimeoutError, AbortedError
+   *   session ended before the response came, ConnectionLossError (`outcome: "unknown"`) if the queue was deleted meanwhile; the ServerError of an effect; TimeoutError, AbortedError
    */
   ack(options?: AckOptions): Promise<void>;
   /**
@@ -81,20 +80,16 @@ export interface QueueItem<Value> extends Lease {
 }
 
 export interface LeasedItemOptions<Value> {
-  readonly hold: Hold;
+  readonly read: ReadItem;
+  readonly claim: Claim;
   readonly value: Value;
-  readonly id: string;
-  readonly priority: number;
-  readonly attempts: number;
-  readonly fencingToken: bigint;
-  readonly data: Uint8Array | null;
   readonly queue: string;
   readonly maxAttempts: number;
   readonly onSuspended: SuspendedPolicy;
   readonly logger: Logger;
-  readonly shelves: Shelves;
-  /** Called when nothing in this process holds the item any more. */
-  readonly onEnd: () => void;
+  readonly requeuer: Requeuer;
+  /** Called when this process no longer holds the item, with the time for which it should skip the item, if any. */
+  readonly onEnd: (skipMs?: number) => void;
 }
 
 export class LeasedItem<Value> implements QueueItem<Value> {
@@ -104,29 +99,43 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   readonly attempts: number;
   readonly #options: LeasedItemOptions<Value>;
   readonly #lease: NodeLease;
-  #delayMs = 0;
+  #isDelivered = false;
+  /** Where a release moves the item; undefined to leave it in place. */
+  #destination: Destination | undefined;
 
   constructor(options: LeasedItemOptions<Value>) {
-    const { hold, value, id, priority, attempts, fencingToken, queue, onSuspended, logger } = options;
+    const { read, claim, value, queue, onSuspended, logger } = options;
     this.value = value;
-    this.id = id;
-    this.priority = priority;
-    this.attempts = attempts;
+    this.id = itemId(read.item, read.znode.stat);
+    this.priority = read.item.priority;
+    this.attempts = claim.attempts;
     this.#options = options;
     this.#lease = new NodeLease({
-      session: hold.session,
-      path: hold.claim,
-      versioned: { path: hold.item, version: hold.version },
-      fencingToken,
-      subject: `item ${id} of queue ${queue}`,
+      ...claim.lease,
+      session: read.session,
+      subject: `item ${this.id} of queue ${queue}`,
       resource: { kind: "queue-item", path: queue },
       onSuspended,
       logger,
-      giveBack: () => this.#giveBack(),
+      giveBack: () => this.#release(),
     });
-    // After a loss, consumers may take the item again, here as elsewhere.
-    if (this.#lease.signal.aborted) options.onEnd();
-    else this.#lease.signal.addEventListener("abort", options.onEnd, { once: true });
+    claim.onExpired = () => this.#lease.expire();
+    // After a loss, consumers may take the item again, in this process as in others.
+    this.#lease.onceLost(() => options.onEnd());
+  }
+
+  /** Records that the caller receives the item. An item that is released before this does not count as attempted. */
+  static deliver<Value>(item: LeasedItem<Value>): QueueItem<Value> {
+    item.#isDelivered = true;
+    item.#options.claim.deliver();
+    return item;
+  }
+
+  /** Dead-letters an item that no caller can receive. */
+  static deadLetterInvalid(item: LeasedItem<unknown>): Promise<void> {
+    item.#options.claim.deliver();
+    item.#destination = item.#deadLetters;
+    return item.#lease.release();
   }
 
   get fencingToken(): bigint {
@@ -152,64 +161,81 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   ack(options: AckOptions = {}): Promise<void> {
     checkOptions(options, ackOptions, { op: "ack", path: this.#options.queue });
     const { with: add } = options;
-    return this.#end("ack", options, () => this.#takeOut((transaction) => add?.(transaction)));
+    return this.#complete("ack", options, () => this.#options.claim.complete((transaction) => add?.(transaction)));
   }
 
   setAside(bounds: Bounds = {}): Promise<void> {
     checkOptions(bounds, boundNames, { op: "setAside", path: this.#options.queue });
-    return this.#end("setAside", bounds, () => this.#toShelf("failed", undefined));
+    return this.#complete("setAside", bounds, () => this.#move(this.#deadLetters));
   }
 
   async release(options: ReleaseOptions = {}): Promise<void> {
     checkOptions(options, releaseOptions, { op: "release", path: this.#options.queue });
     const { delayMs = 0 } = options;
     checkedDelay(delayMs, { op: "release", path: this.#options.queue });
-    this.#delayMs = delayMs;
+    if (delayMs > 0) this.#destination = { directory: "items", attempts: this.attempts, delayMs };
     await this.#lease.release();
   }
 
-  /** As `release()`, but a failure is logged instead of thrown: it must not hide an error of the body. */
+  /** As `release()`, but a failure is logged instead of thrown: it must not hide an error of the callback. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#lease[Symbol.asyncDispose]();
   }
 
-  #end(op: string, bounds: Bounds, write: () => Promise<void>): Promise<void> {
-    return within(bounds, { op, path: this.#options.queue }, async () => {
-      await this.#lease.endBy(write);
-      this.#options.onEnd();
+  get #deadLetters(): Destination {
+    return { directory: "failed", attempts: this.attempts };
+  }
+
+  #complete(op: string, bounds: Bounds, write: () => Promise<Completion>): Promise<void> {
+    const { queue, claim, onEnd } = this.#options;
+    return within(bounds, { op, path: queue }, async () => {
+      await this.#lease.endBy(async () => {
+        const completion = await write();
+        if (completion.kind === "applied") return;
+        const lost = this.#lease.fence.gone(completion.kind === "lost" ? completion.cause : undefined);
+        // The claim's znode may have outlived the item. It goes with the session if this fails.
+        await claim.release().catch(() => {});
+        throw completion.kind === "lost" ? lost : completion.cause;
+      });
+      onEnd();
     });
   }
 
-  async #giveBack(): Promise<void> {
-    const { hold, attempts, maxAttempts, onEnd } = this.#options;
+  async #release(): Promise<void> {
+    const { read, claim, maxAttempts, onEnd } = this.#options;
+    const destination = this.#isDelivered && this.attempts >= maxAttempts ? this.#deadLetters : this.#destination;
+    // An item whose attempts are not counted would otherwise be redelivered forever, ahead of all others.
+    let skipMs = claim.isCounted || !this.#isDelivered ? undefined : unmovableMs;
     try {
-      if (attempts >= maxAttempts) await this.#toShelf("failed", undefined);
-      else if (this.#delayMs > 0) await this.#toShelf("items", this.#delayMs);
-      else await unclaim(hold);
+      try {
+        if (destination !== undefined) skipMs = await this.#moveOrSkip(destination);
+      } finally {
+        await claim.release();
+      }
     } catch (error) {
-      // The session's end gives the item back too, whichever side learns of it first.
-      const isEnded = error instanceof SessionExpiredError || hold.session.signal.aborted;
-      if (!(error instanceof LeaseLostError) && !isEnded) throw error;
+      // The session's end releases the item too, whichever side learns of it first.
+      if (!(error instanceof SessionExpiredError || read.session.signal.aborted)) throw error;
     } finally {
-      onEnd();
+      onEnd(skipMs);
     }
   }
 
-  /** Moves the item to the end of the queue, or to those set aside. */
-  async #toShelf(shelf: "items" | "failed", delayMs: number | undefined): Promise<void> {
-    const { hold, shelves, priority, attempts, data } = this.#options;
-    await shelves.onto(hold.session, shelf, { priority, attempts, delayMs, data }, (create) => this.#takeOut(create));
-  }
-
-  /** @throws LeaseLostError; the ServerError of an operation that `rest` added */
-  async #takeOut(rest: Parameters<typeof takeOut>[1]): Promise<void> {
+  /** @returns how long to skip the item, milliseconds, if it could not be moved */
+  async #moveOrSkip(destination: Destination): Promise<number | undefined> {
     try {
-      const gone = await takeOut(this.#options.hold, rest);
-      if (gone !== undefined) throw this.#lease.fence.gone(gone.cause);
+      await this.#move(destination);
+      return undefined;
     } catch (error) {
-      if (!(error instanceof ServerError) || error.index === undefined || error.index < ownOperations) throw error;
-      const { serverCode, op, path, cause, index } = error;
-      throw errorFromServer(serverCode, { op, path, cause, index: index - ownOperations });
+      if (!isUnmovable(error)) throw error;
+      const { logger, queue } = this.#options;
+      const action = destination.directory === "failed" ? "dead-lettered" : "delayed";
+      logger.warn(`queue ${queue}: item ${this.id} cannot be ${action} and stays at its position`, { error });
+      return destination.delayMs ?? unmovableMs;
     }
+  }
+
+  #move(destination: Destination): Promise<Completion> {
+    const { requeuer, read, claim } = this.#options;
+    return requeuer.move(read, claim, destination);
   }
 }

@@ -15,11 +15,15 @@ import {
   validatePath,
   within,
 } from "@quorate/core/recipe";
-import { Consumer } from "./consumer.ts";
+import { Capacity } from "./capacity.ts";
+import { QueueClock } from "./clock.ts";
+import { Consumer, type ConsumerParts } from "./consumer.ts";
 import { FailedItems } from "./failed-items.ts";
+import { ItemNamer } from "./item-name.ts";
 import { ItemsView } from "./items-view.ts";
-import { Layout, ServerClock } from "./layout.ts";
+import { Layout } from "./layout.ts";
 import { type ListedItem, listedItems } from "./listed-item.ts";
+import { MarkerPool } from "./marker.ts";
 import {
   type ConsumeOptions,
   checkedCount,
@@ -32,14 +36,14 @@ import {
   type PutOptions,
   putOptions,
   type QueueOptions,
-  type QueueSettings,
   type QueueStats,
   queueOptions,
   statsOf,
 } from "./options.ts";
 import { Producer, type PutItem } from "./producer.ts";
-import type { QueueItem } from "./queue-item.ts";
-import { Room } from "./room.ts";
+import { LeasedItem, type QueueItem } from "./queue-item.ts";
+import { RenewalObserver } from "./renewed-claim.ts";
+import { Requeuer } from "./requeuer.ts";
 
 /**
  * A queue of work for several processes. An item is handed out as a lease and leaves the queue only when it is acked. It comes back when its
@@ -54,11 +58,9 @@ export class Queue<Value = unknown, Input = Value> {
   readonly #client: Client;
   readonly #layout: Layout;
   readonly #format: Format<Value>;
-  readonly #settings: QueueSettings;
   readonly #maxItems: number;
   readonly #producer: Producer;
-  readonly #clock: ServerClock;
-  readonly #view: ItemsView;
+  readonly #consuming: ConsumerParts<Value>;
 
   /**
    * Opens nothing.
@@ -80,13 +82,22 @@ export class Queue<Value = unknown, Input = Value> {
     requireCapability(client, "persistent-watches", subject);
     this.path = path;
     this.#client = client;
-    this.#settings = { consumerId: id, maxAttempts, onSuspended };
     this.#maxItems = maxItems;
-    this.#layout = new Layout(path, options.acl);
-    this.#clock = new ServerClock(this.#layout);
-    this.#view = new ItemsView(client, this.#layout, this.#clock);
-    const room = new Room(client, this.#layout, maxItems);
-    this.#producer = new Producer({ client, layout: this.#layout, clock: this.#clock, room });
+    const layout = new Layout(path, options.acl);
+    const clock = new QueueClock(layout);
+    const namer = new ItemNamer();
+    this.#layout = layout;
+    this.#producer = new Producer({ client, layout, clock, namer, capacity: new Capacity(client, layout, maxItems) });
+    this.#consuming = {
+      client,
+      layout,
+      view: new ItemsView(client, layout, clock),
+      markers: new MarkerPool(client, layout, layout.root, "take"),
+      renewals: new RenewalObserver(),
+      requeuer: new Requeuer(layout, clock, namer),
+      format: this.#format,
+      settings: { consumerId: id, maxAttempts, onSuspended },
+    };
     this.failed = new FailedItems(client, this.#layout, this.#format, this.#producer);
   }
 
@@ -95,7 +106,8 @@ export class Queue<Value = unknown, Input = Value> {
    * `maxItems` for room.
    *
    * @throws InvalidItemError; InvalidArgumentError; TooLargeError; TimeoutError, AbortedError, with the `outcome`; SessionExpiredError or
-   *   ClosedError, `outcome: "unknown"`, if the session ended before the result was known; ServerError such as NoAuthError
+   *   ClosedError, `outcome: "unknown"`, if the session ended before the result was known, ConnectionLossError if the queue was deleted meanwhile;
+   *   ServerError such as NoAuthError
    */
   put(value: Input, options: PutOptions = {}): Promise<void> {
     return this.#put("put", [value], options);
@@ -119,7 +131,17 @@ export class Queue<Value = unknown, Input = Value> {
    */
   consume(options: ConsumeOptions = {}): AsyncIterableIterator<QueueItem<Value>, void, undefined> {
     checkOptions(options, boundNames, { op: "consume", path: this.path });
-    return stoppable(options.signal, (signal) => this.#items(signal, options.timeoutMs));
+    const items = stoppable(options.signal, (signal) => this.#items(signal, options.timeoutMs));
+    // The iteration drops an item that arrives after an abort, so only this outermost step knows that the caller receives it.
+    const delivered: AsyncIterableIterator<QueueItem<Value>, void, undefined> = {
+      ...items,
+      next: async () => {
+        const result = await items.next();
+        return result.done === true ? result : { done: false, value: LeasedItem.deliver(result.value) };
+      },
+      [Symbol.asyncIterator]: () => delivered,
+    };
+    return delivered;
   }
 
   /**
@@ -127,8 +149,8 @@ export class Queue<Value = unknown, Input = Value> {
    *
    * @throws TimeoutError, AbortedError; ClosedError; ServerError such as NoAuthError
    */
-  take(bounds: Bounds = {}): Promise<QueueItem<Value>> {
-    return this.#inTime("take", bounds, (signal) => this.#take(signal));
+  async take(bounds: Bounds = {}): Promise<QueueItem<Value>> {
+    return LeasedItem.deliver(await this.#inTime("take", bounds, (signal) => this.#take(signal)));
   }
 
   /** The number of items in the queue, including delayed ones and those that consumers hold. One request. */
@@ -180,10 +202,13 @@ export class Queue<Value = unknown, Input = Value> {
     throw new InvalidItemError(`${subject.op} ${subject.path}: the value is refused`, { ...subject, ...written });
   }
 
-  async *#items(signal: AbortSignal, timeoutMs: number | undefined): AsyncGenerator<QueueItem<Value>, void, undefined> {
-    const leave = this.#view.enter();
-    const consumer = this.#consumer();
-    const next = (inner = signal): Promise<QueueItem<Value>> => consumer.next(inner);
+  async *#items(
+    signal: AbortSignal,
+    timeoutMs: number | undefined,
+  ): AsyncGenerator<LeasedItem<Value>, void, undefined> {
+    const leave = this.#consuming.view.enter();
+    const consumer = new Consumer(this.#consuming);
+    const next = (inner = signal): Promise<LeasedItem<Value>> => consumer.next(inner);
     try {
       for (;;) {
         const item = await (timeoutMs === undefined ? next() : this.#inTime("consume", { signal, timeoutMs }, next));
@@ -204,9 +229,9 @@ export class Queue<Value = unknown, Input = Value> {
   #inTime(
     op: string,
     bounds: Bounds,
-    wait: (signal: AbortSignal | undefined) => Promise<QueueItem<Value>>,
-  ): Promise<QueueItem<Value>> {
-    return within<QueueItem<Value>>(
+    wait: (signal: AbortSignal | undefined) => Promise<LeasedItem<Value>>,
+  ): Promise<LeasedItem<Value>> {
+    return within<LeasedItem<Value>>(
       bounds,
       { op, path: this.path, options: boundNames },
       ({ signal }) => wait(signal),
@@ -215,23 +240,12 @@ export class Queue<Value = unknown, Input = Value> {
     );
   }
 
-  async #take(signal: AbortSignal = new AbortController().signal): Promise<QueueItem<Value>> {
-    const leave = this.#view.enter();
+  async #take(signal: AbortSignal = new AbortController().signal): Promise<LeasedItem<Value>> {
+    const leave = this.#consuming.view.enter();
     try {
-      return await this.#consumer().next(signal);
+      return await new Consumer(this.#consuming).next(signal);
     } finally {
       leave();
     }
-  }
-
-  #consumer(): Consumer<Value> {
-    return new Consumer({
-      client: this.#client,
-      layout: this.#layout,
-      clock: this.#clock,
-      view: this.#view,
-      format: this.#format,
-      settings: this.#settings,
-    });
   }
 }

@@ -16,8 +16,10 @@ export const queueLayout: Layout<QueueItem> = {
 
   homesOf({ path }) {
     const [name, directory] = [nodeName(path), parentPath(path)];
-    // The mark of a producer.
-    if (/^put-[\da-f-]{36}$/.test(name)) return [directory];
+    // The marker of a producer or a consumer.
+    if (/^(put|take)-[\da-f-]{36}$/.test(name)) {
+      return nodeName(directory) === "capacity" ? [directory, parentPath(directory)] : [directory];
+    }
     const isPart = parseItemName(name) !== undefined || /-put-\d{10}$/.test(name);
     if (isPart && places.includes(nodeName(directory))) return [parentPath(directory)];
     const home = foreignHomeOf(path);

@@ -13,7 +13,7 @@ export function discardFailed(): Command {
       summary: "Delete failed items for good",
       details: "Status 3 if one is not there: then none is deleted.",
       examples: [
-        ["queue discard /queues/mail q0-a5-0000000003", "one of them"],
+        ['queue discard /queues/mail "$ITEM"', "one of them"],
         ["queue discard /queues/mail --all", "all of them"],
       ],
     },

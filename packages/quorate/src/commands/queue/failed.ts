@@ -25,7 +25,9 @@ export function doingWithFailed(command: Command, done: string, deed: Deed): Com
     const { failed } = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     await client.sync(path, { signal });
     const there = (await failed.list({ limit: Number.POSITIVE_INFINITY, signal })).map(({ id }) => id);
-    const missing = named.find((id) => !there.includes(id));
+    // The id of an item of an earlier release is its name, "@" and its czxid. The name alone is accepted too.
+    const known = new Set(there.flatMap((id) => [id, id.replace(/@.*/, "")]));
+    const missing = named.find((id) => !known.has(id));
     if (missing !== undefined) {
       throw new CommandError(`no item ${safeLine(missing)} has failed in ${safeLine(path)}`, ExitStatus.noNode);
     }

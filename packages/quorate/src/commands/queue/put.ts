@@ -1,3 +1,4 @@
+import { LimitError, parseJson } from "@quorate/core/recipe";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { doingConnected, serverCommand } from "../../shared/command.ts";
 import { parseDuration, parsePositive } from "../../shared/duration.ts";
@@ -6,6 +7,9 @@ import { givenText } from "../../shared/given-text.ts";
 import { inputData } from "../../shared/input-data.ts";
 import { safeLine } from "../../shared/safe-text.ts";
 import { written } from "../../shared/written.ts";
+
+/** More items do not fit into one request unless the servers' limit is ten times the default. */
+const maxLines = 100_000;
 
 type Format = "json" | "text" | "bytes";
 
@@ -68,14 +72,24 @@ function itemsIn(data: Buffer, { format, lines }: Options): readonly Uint8Array[
   if (format === "bytes" && lines !== true) return [data];
   const text = givenText(data, "the item");
   if (lines !== true) return [checked(text, format, "the item")];
-  const items = text.split(/\r\n|\n/).map((line, index) => ({ line, name: `line ${index + 1}` }));
-  return items.filter(({ line }) => line !== "").map(({ line, name }) => checked(line, format, name));
+  const items: Uint8Array[] = [];
+  let number = 0;
+  for (const [, line = ""] of text.matchAll(/([^\n]*?)(?:\r?\n|$)/g)) {
+    number++;
+    if (line !== "" && items.push(checked(line, format, `line ${number}`)) > maxLines) {
+      throw new UsageError(
+        `--lines puts all items in one transaction and accepts at most ${maxLines}: split the input`,
+      );
+    }
+  }
+  return items;
 }
 
 function checked(text: string, format: Format, name: string): Uint8Array {
   try {
-    if (format === "json") JSON.parse(text);
+    if (format === "json") parseJson(text);
   } catch (cause) {
+    if (cause instanceof LimitError) throw new UsageError(`${name} ${cause.message}`, { cause });
     throw new UsageError(`${name} is not JSON: --format text puts it as it is`, { cause });
   }
   return Buffer.from(text);

@@ -15,7 +15,7 @@ export function retryFailed(): Command {
         "At the end of their priority, with no attempts counted. Status 3 if one is not there: then none is put back.",
       examples: [
         ["queue retry /queues/mail --all", "when what was wrong is mended"],
-        ["queue retry /queues/mail q0-a5-0000000003", "one of them"],
+        ['queue retry /queues/mail "$ITEM"', "one of them"],
       ],
     },
     (own) => own.option("--all", "all that failed"),

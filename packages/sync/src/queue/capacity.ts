@@ -1,0 +1,114 @@
+import type { Client, Lease, Session, Stat, Transaction } from "@quorate/core";
+import { firstInLine, onAbort, overLoss } from "@quorate/core/recipe";
+import type { Layout } from "./layout.ts";
+
+/** The state of the items' directory before a put. */
+export interface Vacancy {
+  /** Undefined if the session has no read permission for the directory. */
+  readonly stat: Stat | undefined;
+  /** The number of items that still fit. */
+  readonly free: number;
+  /** Makes the transaction fail if another producer has put items since. */
+  guard(transaction: Transaction): void;
+}
+
+/**
+ * Enforces `maxItems`. Every put checks and increments the version of `capacity/` that it read before it counted the items, so the count cannot have
+ * grown in between. That version never restarts under a producer, because the producer's marker is a child of `capacity/`.
+ *
+ * Producers that wait form a wait queue. Only the first one watches, so that a removed item wakes only one.
+ */
+export class Capacity {
+  /** The directory for the producer's marker. */
+  readonly markerDirectory: string;
+  readonly #client: Client;
+  readonly #layout: Layout;
+  readonly #maxItems: number;
+  #position: { readonly session: Session; readonly lease: Lease } | undefined;
+
+  constructor(client: Client, layout: Layout, maxItems: number) {
+    this.#client = client;
+    this.#layout = layout;
+    this.#maxItems = maxItems;
+    this.markerDirectory = maxItems === Number.POSITIVE_INFINITY ? layout.root : layout.capacity;
+  }
+
+  /** The producer's marker must be open. */
+  async read(session: Session): Promise<Vacancy> {
+    const layout = this.#layout;
+    if (this.#maxItems === Number.POSITIVE_INFINITY) {
+      return { stat: await layout.statOf(session, layout.items), free: this.#maxItems, guard: () => {} };
+    }
+    for (;;) {
+      const [capacity, stat] = await overLoss(() =>
+        Promise.all([session.exists(layout.capacity), session.exists(layout.items)]),
+      );
+      if (stat === undefined) {
+        await layout.make(session, layout.items);
+        continue;
+      }
+      const guard = (transaction: Transaction): void => {
+        // If capacity/ is missing, so is the marker, and the transaction fails.
+        if (capacity !== undefined) transaction.set(layout.capacity, null, { version: capacity.version });
+        // Producers of formats 1 and 2 use this version instead.
+        transaction.set(layout.items, null, { version: stat.version });
+      };
+      return { stat, free: this.#maxItems - stat.numChildren, guard };
+    }
+  }
+
+  /** Waits until this many items fit. Keeps its position in the wait queue until `leave()`. */
+  async wait(session: Session, wanted: number, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    session.signal.throwIfAborted();
+    const end = new AbortController();
+    const offs = [signal, session.signal].map((ending) => onAbort(ending, () => end.abort()));
+    try {
+      if (!(await this.#enqueue(session, signal))) return;
+      const watch = this.#client.watch(this.#layout.items, { mode: "children", signal: end.signal, bufferSize: 1 });
+      try {
+        await watch.ready.catch(() => {});
+        if (await this.#fits(session, wanted)) return;
+        for await (const _ of watch) {
+          if (await this.#fits(session, wanted)) return;
+        }
+      } finally {
+        await watch.close();
+      }
+      signal.throwIfAborted();
+      session.signal.throwIfAborted();
+    } finally {
+      for (const off of offs) off();
+    }
+  }
+
+  /** Lets the next waiting producer check. */
+  async leave(): Promise<void> {
+    const position = this.#position;
+    this.#position = undefined;
+    await position?.lease.release();
+  }
+
+  async #fits(session: Session, wanted: number): Promise<boolean> {
+    const stat = await overLoss(() => session.exists(this.#layout.items));
+    return (stat?.numChildren ?? 0) + wanted <= this.#maxItems;
+  }
+
+  /** @returns false if another client deleted this producer's znode in the wait queue */
+  async #enqueue(session: Session, signal: AbortSignal): Promise<boolean> {
+    if (this.#position?.session === session) return true;
+    const { waiting } = this.#layout;
+    const lease = await firstInLine(
+      session,
+      { directory: waiting, marker: "put-" },
+      {
+        subject: `place at ${waiting}`,
+        onSuspended: "hold-until-deadline",
+        logger: this.#client.logger,
+        signal,
+      },
+    );
+    this.#position = lease && { session, lease };
+    return lease !== undefined;
+  }
+}

@@ -1,0 +1,276 @@
+import {
+  ConnectionLossError,
+  NoNodeError,
+  ServerError,
+  type Session,
+  type Stat,
+  TooLargeError,
+  type Transaction,
+  type Znode,
+} from "@quorate/core";
+import {
+  beforeClose,
+  errorFromServer,
+  isOvertaken,
+  isStoredIn,
+  joinPath,
+  type NodeLeaseOptions,
+  overLoss,
+  unlessMissing,
+} from "@quorate/core/recipe";
+import { attemptsSoFar, type ItemName } from "./item-name.ts";
+import type { Layout } from "./layout.ts";
+import type { Marker, MarkerPool } from "./marker.ts";
+import { statAt } from "./results.ts";
+
+/** An item in the state in which a consumer read it. */
+export interface ReadItem {
+  readonly session: Session;
+  readonly item: ItemName;
+  readonly path: string;
+  readonly znode: Znode;
+}
+
+/** One consumer's exclusive right to an item. */
+export interface Claim {
+  /** The number of deliveries, this one included. */
+  readonly attempts: number;
+  /** False if the item is too large to write again, so that the servers do not count its deliveries. */
+  readonly isCounted: boolean;
+  /** What a lease on the item watches and checks. */
+  readonly lease: Pick<NodeLeaseOptions, "path" | "czxid" | "fencingToken" | "checks" | "deadline">;
+  /** Called if the claim expires while its session lives. */
+  onExpired?: (() => void) | undefined;
+  /** Records that a caller has received the item: from now on the attempt counts. */
+  deliver(): void;
+  /**
+   * Deletes the item and ends the claim, in one transaction with the operations that `add` adds.
+   *
+   * @param bytes the approximate size of those operations, if known
+   * @throws the ServerError of an added operation, with its index among those; an error with `outcome: "unknown"`
+   */
+  complete(add: (transaction: Transaction) => unknown, bytes?: number): Promise<Completion>;
+  /** Ends the claim and leaves the item in the queue. Idempotent. */
+  release(): Promise<void>;
+}
+
+/** `lost`: the claim had ended, and nothing was applied. `unknown`: the claim has ended, and the outcome cannot be proven. */
+export type Completion =
+  | { readonly kind: "applied" }
+  | { readonly kind: "lost"; readonly cause: ServerError | undefined }
+  | { readonly kind: "unknown"; readonly cause: ConnectionLossError };
+
+/** Translates the error of a transaction that starts with one operation on each of the claim's `own` paths. */
+export function completionOf(error: unknown, own: readonly string[]): Completion {
+  if (!(error instanceof ServerError) || error.index === undefined) throw error;
+  const { serverCode, op, path, cause, index } = error;
+  if (index >= own.length) throw errorFromServer(serverCode, { op, path, cause, index: index - own.length });
+  if (path !== own[index] || !isOvertaken(error)) throw error;
+  return { kind: "lost", cause: error };
+}
+
+export function claimPath({ claims }: Layout, item: ItemName): string {
+  return joinPath(claims, item.name);
+}
+
+/**
+ * The usual claim: an ephemeral znode under the item's name. Its transactions check three znodes. The claim excludes other consumers. The item's
+ * version changes if an operator deletes the claim and another consumer takes the item. The marker is gone if the queue was deleted or restored.
+ */
+export class EphemeralClaim implements Claim {
+  readonly #read: ReadItem;
+  readonly #layout: Layout;
+  readonly #markers: MarkerPool;
+  readonly #marker: Marker;
+  readonly #path: string;
+  /** The data of the claim's znode, which is unique to this claim. */
+  readonly #data: Uint8Array;
+  #stat: Stat;
+  /** The czxid of the claim's znode, once it is known to have been created. */
+  #czxid: bigint | undefined;
+  #isCounted = false;
+  #isDelivered = false;
+  #isEnded = false;
+  #cancelRefundOnClose = (): void => {};
+
+  constructor(read: ReadItem, layout: Layout, markers: MarkerPool, data: string) {
+    this.#read = read;
+    this.#layout = layout;
+    this.#markers = markers;
+    this.#marker = markers.acquire(read.session);
+    this.#path = claimPath(layout, read.item);
+    this.#data = Buffer.from(data);
+    this.#stat = read.znode.stat;
+  }
+
+  get attempts(): number {
+    return attemptsSoFar(this.#read.item, this.#stat) + (this.#isCounted ? 0 : 1);
+  }
+
+  get isCounted(): boolean {
+    return this.#isCounted;
+  }
+
+  /** Whether the marker was deleted. A reused marker may have been deleted long before this claim. */
+  get hasBrokenMarker(): boolean {
+    return this.#marker.isBroken;
+  }
+
+  get lease(): Claim["lease"] {
+    const czxid = this.#czxid;
+    if (czxid === undefined) throw new TypeError("the claim was not acquired");
+    const checks = [{ path: this.#read.path, version: this.#stat.version }, { path: this.#marker.path }];
+    return { path: this.#path, czxid, fencingToken: czxid, checks };
+  }
+
+  /**
+   * Claims the item in the state in which it was read. Unless this resolves with true, nothing is left behind.
+   *
+   * @param counts whether the claim counts as an attempt
+   * @returns false if another consumer has the item, or the item has changed or is gone
+   */
+  async acquire(counts: boolean): Promise<boolean> {
+    let isAcquired = false;
+    try {
+      await this.#marker.open();
+      isAcquired = await this.#acquire(counts);
+    } catch (error) {
+      if (!isOvertaken(error) && !(error instanceof ConnectionLossError)) throw error;
+    } finally {
+      if (!isAcquired) await this.release();
+    }
+    return isAcquired;
+  }
+
+  deliver(): void {
+    this.#isDelivered = true;
+    this.#cancelRefundOnClose();
+  }
+
+  async complete(add: (transaction: Transaction) => unknown, bytes?: number): Promise<Completion> {
+    const { path } = this.#read;
+    const { version } = this.#stat;
+    try {
+      await this.#marker.commit((transaction) => add(transaction.delete(path, { version }).delete(this.#path)), bytes);
+    } catch (error) {
+      if (error instanceof ConnectionLossError && this.#marker.isBroken) return { kind: "unknown", cause: error };
+      if (error instanceof ServerError && error.path === this.#marker.path) return { kind: "lost", cause: error };
+      return completionOf(error, [path, this.#path]);
+    }
+    this.#end();
+    return { kind: "applied" };
+  }
+
+  async release(): Promise<void> {
+    if (this.#isEnded) return;
+    try {
+      const isHeld = this.#czxid !== undefined;
+      if (isHeld && (await this.#tryRelease())) return;
+      // A broken marker cannot prove that the claim was not created.
+      if (isHeld || this.#marker.isBroken) await this.#deleteIfOwn();
+    } finally {
+      this.#end();
+    }
+  }
+
+  async #acquire(counts: boolean): Promise<boolean> {
+    const { session, item, path, znode } = this.#read;
+    const create = (transaction: Transaction): Transaction =>
+      transaction.create(this.#path, this.#data, { mode: "ephemeral" });
+    // Counting writes the item's data back. That is safe in one step only if no other item can have this name.
+    if (counts && item.token !== undefined && (await this.#count(create))) return true;
+
+    this.#czxid = (await this.#commit((transaction) => create(transaction.check(path, znode.stat.version)))).zxid;
+    const stat = await overLoss(() => session.exists(path));
+    if (stat?.czxid !== znode.stat.czxid || stat.cversion !== znode.stat.cversion) return false;
+    if (counts && item.token === undefined) await this.#count((transaction) => transaction.check(this.#path));
+    return true;
+  }
+
+  /** Increments the item's version, together with the operation that `add` adds. Returns false if the request is too large. */
+  async #count(add: (transaction: Transaction) => unknown): Promise<boolean> {
+    const { session, path, znode } = this.#read;
+    const { version } = znode.stat;
+    const markerVersion = this.#marker.version + 1;
+    this.#cancelRefundOnClose = beforeClose(session, () => {
+      const refund = this.#refund(session.transaction(), version + 1).check(this.#marker.path, markerVersion);
+      // It fails if the claim was not applied, and then there is nothing to refund.
+      refund.commit().catch(() => {});
+    });
+    try {
+      const set = (transaction: Transaction): unknown => add(transaction.set(path, znode.data, { version }));
+      const { zxid, results } = await this.#commit(set, znode.stat.dataLength);
+      this.#czxid ??= zxid;
+      this.#isCounted = true;
+      // The cversion may have changed since the item was read.
+      const stat = results === undefined ? await overLoss(() => session.exists(path)) : statAt(results, 0);
+      this.#stat = { ...(stat ?? znode.stat), version: version + 1 };
+      return true;
+    } catch (error) {
+      this.#cancelRefundOnClose();
+      if (error instanceof TooLargeError) return false;
+      throw error;
+    }
+  }
+
+  /** Commits, and creates the directory of the claims if it is missing. */
+  async #commit(add: (transaction: Transaction) => unknown, bytes?: number): ReturnType<Marker["commit"]> {
+    for (;;) {
+      try {
+        return await this.#marker.commit(add, bytes);
+      } catch (error) {
+        if (!(error instanceof NoNodeError && error.path === this.#path && this.#czxid === undefined)) throw error;
+        await this.#layout.make(this.#read.session, this.#layout.claims);
+      }
+    }
+  }
+
+  /** @returns false if the item or the marker is no longer as the claim left it */
+  async #tryRelease(): Promise<boolean> {
+    const { version } = this.#stat;
+    if (this.#isCounted && !this.#isDelivered) {
+      try {
+        await this.#marker.commit((transaction) => this.#refund(transaction, version));
+        return true;
+      } catch (error) {
+        // A quota or the item's ACL may forbid the refund. The attempt then counts.
+        if (!(error instanceof ServerError || error instanceof ConnectionLossError)) throw error;
+      }
+    }
+    try {
+      await this.#marker.commit((transaction) => transaction.check(this.#read.path, version).delete(this.#path));
+      return true;
+    } catch (error) {
+      if (isOvertaken(error) || error instanceof ConnectionLossError) return false;
+      throw error;
+    }
+  }
+
+  /** Ends the claim without counting it: see `attemptsSoFar()`. */
+  #refund(transaction: Transaction, version: number): Transaction {
+    const { path } = this.#read;
+    const child = joinPath(path, "refund");
+    return transaction.check(path, version).delete(this.#path).create(child).delete(child);
+  }
+
+  /** Removes a claim that has outlived its item or its marker. The version check keeps it from deleting a later claim on the item. */
+  async #deleteIfOwn(): Promise<void> {
+    const { session, path } = this.#read;
+    await overLoss(async () => {
+      const [item, claim] = await Promise.all([session.exists(path), unlessMissing(session.get(this.#path))]);
+      if (!isStoredIn(claim, this.#data)) return;
+      const transaction = session.transaction().delete(this.#path);
+      if (item !== undefined) transaction.check(path, item.version);
+      await transaction.commit().catch((error: unknown) => {
+        if (!isOvertaken(error)) throw error;
+      });
+    });
+  }
+
+  #end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#cancelRefundOnClose();
+    this.#markers.release(this.#marker);
+  }
+}

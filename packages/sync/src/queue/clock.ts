@@ -1,0 +1,39 @@
+import { NoNodeError, type Session, type Stat, systemRandom } from "@quorate/core";
+import { joinPath, overLoss, ServerClock } from "@quorate/core/recipe";
+import type { Layout } from "./layout.ts";
+import { isQuotaExceeded, statAt } from "./results.ts";
+
+/** The servers' clock, sampled by writes below the queue's path. */
+export class QueueClock extends ServerClock {
+  readonly #layout: Layout;
+
+  constructor(layout: Layout) {
+    super();
+    this.#layout = layout;
+  }
+
+  /** Takes a sample unless the last one is fresh. */
+  async read(session: Session): Promise<void> {
+    for (;;) {
+      try {
+        return await overLoss(() => this.refresh(() => this.#stamp(session)));
+      } catch (error) {
+        // The queue is new, or it was deleted.
+        if (!(error instanceof NoNodeError)) throw error;
+        await this.#layout.make(session, this.#layout.items);
+      }
+    }
+  }
+
+  /** One transaction creates, sets and deletes a znode, so nothing is left behind. At a hard quota only an existing znode can be set. */
+  async #stamp(session: Session): Promise<Stat> {
+    const path = joinPath(this.#layout.root, `clock-${systemRandom.uuid()}`);
+    const transaction = session.transaction().create(path, null, { mode: "ephemeral" }).set(path, null).delete(path);
+    try {
+      return statAt(await transaction.commit(), 1);
+    } catch (error) {
+      if (!isQuotaExceeded(error)) throw error;
+      return await session.set(this.#layout.items, null);
+    }
+  }
+}

@@ -1,0 +1,96 @@
+import { type Stat, systemRandom } from "@quorate/core";
+import { hex, nodeName, wallClockMs } from "@quorate/core/recipe";
+
+/** The facts in an item's name, so that consumers can sort items without reading them. */
+export interface ItemName {
+  readonly name: string;
+  readonly priority: number;
+  /** The earliest delivery, milliseconds since 1970 by the servers' clock. */
+  readonly dueMs: number | undefined;
+  /** The number of attempts under earlier names. */
+  readonly attempts: number;
+  /** The creation time of the directory that assigned the sequence number: a recreated directory counts from 0. It is 0 in a legacy name. */
+  readonly generation: number;
+  /** Makes the name unique. Undefined in a legacy name (formats 1 and 2), which can repeat. */
+  readonly token: string | undefined;
+  /** The server's counter of the directory, an int32. */
+  readonly sequence: number;
+}
+
+const pattern =
+  /^q(-?\d{1,5})-(?:t(\d{1,16})-)?(?:a(\d{1,10})-)?(?:g([\da-z]{1,10})-([\da-z]{18,20})-)?(-\d{9,10}|\d{10})$/;
+
+/** @returns undefined if this is not an item's name */
+export function parseItemName(pathOrName: string): ItemName | undefined {
+  const name = nodeName(pathOrName);
+  const parts = pattern.exec(name);
+  if (parts === null) return undefined;
+  const [, priority, due, attempts, generation, token, sequence] = parts;
+  return {
+    name,
+    priority: Number(priority),
+    dueMs: due === undefined ? undefined : Number(due),
+    attempts: Number(attempts ?? 0),
+    generation: Number.parseInt(generation ?? "0", 36),
+    token,
+    sequence: Number(sequence),
+  };
+}
+
+export interface NewItem {
+  readonly priority: number;
+  readonly dueMs?: number | undefined;
+  readonly attempts?: number | undefined;
+}
+
+/** Generates item names that never repeat. */
+export class ItemNamer {
+  #lastMs = 0;
+
+  /**
+   * The part of the name to which the server appends the sequence number.
+   *
+   * @param directory the stat of the item's directory; undefined if the session has no read permission for it
+   */
+  prefix({ priority, dueMs, attempts = 0 }: NewItem, directory: Stat | undefined): string {
+    // The time only orders items whose sequence numbers are equal. The random digits make the token unique.
+    this.#lastMs = Math.max(this.#lastMs + 1, Math.floor(wallClockMs()));
+    const token = this.#lastMs.toString(36).padStart(8, "0") + systemRandom.uuid().slice(-10);
+    const generation = Math.max(0, Number(directory?.ctime ?? 0)).toString(36);
+    const due = dueMs === undefined ? "" : `t${dueMs}-`;
+    return `q${priority}-${due}${attempts === 0 ? "" : `a${attempts}-`}g${generation}-${token}-`;
+  }
+}
+
+/** Sorts the higher priority first, and within one priority the older item. */
+export function compareItems(a: ItemName, b: ItemName): number {
+  const order = b.priority - a.priority || a.generation - b.generation;
+  if (order !== 0) return order;
+  // Legacy names may come from a server before 3.6, whose counter wraps.
+  if (a.token === undefined && b.token === undefined) return (a.sequence - b.sequence) | 0;
+  if (a.token === undefined || b.token === undefined) return a.token === undefined ? -1 : 1;
+  return saturated(a.sequence) - saturated(b.sequence) || Number(a.token > b.token) - Number(a.token < b.token);
+}
+
+/** The counter stays at 2^31 - 1. From then on, creates that are in flight together also get negative numbers. */
+function saturated(sequence: number): number {
+  return sequence < 0 ? 2 ** 31 - 1 : sequence;
+}
+
+/** An id that never repeats: the name, and for a legacy name also the czxid. */
+export function itemId({ name, token }: ItemName, { czxid }: Pick<Stat, "czxid">): string {
+  return token === undefined ? `${name}@${hex(czxid)}` : name;
+}
+
+/** The name in an id. A bare legacy name is accepted too. */
+export function parseItemId(id: string): ItemName | undefined {
+  return id.includes("/") ? undefined : parseItemName(id.replace(/@0x[\da-f]{1,16}$/, ""));
+}
+
+/**
+ * The number of deliveries so far. The name holds those under earlier names, and the version counts the claims under this name. A claim that never
+ * reached a caller is refunded by creating and deleting a child, which adds 2 to the cversion.
+ */
+export function attemptsSoFar({ attempts }: ItemName, { version, cversion }: Stat): number {
+  return attempts + Math.max(0, version - Math.floor(cversion / 2));
+}

@@ -1,0 +1,204 @@
+import {
+  type Client,
+  ConnectionLossError,
+  NodeExistsError,
+  NoNodeError,
+  ServerError,
+  type Session,
+  systemRandom,
+  TooLargeError,
+  type Transaction,
+  type TransactionResult,
+  type Znode,
+} from "@quorate/core";
+import { deleteOwn, isPromise, isStoredIn, joinPath, overLoss, parentPath, unlessMissing } from "@quorate/core/recipe";
+import type { Layout } from "./layout.ts";
+import { determineOutcome, statAt } from "./results.ts";
+
+export interface Committed {
+  readonly zxid: bigint;
+  /** Undefined if the response was lost. */
+  readonly results: readonly TransactionResult[] | undefined;
+}
+
+/**
+ * A server closes the connection, without a response, on a request above its `jute.maxbuffer`. A transaction of more than `smallRequestBytes` that
+ * is lost this many times in a row, while small requests succeed, counts as too large.
+ */
+const maxLosses = 3;
+export const smallRequestBytes = 1_024;
+
+/**
+ * An ephemeral znode with a unique name, which every transaction of one producer or one claim writes. It serves two purposes:
+ *
+ * - After a lost response, its data shows whether the transaction was applied. Items cannot show that: other consumers may have acked them.
+ * - Its ancestors cannot be deleted while it exists. A transaction that writes it therefore never applies to a recreated queue.
+ */
+export class Marker {
+  readonly session: Session;
+  readonly path: string;
+  readonly #layout: Layout;
+  #state: "new" | "open" | "broken" = "new";
+  #version = 0;
+  #started = 0;
+  #inFlight = 0;
+
+  constructor(session: Session, layout: Layout, prefix: string) {
+    this.session = session;
+    this.path = `${prefix}${systemRandom.uuid()}`;
+    this.#layout = layout;
+  }
+
+  /** The number of applied transactions. */
+  get version(): number {
+    return this.#version;
+  }
+
+  /** Whether the znode was deleted, or changed by another client, so that every further transaction fails. */
+  get isBroken(): boolean {
+    return this.#state === "broken";
+  }
+
+  get isReusable(): boolean {
+    return this.#state === "open" && this.#inFlight === 0 && !this.session.signal.aborted;
+  }
+
+  /** Creates the znode, once. This is a write of its own: if a transaction created it, a missing znode would prove nothing. */
+  async open(): Promise<void> {
+    while (this.#state === "new") {
+      try {
+        await overLoss(() => this.session.create(this.path, tagOf(0), { mode: "ephemeral" }));
+      } catch (error) {
+        if (error instanceof NoNodeError) {
+          await this.#layout.make(this.session, parentPath(this.path));
+          continue;
+        }
+        if (!(error instanceof NodeExistsError)) throw error;
+      }
+      this.#state = "open";
+    }
+  }
+
+  /**
+   * Commits the operations that `add` adds exactly once, across connection loss. The marker's own operation comes last.
+   *
+   * @param bytes the approximate size of the request, if it may be too large for the servers
+   * @throws the ServerError of an operation; TooLargeError; with `outcome: "unknown"`, the session's end, or ConnectionLossError if the response
+   *   was lost and the marker was deleted
+   */
+  async commit(add: (transaction: Transaction) => unknown, bytes = 0): Promise<Committed> {
+    const tag = tagOf(++this.#started);
+    const version = this.#version;
+    this.#inFlight++;
+    try {
+      for (let losses = 1; ; losses++) {
+        const outcome = await this.#attempt(add, tag, version);
+        if (!(outcome instanceof ConnectionLossError)) {
+          this.#version = version + 1;
+          return outcome;
+        }
+        if (losses >= maxLosses && bytes > smallRequestBytes) throw this.#tooLarge(bytes, outcome);
+      }
+    } finally {
+      this.#inFlight--;
+    }
+  }
+
+  async remove(): Promise<void> {
+    if (this.#state === "new") return;
+    this.#state = "broken";
+    await deleteOwn(this.session, this.path);
+  }
+
+  /** @returns the connection loss if the transaction was sent and provably not applied */
+  async #attempt(
+    add: (transaction: Transaction) => unknown,
+    tag: Uint8Array,
+    version: number,
+  ): Promise<Committed | ConnectionLossError> {
+    for (;;) {
+      const transaction = this.session.transaction();
+      const added = add(transaction);
+      if (isPromise(added)) await added;
+      try {
+        const results = await transaction.set(this.path, tag, { version }).commit();
+        return { zxid: statAt(results, -1).mzxid, results };
+      } catch (error) {
+        if (error instanceof ServerError && error.path === this.path) this.#state = "broken";
+        if (!(error instanceof ConnectionLossError)) throw error;
+        if (error.outcome === "not-applied") continue;
+        const znode = await determineOutcome(() => this.#readNewest());
+        if (znode !== undefined) return isStoredIn(znode, tag) ? { zxid: znode.stat.mzxid, results: undefined } : error;
+        this.#state = "broken";
+        throw error;
+      }
+    }
+  }
+
+  #readNewest(): Promise<Znode | undefined> {
+    return overLoss(async () => {
+      await this.session.sync(this.path, { quorum: true });
+      return await unlessMissing(this.session.get(this.path));
+    });
+  }
+
+  #tooLarge(bytes: number, cause: ConnectionLossError): TooLargeError {
+    const { root } = this.#layout;
+    const message = `queue ${root}: the server closed the connection ${maxLosses} times on a request of about ${bytes} bytes, which was not applied; if jute.maxbuffer is smaller, set maxRequestBytes to its value`;
+    return new TooLargeError(message, { op: "transaction", path: root, cause });
+  }
+}
+
+/** Tags have one size, because a hard quota rejects a write that changes a znode's size. */
+function tagOf(transaction: number): Uint8Array {
+  const tag = Buffer.alloc(4);
+  tag.writeUInt32BE(transaction % 2 ** 32);
+  return tag;
+}
+
+/** How long an unused marker is kept for the next transaction, milliseconds. */
+const lingerMs = 200;
+
+interface Idle {
+  readonly marker: Marker;
+  readonly timer: ReturnType<typeof setTimeout>;
+}
+
+/** Reuses markers, so that a busy producer or consumer creates only one. */
+export class MarkerPool {
+  readonly #client: Client;
+  readonly #layout: Layout;
+  readonly #prefix: string;
+  /** The most recently used marker is last, and is reused first. */
+  readonly #idle: Idle[] = [];
+
+  constructor(client: Client, layout: Layout, directory: string, kind: "put" | "take") {
+    this.#client = client;
+    this.#layout = layout;
+    this.#prefix = joinPath(directory, `${kind}-`);
+  }
+
+  acquire(session: Session): Marker {
+    for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop()) {
+      if (idle.marker.session !== session || !idle.marker.isReusable) continue;
+      clearTimeout(idle.timer);
+      return idle.marker;
+    }
+    return new Marker(session, this.#layout, this.#prefix);
+  }
+
+  release(marker: Marker): void {
+    if (!marker.isReusable) return void this.#remove(marker);
+    const timer = setTimeout(() => void this.#remove(marker), lingerMs);
+    timer.unref();
+    this.#idle.push({ marker, timer });
+  }
+
+  async #remove(marker: Marker): Promise<void> {
+    const removing = marker.remove();
+    while (this.#idle.at(-1)?.marker.isReusable === false) this.#idle.pop();
+    await removing.catch((error: unknown) => {
+      if (this.#client.state !== "closed") this.#client.logger.error(`could not delete ${marker.path}`, { error });
+    });
+  }
+}

@@ -1,0 +1,169 @@
+import { ConnectionLossError, type Session, type Stat, type Transaction } from "@quorate/core";
+import { elapsedSince, isOvertaken, isPromise, overLoss, pause, readNewest, unlessMissing } from "@quorate/core/recipe";
+import { type Claim, type Completion, claimPath, completionOf, type ReadItem } from "./claim.ts";
+import { attemptsSoFar } from "./item-name.ts";
+import type { Layout } from "./layout.ts";
+import { determineOutcome, statAt } from "./results.ts";
+
+/** A renewed claim lasts this long after its last renewal was sent, milliseconds. Other consumers wait a second longer, for clock drift. */
+const leaseMs = 20_000;
+const renewEveryMs = 4_000;
+const observeMs = leaseMs + 1_000;
+
+/**
+ * The claim at a hard quota, where the servers reject every new znode. It only makes writes that keep all sizes. Setting the item's data counts the
+ * attempt and provides the fence, as usual. Instead of an ephemeral znode, the holder shows that it lives by setting the item's ACL to itself every
+ * few seconds, which increments the aversion. Other consumers leave the item alone until the aversion stands still: see `RenewalObserver`.
+ */
+export class RenewedClaim implements Claim {
+  readonly isCounted = true;
+  readonly attempts: number;
+  readonly lease: Claim["lease"];
+  onExpired: (() => void) | undefined;
+  readonly #read: ReadItem;
+  readonly #stat: Stat;
+  readonly #observer: RenewalObserver;
+  readonly #ended = new AbortController();
+  #renewal: Renewal;
+  #expiry: ReturnType<typeof setTimeout> | undefined;
+
+  private constructor(read: ReadItem, stat: Stat, renewal: Renewal, observer: RenewalObserver) {
+    const { path } = read;
+    this.#read = read;
+    this.#stat = stat;
+    this.#renewal = renewal;
+    this.#observer = observer;
+    this.attempts = attemptsSoFar(read.item, stat);
+    const checks = [{ path, version: stat.version }];
+    this.lease = { path, czxid: stat.czxid, fencingToken: stat.mzxid, checks, deadline: () => this.#deadline };
+    void this.#keepRenewing();
+  }
+
+  /** @returns undefined if another consumer has the item, or the item has changed or is gone */
+  static async acquire(read: ReadItem, layout: Layout, observer: RenewalObserver): Promise<RenewedClaim | undefined> {
+    const { session, item, path, znode } = read;
+    // A claim that is newer than the read has changed the item's version.
+    if ((await overLoss(() => session.exists(claimPath(layout, item)))) !== undefined) return undefined;
+    try {
+      const renewal = await renew(session, path, znode.stat);
+      if (renewal === undefined) return undefined;
+      const results = await session.transaction().set(path, znode.data, { version: znode.stat.version }).commit();
+      return new RenewedClaim(read, statAt(results, 0), renewal, observer);
+    } catch (error) {
+      if (isOvertaken(error) || error instanceof ConnectionLossError) return undefined;
+      throw error;
+    }
+  }
+
+  /** A refund needs a new znode, so every renewed claim counts. */
+  deliver(): void {}
+
+  async complete(add: (transaction: Transaction) => unknown): Promise<Completion> {
+    const { session, path } = this.#read;
+    for (;;) {
+      const transaction = session.transaction().delete(path, { version: this.#stat.version });
+      const added = add(transaction);
+      if (isPromise(added)) await added;
+      try {
+        await transaction.commit();
+        this.#end();
+        return { kind: "applied" };
+      } catch (error) {
+        if (!(error instanceof ConnectionLossError)) return completionOf(error, [path]);
+        // Without a marker, a missing item does not prove who deleted it.
+        const znode = await determineOutcome(() => overLoss(() => readNewest(session, path, {})));
+        if (znode?.stat.czxid !== this.#stat.czxid) return { kind: "unknown", cause: error };
+      }
+    }
+  }
+
+  release(): Promise<void> {
+    if (!this.#ended.signal.aborted) this.#observer.released(this.#read.path, this.#renewal.stat);
+    this.#end();
+    return Promise.resolve();
+  }
+
+  get #deadline(): number {
+    return performance.now() + leaseMs - elapsedSince(this.#renewal.sentAt);
+  }
+
+  async #keepRenewing(): Promise<void> {
+    const { session, path } = this.#read;
+    const { signal } = this.#ended;
+    while (!signal.aborted && !session.signal.aborted) {
+      clearTimeout(this.#expiry);
+      this.#expiry = setTimeout(() => this.#expire(), Math.max(0, this.#deadline - performance.now()));
+      await pause(renewEveryMs, signal, session.signal);
+      if (signal.aborted) return;
+      // A failed renewal is retried until the deadline.
+      const renewal = await renew(session, path, this.#stat).catch(() => this.#renewal);
+      if (renewal === undefined || performance.now() >= this.#deadline) return this.#expire();
+      this.#renewal = renewal;
+    }
+    this.#end();
+  }
+
+  #expire(): void {
+    if (this.#ended.signal.aborted) return;
+    this.#end();
+    this.onExpired?.();
+  }
+
+  #end(): void {
+    clearTimeout(this.#expiry);
+    this.#ended.abort();
+  }
+}
+
+interface Renewal {
+  readonly sentAt: number;
+  readonly stat: Stat;
+}
+
+/** Increments the item's aversion. Returns undefined if the item is gone or differs from `expected`. */
+async function renew(session: Session, path: string, expected: Stat): Promise<Renewal | undefined> {
+  const found = await unlessMissing(session.getAcl(path));
+  if (found?.stat.czxid !== expected.czxid || found.stat.version !== expected.version) return undefined;
+  const sentAt = performance.now();
+  return { sentAt, stat: await session.setAcl(path, found.acl, { version: found.stat.aversion }) };
+}
+
+interface Observation {
+  readonly stat: Stat;
+  /** The time, by `performance.now()`, from which a renewed claim with this aversion has expired. */
+  readonly expiredAt: number;
+}
+
+const maxObservations = 10_000;
+
+/** Tells whether another consumer may have a renewed claim on an item. */
+export class RenewalObserver {
+  /** By the item's path, the oldest first. */
+  readonly #observations = new Map<string, Observation>();
+
+  /** How long to leave the item alone, milliseconds; 0 if it has no renewed claim. */
+  async waitMs({ session, path, znode }: ReadItem): Promise<number> {
+    if (znode.stat.version === 0 || znode.stat.aversion === 0) return 0;
+    const askedAt = performance.now();
+    // A lagging server could hide a renewal.
+    const stat = (await overLoss(() => readNewest(session, path, {})))?.stat;
+    if (stat === undefined) return 0;
+    const known = this.#observations.get(path);
+    const isUnchanged = known?.stat.czxid === stat.czxid && known.stat.aversion === stat.aversion;
+    if (isUnchanged) return Math.max(0, known.expiredAt - askedAt);
+    this.#record(path, { stat, expiredAt: performance.now() + observeMs });
+    return observeMs;
+  }
+
+  /** This process has ended its own claim, so it need not wait. */
+  released(path: string, stat: Stat): void {
+    this.#record(path, { stat, expiredAt: 0 });
+  }
+
+  #record(path: string, observation: Observation): void {
+    this.#observations.delete(path);
+    this.#observations.set(path, observation);
+    const [oldest] = this.#observations.keys();
+    if (oldest !== undefined && this.#observations.size > maxObservations) this.#observations.delete(oldest);
+  }
+}
