@@ -1,12 +1,11 @@
+import type { Stat } from "@quorate/protocol";
 import type { ServerState } from "../../embedded/server-state.ts";
 import type { Entry } from "./proposal.ts";
 
 /** A znode after a commit. The object changes with later commits: copy what you keep. */
 export interface CommittedZnode {
   readonly data: Uint8Array | null;
-  readonly czxid: bigint;
-  readonly mzxid: bigint;
-  readonly version: number;
+  stat(): Stat;
 }
 
 /** A change of an ensemble's data. */
