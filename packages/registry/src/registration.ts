@@ -104,7 +104,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   /**
    * Changes the entry in place, so that watchers see one update. Details that are not mentioned stay. A port, payload or `uriSpec` with the
    * value undefined is removed. Resolves when the servers have the change. After a timeout or an abort the change remains wanted: without a
-   * connection, it is applied as soon as there is one.
+   * connection, it is applied as soon as there is one. While a later process owns a `STATIC` or `PERMANENT` entry, it
+   * resolves without a write.
    *
    * @throws InvalidArgumentError; InvalidEntryError (the payload does not fit the schema); TooLargeError, NoAuthError: it stays as it was;
    *   TimeoutError, AbortedError; ClosedError

@@ -12,8 +12,8 @@ import type { HealthCheck } from "./health-check.ts";
  * - `container`: ends some time after its last child.
  * - `persistent`: stays until it is removed.
  *
- * The last three do not belong to a session. If the path holds a znode of such a kind already, it is taken over as it is; the servers do not tell
- * these kinds apart.
+ * The last three do not belong to a session. If the path holds a znode of such a kind already, it is taken over and keeps its kind; the servers do
+ * not tell these kinds apart. In every mode, the process that started later owns the path.
  */
 export type KeepMode = "ephemeral" | "ephemeral-sequential" | "ttl" | "container" | "persistent";
 
@@ -110,7 +110,7 @@ export type NodeState =
  * - `starting`: not created yet.
  * - `session-lost`: it ended with its session.
  * - `deleted`: someone else removed it.
- * - `occupied`: another node has the path; the keeper waits until it goes.
+ * - `occupied`: another node has the path, or a later process has taken it; the keeper waits until it goes.
  * - `unhealthy`: the health check withdrew it, or holds it back.
  * - `refused`: the server refused to create it; the keeper tries again.
  */

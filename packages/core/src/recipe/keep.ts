@@ -90,7 +90,8 @@ export class EphemeralNode implements AsyncDisposable {
 
   /**
    * Changes the data, now and for every later creation of the node. Resolves when the servers have it. The data stays wanted when a bound is hit:
-   * without a connection, or without a node, it is applied as soon as there is one.
+   * without a connection, or without a node, it is applied as soon as there is one. Unless the node is ephemeral, it resolves without a
+   * write while a later process owns the path.
    *
    * @throws InvalidArgumentError; TooLargeError, NoAuthError: the data is given up; TimeoutError, AbortedError; ClosedError
    */

@@ -6,16 +6,27 @@ import { Latest } from "../bounds/latest.ts";
 import { unknownStat } from "../cache/cached-node.ts";
 import type { Client } from "../client/client.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
-import { BadVersionError, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError } from "../errors/server-errors.ts";
+import {
+  BadVersionError,
+  NoAuthError,
+  NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
+  ServerError,
+} from "../errors/server-errors.ts";
 import { nodeName, parentPath } from "../path.ts";
 import type { Session } from "../session/session.ts";
 import { watchOnce } from "./deletion-watch.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
 import { isFinalRefusal, overLoss } from "./in-session.ts";
 import { type Creation, isSessionBound, type NodeState } from "./keep-options.ts";
+import { createProvisional, Ownership, takeOver } from "./keep-ownership.ts";
 
 /** The pause before a refused node is tried again, milliseconds. */
 const retryDelayMs = 500;
+
+/** The head start of a later process after its container is removed: a container cannot be marked as provisional. Milliseconds. */
+const headStartMs = 100;
 
 /** The result for the newest data that was written or refused. */
 interface WriteOutcome {
@@ -36,13 +47,14 @@ export class Keeper {
   readonly #bell = new Bell();
   readonly #stop = new AbortController();
   readonly #ended: Promise<void>;
-  /** Sessions of this process whose nodes may still be dying. */
-  readonly #ownSessions = new Set<bigint>();
+  readonly #ownership: Ownership;
   #node: OwnNode | undefined;
   #wanted: { readonly data: Data; readonly revision: number };
   /** The data that the servers accepted last. */
   #accepted: Data;
   #wasThere = false;
+  /** Whether a later process had the path at the last attempt to create the node. */
+  #isSuperseded = false;
   /** The moment, by `performance.now()`, since which an unreadable znode has had the path. */
   #hiddenSince: number | undefined;
   #touchTimer: ReturnType<typeof setTimeout> | undefined;
@@ -53,6 +65,7 @@ export class Keeper {
   constructor(client: Client, creation: Creation, data: Data, healthCheck: HealthCheck | undefined) {
     this.#client = client;
     this.#creation = creation;
+    this.#ownership = new Ownership(creation);
     this.#wanted = { data, revision: 0 };
     this.#accepted = data;
     this.#gate = healthCheck && new HealthGate(healthCheck, () => this.#bell.ring(), client.logger);
@@ -105,9 +118,14 @@ export class Keeper {
   async #liveIn(session: Session): Promise<void> {
     const ring = (): void => this.#bell.ring();
     const unfollow = onAbort(session.signal, ring);
-    this.#ownSessions.add(session.id);
-    if (this.#node?.session !== session) this.#node = undefined;
+    this.#ownership.enter(session);
+    if (this.#node !== undefined && this.#node.session !== session) {
+      // Other kinds of znodes outlive the session, and may have to be withdrawn in this one.
+      this.#node = isSessionBound(this.#creation) ? undefined : { ...this.#node, session };
+      this.#isTouchDue = true;
+    }
     try {
+      if (this.#gate !== undefined && this.#ownership.isStarting) await this.#notePredecessor(session);
       for (;;) {
         session.signal.throwIfAborted();
         if (this.#stop.signal.aborted || this.#gate?.isHealthy === false) {
@@ -115,6 +133,7 @@ export class Keeper {
           if (this.#node !== undefined && !isLeft) await this.#withdraw(this.#node);
           if (this.#stop.signal.aborted) return;
           this.#enter({ kind: "absent", reason: "unhealthy" });
+          this.#skipWriteIfSuperseded();
           await this.#bell.heard();
         } else if (this.#node !== undefined) {
           await this.#stay(this.#node);
@@ -130,26 +149,42 @@ export class Keeper {
     }
   }
 
+  /** The health check may delay the first appearance. A process that starts meanwhile is a later one, and must not be replaced. */
+  async #notePredecessor(session: Session): Promise<void> {
+    const stat = await statOrRefusal(session, this.#creation.path);
+    this.#ownership.follow(stat instanceof NoAuthError ? undefined : stat);
+  }
+
   /** Creates the node, or waits while another one has the path. */
   async #appear(session: Session): Promise<void> {
     const { data, revision } = this.#wanted;
-    const appearance = await appear(session, this.#creation, data, (stat) => this.#mayReplace(stat));
+    const appearance = await appear(session, this.#creation, data, this.#ownership);
     if (appearance.kind === "occupied") {
       const { stat, error } = appearance;
       const leavesInMs = stat === undefined ? this.#hiddenLeavesInMs(session) : undefined;
       // A node of another session ends with that session; other nodes stay until someone removes them.
       const isLasting = stat === undefined ? leavesInMs === 0 : stat.ephemeralOwner === 0n;
-      this.#enter({ kind: "absent", reason: "occupied", error: isLasting ? error : undefined });
+      const isLater = stat !== undefined && isSessionBound(this.#creation) === (stat.ephemeralOwner !== 0n);
+      if (isLater) this.#yield();
+      const isError = isLasting && !(isLater && this.#wasThere);
+      this.#enter({ kind: "absent", reason: "occupied", error: isError ? error : undefined });
+      this.#skipWriteIfSuperseded();
       const timer = leavesInMs ? setTimeout(() => this.#bell.ring(), leavesInMs) : undefined;
-      await this.#waitWhile(session, this.#creation.path, { czxid: stat?.czxid ?? -1n, isOwn: false }).finally(() =>
-        clearTimeout(timer),
-      );
+      const occupant = { isSame: ({ czxid }: Stat) => czxid === stat?.czxid, isOwn: false };
+      await this.#waitWhile(session, this.#creation.path, occupant).finally(() => clearTimeout(timer));
+      if (isLater && this.#creation.mode === "container") await pause(headStartMs, this.#stop.signal, session.signal);
       return;
     }
+    this.#isSuperseded = false;
     this.#hiddenSince = undefined;
     const { path, stat } = appearance;
-    this.#node = { session, path, czxid: stat.czxid };
+    this.#node = { session, path };
     this.#wasThere = true;
+    this.#ownership.wrote(stat);
+    if (appearance.unmarked !== undefined) {
+      const message = `cannot mark the takeover of ${path}: an earlier process that still keeps it may overwrite it`;
+      this.#client.logger.warn(message, { error: appearance.unmarked });
+    }
     // An adopted node may hold older data.
     this.#isTouchDue = appearance.isAdopted;
     if (!appearance.isAdopted) {
@@ -158,6 +193,19 @@ export class Keeper {
     }
     this.#touchLater();
     this.#enter({ kind: "present", path, czxid: stat.czxid });
+  }
+
+  /** The successor's znode may never be deleted unless it is ephemeral, and a drain before shutdown must not wait forever. */
+  #skipWriteIfSuperseded(): void {
+    if (this.#isSuperseded && !isSessionBound(this.#creation)) this.#wrote({ revision: this.#wanted.revision });
+  }
+
+  #yield(): void {
+    if (!this.#isSuperseded) {
+      this.#client.logger.warn(`a later process has taken ${this.#creation.path}; waiting until its znode is deleted`);
+    }
+    this.#isSuperseded = true;
+    this.#ownership.yield();
   }
 
   /**
@@ -179,18 +227,19 @@ export class Keeper {
     const isThere =
       isStale || this.#isTouchDue
         ? await this.#write(node)
-        : await this.#waitWhile(node.session, node.path, { czxid: node.czxid, isOwn: true });
+        : await this.#waitWhile(node.session, node.path, {
+            isSame: (stat) => this.#ownership.isIntact(stat),
+            isOwn: true,
+          });
     if (isThere) return;
+    // The earlier process may have started a later keeper in its session: two processes must not take turns.
+    this.#ownership.follow(undefined);
     this.#node = undefined;
     this.#enter({ kind: "absent", reason: "deleted" });
   }
 
-  /** Waits for the bell while the path holds the znode with this czxid. @returns false if it does not */
-  async #waitWhile(
-    session: Session,
-    path: string,
-    which: { readonly czxid: bigint; readonly isOwn: boolean },
-  ): Promise<boolean> {
+  /** Waits for the bell while the path holds this znode. @returns false if it does not */
+  async #waitWhile(session: Session, path: string, which: Watched): Promise<boolean> {
     const { isThere, cancel } = watchStanding(session, path, which, () => this.#bell.ring());
     try {
       // A znode that was deleted and created again unseen is another one.
@@ -209,7 +258,7 @@ export class Keeper {
   async #write(node: OwnNode): Promise<boolean> {
     const { data, revision } = this.#wanted;
     try {
-      if (!(await writeOwn(node, data))) return false;
+      if (!(await writeOwn(node, this.#ownership, data))) return false;
       this.#isTouchDue = false;
       this.#accepted = data;
       this.#wrote({ revision });
@@ -242,18 +291,8 @@ export class Keeper {
     this.#touchTimer.unref();
   }
 
-  /**
-   * Whether the keeper may replace the znode at its path. A znode of its own earlier session is dying. A znode from before its first appearance most
-   * likely is too: that process has ended, and this one took its place. But any other came later, to replace ours: two processes that got the same
-   * path by mistake must not take turns.
-   */
-  #mayReplace({ ephemeralOwner }: Stat): boolean {
-    if (!isSessionBound(this.#creation) || ephemeralOwner === 0n) return false;
-    return this.#ownSessions.has(ephemeralOwner) || !this.#wasThere;
-  }
-
   async #withdraw(node: OwnNode): Promise<void> {
-    await removeOwn(node).catch((error: unknown) => {
+    await removeOwn(node, this.#ownership).catch((error: unknown) => {
       // The children of a container or TTL node belong to others: the node stays with them.
       if (!(error instanceof NotEmptyError)) throw error;
     });
@@ -264,7 +303,7 @@ export class Keeper {
     const { logger } = this.#client;
     const isSessionOver = error instanceof SessionExpiredError || error instanceof ClosedError;
     if (isSessionOver) {
-      this.#node = undefined;
+      if (isSessionBound(this.#creation)) this.#node = undefined;
       const isGone = isSessionBound(this.#creation) && this.state.value.kind === "present";
       if (isGone) this.#enter({ kind: "absent", reason: "session-lost" });
       return;
@@ -296,6 +335,8 @@ export type Appearance =
       readonly stat: Stat;
       /** Whether the node existed already, so that its data may differ from the given data. */
       readonly isAdopted: boolean;
+      /** The server's error, if the node was taken over without a mark that its earlier keeper notices. */
+      readonly unmarked?: Error;
     }
   | {
       readonly kind: "occupied";
@@ -306,24 +347,22 @@ export type Appearance =
 
 /**
  * Creates the node in this session. If the path is taken, the owner of that znode decides. The session adopts its own znode, left by a lost answer.
- * It replaces one of another session in one transaction, if `mayReplace` allows that. It never replaces one that it may not read. The call repeats
+ * It replaces or takes over that of an earlier process, in one transaction. It never replaces one that it may not read. The call repeats
  * over connection loss.
  *
  * @throws the server's refusal, or the session's end
  */
-async function appear(
-  session: Session,
-  creation: Creation,
-  data: Data,
-  mayReplace: (stat: Stat) => boolean,
-): Promise<Appearance> {
+async function appear(session: Session, creation: Creation, data: Data, ownership: Ownership): Promise<Appearance> {
   const { path, options } = creation;
   let isReplaced = false;
   for (;;) {
     try {
+      const provisional = ownership.hasYielded ? await createProvisional(session, creation, data) : undefined;
+      if (provisional !== undefined) return { kind: "present", path, stat: provisional, isAdopted: false };
       return { kind: "present", ...(await session.create(path, data, options)), isAdopted: false };
     } catch (error) {
       // Another try finds out whether the create was applied.
+      if (!(error instanceof ServerError)) ownership.unconfirmed(data);
       if (error instanceof ConnectionLossError) continue;
       if (!(error instanceof NodeExistsError)) throw error;
       const stat = await statOrRefusal(session, path);
@@ -334,17 +373,30 @@ async function appear(
         const occupied = new NodeExistsError(error.serverCode, { op: "keep", path, cause: stat });
         return { kind: "occupied", stat: undefined, error: occupied };
       }
-      if (isOurs(stat, session, creation)) return { kind: "present", path, stat, isAdopted: !isReplaced };
-      if (!mayReplace(stat)) return { kind: "occupied", stat, error };
-      isReplaced = await replace(session, creation, data, stat);
-      // Another try finds our own znode, or that of a faster client.
+      const owner = await ownership.ownerOf(session, stat);
+      if (owner === "self") return { kind: "present", path, stat, isAdopted: !isReplaced };
+      if (owner === "other") return { kind: "occupied", stat, error };
+      if (isSessionBound(creation)) {
+        isReplaced = await replace(session, creation, data, stat);
+        ownership.replaced(stat);
+        // Another try finds our own znode, or that of a faster client.
+        continue;
+      }
+      try {
+        return { kind: "present", path, stat: await takeOver(session, creation, data, stat), isAdopted: false };
+      } catch (failure) {
+        if (!(failure instanceof ServerError)) ownership.unconfirmed(data);
+        if (isConflict(failure)) continue;
+        if (!isFinalRefusal(failure)) throw failure;
+        return { kind: "present", path, stat, isAdopted: true, unmarked: failure as Error };
+      }
     }
   }
 }
 
-/** Servers do not tell persistent znodes, containers and TTL nodes apart (org.apache.zookeeper.server.DataNode). */
-function isOurs({ ephemeralOwner }: Stat, session: Session, creation: Creation): boolean {
-  return ephemeralOwner === (isSessionBound(creation) ? session.id : 0n);
+/** Whether another attempt has to look at the path again. */
+function isConflict(error: unknown): boolean {
+  return [NoNodeError, BadVersionError, NotEmptyError, ConnectionLossError].some((type) => error instanceof type);
 }
 
 /**
@@ -361,34 +413,37 @@ async function replace(session: Session, { path, options }: Creation, data: Data
       return false;
     }
     const swap = session.transaction().delete(path, { version: stat.version }).create(path, data, nodeOptions);
+    // Servers check a version but no czxid: a write or delete that the predecessor has in flight must not match the new znode.
+    if (stat.version === 0) swap.set(path, data);
     await swap.commit();
     return true;
   } catch (error) {
-    const isOvertaken =
-      error instanceof NoNodeError ||
-      error instanceof BadVersionError ||
-      error instanceof NotEmptyError ||
-      error instanceof ConnectionLossError;
-    if (!isOvertaken) throw error;
+    if (!isConflict(error)) throw error;
     return false;
   }
 }
 
-/** A znode at a path that others may take: its czxid tells it from theirs. */
-export interface OwnNode {
+/** A znode at a path that others may take: `Ownership` tells it from theirs. */
+interface OwnNode {
   readonly session: Session;
   readonly path: string;
-  readonly czxid: bigint;
 }
 
-/** @returns false if the path is empty or holds another znode by now: nothing was written then */
-function writeOwn(node: OwnNode, data: Data): Promise<boolean> {
-  return changeOwn(node, (version) => node.session.set(node.path, data, { version }));
+/** @returns false if the path is empty or belongs to another process by now: nothing was written then */
+function writeOwn(node: OwnNode, ownership: Ownership, data: Data): Promise<boolean> {
+  return changeOwn(node, ownership, async (version) => {
+    try {
+      ownership.wrote(await node.session.set(node.path, data, { version }));
+    } catch (error) {
+      if (!(error instanceof ServerError)) ownership.unconfirmed(data);
+      throw error;
+    }
+  });
 }
 
-/** @returns false if the path is empty or holds another znode by now */
-function removeOwn(node: OwnNode): Promise<boolean> {
-  return changeOwn(node, (version) => node.session.delete(node.path, { version }));
+/** @returns false if the path is empty or belongs to another process by now */
+function removeOwn(node: OwnNode, ownership: Ownership): Promise<boolean> {
+  return changeOwn(node, ownership, (version) => node.session.delete(node.path, { version }));
 }
 
 /**
@@ -398,15 +453,17 @@ function removeOwn(node: OwnNode): Promise<boolean> {
  * @throws the server's refusal, or the session's end
  */
 async function changeOwn(
-  { session, path, czxid }: OwnNode,
+  { session, path }: OwnNode,
+  ownership: Ownership,
   change: (version: number | undefined) => Promise<unknown>,
 ): Promise<boolean> {
   for (;;) {
     const stat = await statOrRefusal(session, path);
+    if (stat === undefined) return false;
     const isHidden = stat instanceof NoAuthError;
-    if (isHidden ? !(await isOwnEphemeral(session, path)) : stat?.czxid !== czxid) return false;
+    if (!(await (isHidden ? isOwnEphemeral(session, path) : ownership.isOwn(session, stat)))) return false;
     try {
-      await change(isHidden ? undefined : stat?.version);
+      await change(isHidden ? undefined : stat.version);
       return true;
     } catch (error) {
       if (error instanceof NoNodeError) return false;
@@ -429,6 +486,12 @@ async function isOwnEphemeral(session: Session, path: string): Promise<boolean> 
   return (await overLoss(() => session.ephemerals(path))).includes(path);
 }
 
+interface Watched {
+  isSame(stat: Stat): boolean;
+  /** Whether the session made the znode, and most likely may read it. */
+  readonly isOwn: boolean;
+}
+
 export interface StandingWatch {
   /** Rejects if one of its reads does. */
   readonly isThere: Promise<boolean>;
@@ -436,17 +499,10 @@ export interface StandingWatch {
 }
 
 /**
- * Tells whether the path holds the znode with this czxid, and calls `changed` once, or a few times, when that may be different. The servers report
+ * Tells whether the path holds this znode, and calls `changed` once, or a few times, when that may be different. The servers report
  * nothing about a znode to a session that may not read it: the watch then follows the parent's list of children.
- *
- * @param isOwn whether the session made the znode, and most likely may read it
  */
-function watchStanding(
-  session: Session,
-  path: string,
-  { czxid, isOwn }: { readonly czxid: bigint; readonly isOwn: boolean },
-  changed: () => void,
-): StandingWatch {
+function watchStanding(session: Session, path: string, watched: Watched, changed: () => void): StandingWatch {
   const node = watchOnce(session, { kind: "exists", path }, changed);
   const cancels = [node.cancel];
   const isListed = async (): Promise<boolean> => {
@@ -457,14 +513,14 @@ function watchStanding(
   const isThere = async (): Promise<boolean> => {
     try {
       const found = await node.reply;
-      if (found?.stat.czxid !== czxid) return false;
+      if (found === undefined || !watched.isSame(found.stat)) return false;
     } catch (error) {
       if (error instanceof NoAuthError) return isListed();
       throw error;
     }
     // Some servers tell that a znode exists, but do not report its end.
     return (
-      isOwn ||
+      watched.isOwn ||
       isListed().catch((error: unknown) => {
         if (error instanceof NoAuthError) return true;
         throw error;

@@ -1,0 +1,174 @@
+import type { Stat } from "@quorate/protocol";
+import { bytesOf, type Data } from "../arguments.ts";
+import { NodeExistsError, ServerError, unlessMissing } from "../errors/server-errors.ts";
+import type { TransactionResult } from "../operations/transaction.ts";
+import { joinPath } from "../path.ts";
+import type { Session } from "../session/session.ts";
+import { overLoss, unlessUnreadable } from "./in-session.ts";
+import { type Creation, isSessionBound } from "./keep-options.ts";
+import { isStoredIn } from "./write-over.ts";
+
+/** The owner of the znode at a keeper's path. `other`: a later process, or a znode of another kind. */
+type Owner = "self" | "predecessor" | "other";
+
+/**
+ * Decides which of several processes that keep one path owns it: the one that started later.
+ *
+ * An ephemeral znode names its session. Other znodes name no owner, and their data is the application's. A process that takes one over therefore
+ * creates and deletes a child together with its first write. That advances `pzxid`, which tells the takeover from an operator's edit.
+ */
+export class Ownership {
+  readonly #creation: Creation;
+  /** Sessions of this keeper, whose znodes may still exist. */
+  readonly #sessions = new Set<bigint>();
+  /** Whether any znode at the path is older than this keeper. */
+  #isStarting = true;
+  #predecessor: Stat | undefined;
+  /** The znode after this keeper's last write. */
+  #written: Stat | undefined;
+  /** The data of a write whose response was lost. */
+  #unconfirmed: { readonly data: Data } | undefined;
+  #hasYielded = false;
+
+  constructor(creation: Creation) {
+    this.#creation = creation;
+  }
+
+  get isStarting(): boolean {
+    return this.#isStarting;
+  }
+
+  /** Whether a later process has had the path. */
+  get hasYielded(): boolean {
+    return this.#hasYielded;
+  }
+
+  enter(session: Session): void {
+    this.#sessions.add(session.id);
+  }
+
+  /** Records the znode at the path, if any, as that of an earlier process. From now on, an unknown znode belongs to a later one. */
+  follow(predecessor: Stat | undefined): void {
+    this.#isStarting = false;
+    this.#predecessor = predecessor;
+  }
+
+  /** Records the ephemeral znode that this keeper replaces. Its session may create another while this keeper is unhealthy or has no session. */
+  replaced(stat: Stat): void {
+    if (!this.#sessions.has(stat.ephemeralOwner)) this.#predecessor = stat;
+  }
+
+  /** Records a write whose response was lost. */
+  unconfirmed(data: Data): void {
+    this.#unconfirmed = { data };
+  }
+
+  wrote(stat: Stat): void {
+    this.#isStarting = false;
+    this.#unconfirmed = undefined;
+    this.#written = stat;
+  }
+
+  yield(): void {
+    this.#hasYielded = true;
+    this.#unconfirmed = undefined;
+  }
+
+  /** Whether this is the znode of the last write, and no other process has taken it over. */
+  isIntact(stat: Stat): boolean {
+    return this.#written !== undefined && this.#isUnchanged(this.#written, stat);
+  }
+
+  /** Like `isIntact()`, but also recognizes a write whose response was lost. */
+  async isOwn(session: Session, stat: Stat): Promise<boolean> {
+    if (this.isIntact(stat)) return true;
+    if (this.#unconfirmed === undefined || isSessionBound(this.#creation)) return false;
+    const { path } = this.#creation;
+    const data = bytesOf(this.#unconfirmed.data, { op: "keep", path }) ?? new Uint8Array();
+    const node = await unlessUnreadable(unlessMissing(overLoss(() => session.get(path))));
+    return node !== "unreadable" && node?.stat.mzxid === stat.mzxid && isStoredIn(node, data);
+  }
+
+  async ownerOf(session: Session, stat: Stat): Promise<Owner> {
+    const { ephemeralOwner } = stat;
+    // Servers do not tell persistent znodes, containers and TTL nodes apart (org.apache.zookeeper.server.DataNode).
+    if (isSessionBound(this.#creation) !== (ephemeralOwner !== 0n)) return "other";
+    if (ephemeralOwner === session.id) return "self";
+    if (this.#isStarting) return "predecessor";
+    if (!this.#hasYielded && isProvisional(stat)) return "predecessor";
+    if (ephemeralOwner !== 0n) {
+      const isEarlier = this.#sessions.has(ephemeralOwner) || ephemeralOwner === this.#predecessor?.ephemeralOwner;
+      return isEarlier ? "predecessor" : "other";
+    }
+    if (await this.isOwn(session, stat)) return "self";
+    const isEarlier =
+      (this.#predecessor !== undefined && this.#isUnchanged(this.#predecessor, stat)) ||
+      // A restore from a backup brought an older znode back.
+      (this.#written !== undefined && stat.czxid < this.#written.czxid);
+    return isEarlier ? "predecessor" : "other";
+  }
+
+  #isUnchanged(known: Stat, stat: Stat): boolean {
+    if (stat.czxid !== known.czxid) return false;
+    if (isSessionBound(this.#creation) || stat.mzxid <= known.mzxid) return true;
+    return isMarkable(this.#creation) && stat.pzxid <= known.pzxid;
+  }
+}
+
+/** The servers would remove a container that has had a child. Any write by another process takes it over instead. */
+function isMarkable(creation: Creation): boolean {
+  return !isSessionBound(creation) && creation.mode !== "container";
+}
+
+/** Whether `createProvisional()` made the znode. A takeover removes the mark, and so does any write to an ephemeral znode. */
+function isProvisional({ ephemeralOwner, version, cversion, czxid, mzxid, pzxid }: Stat): boolean {
+  return ephemeralOwner === 0n ? cversion > 0 && pzxid === czxid : version === 2 && mzxid === czxid;
+}
+
+/**
+ * Creates the znode for a process that has yielded to a later one. It is marked, so that the later process takes it back: that one may only be
+ * unhealthy or disconnected.
+ *
+ * @returns undefined if the znode cannot be created with the mark
+ * @throws NodeExistsError; the loss of the connection or the session
+ */
+export async function createProvisional(session: Session, creation: Creation, data: Data): Promise<Stat | undefined> {
+  if (creation.mode === "container" || !session.capabilities.has("transactions")) return undefined;
+  const { path } = creation;
+  const { parents: _, ...options } = creation.options;
+  const mark = markOf(session, path);
+  const transaction = session.transaction().create(path, data, options);
+  // An ephemeral znode cannot have children.
+  if (isSessionBound(creation)) transaction.set(path, data);
+  else transaction.create(mark).delete(mark);
+  try {
+    return lastStat(await transaction.set(path, data).commit());
+  } catch (error) {
+    if (error instanceof NodeExistsError || !(error instanceof ServerError)) throw error;
+    return undefined;
+  }
+}
+
+/** Writes over this version of another process's persistent, container or TTL znode, so that the process notices. @throws as any write */
+export async function takeOver(session: Session, creation: Creation, data: Data, { version }: Stat): Promise<Stat> {
+  const { path } = creation;
+  const mark = markOf(session, path);
+  if (!isMarkable(creation)) return session.set(path, data, { version });
+  if (session.capabilities.has("transactions")) {
+    return lastStat(await session.transaction().create(mark).delete(mark).set(path, data, { version }).commit());
+  }
+  await session.create(mark, null, { mode: "ephemeral" }).catch((error: unknown) => {
+    // An earlier attempt lost its connection.
+    if (!(error instanceof NodeExistsError)) throw error;
+  });
+  await unlessMissing(overLoss(() => session.delete(mark)));
+  return session.set(path, data, { version });
+}
+
+function markOf(session: Session, path: string): string {
+  return joinPath(path, `takeover-${session.id}`);
+}
+
+function lastStat(results: readonly TransactionResult[]): Stat {
+  return (results.at(-1) as TransactionResult & { readonly op: "set" }).stat;
+}
