@@ -1,9 +1,12 @@
 import { InvalidArgumentError, QuorateError, type QuorateErrorDetails } from "@quorate/core";
 import {
   checkOptions,
+  DecodedSize,
   InvalidValueError,
   isPromise,
+  LimitError,
   type OptionNames,
+  parseJson,
   settings,
   unzipped,
   utf8,
@@ -20,6 +23,9 @@ import {
 } from "./service-instance.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
+
+/** The limit of an entry's decoded size: a reader holds all instances of a service. */
+const maxDecodedBytes = 4 * 1024 * 1024;
 
 /**
  * Reads an entry in the JSON of Curator's `ServiceInstance`. It ignores unknown fields, because older and newer versions write different ones.
@@ -54,8 +60,9 @@ function fieldsOf(path: string, data: Uint8Array | null): Fields {
   if (data === null || data.length === 0) throw invalid(path, "it is empty");
   let value: unknown;
   try {
-    value = JSON.parse(utf8(unzipped(data)));
-  } catch {
+    value = parseJson(utf8(unzipped(data)), maxDecodedBytes);
+  } catch (error) {
+    if (error instanceof LimitError) throw invalid(path, `it ${error.message}`);
     // The parser's own message would show the data.
     throw invalid(path, "it is not JSON");
   }
@@ -112,7 +119,7 @@ function invalid(path: string, reason: string): InvalidEntryError {
  * because older readers do not know the field.
  *
  * @param springCloud whether to write the payload as Spring Cloud's
- * @throws InvalidArgumentError if the payload has no JSON
+ * @throws InvalidArgumentError if the payload has no JSON, or exceeds the limits of depth and size
  */
 export function encodeInstance(instance: ServiceInstance, springCloud = false): string {
   const { name, id, address, port, sslPort, payload, registrationTimeUTC, serviceType, uriSpec, enabled } = instance;
@@ -130,6 +137,12 @@ export function encodeInstance(instance: ServiceInstance, springCloud = false): 
       uriSpec === undefined ? null : { parts: uriSpec.parts.map(({ value, variable }) => ({ value, variable })) },
     ...(!enabled && { enabled }),
   };
+  try {
+    new DecodedSize(maxDecodedBytes).addValue(entry);
+  } catch (error) {
+    if (!(error instanceof LimitError)) throw error;
+    throw new InvalidArgumentError(`the entry ${error.message}`, { op: "register", path: instance.path });
+  }
   return JSON.stringify(entry);
 }
 
