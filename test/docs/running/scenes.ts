@@ -180,7 +180,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await queue.put({ id: "2026-1" });
       await (await queue.take()).setAside();
     },
-    shows: /^q0-a1-0000000000 1 \{ id: '2026-1' \}\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
+    shows: /^q0-a1-g\w+-\w+-0000000000 1 \{ id: '2026-1' \}\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
   },
   "docs/registry.md#registering": { shows: /kind: 'present'/ },
   "docs/registry.md#discovering": {
