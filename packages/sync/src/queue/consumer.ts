@@ -91,9 +91,11 @@ export class Consumer<Value> {
     if (znode === undefined) return undefined;
     const read = { session, item, path: joinPath(layout.items, item.name), znode };
     const waitMs = await renewals.waitMs(read);
-    if (waitMs > 0) return void end(waitMs);
     signal.throwIfAborted();
-    if (attemptsSoFar(item, znode.stat) >= settings.maxAttempts) return void end(await this.#deadLetter(read));
+    if (waitMs > 0 || attemptsSoFar(item, znode.stat) >= settings.maxAttempts) {
+      end(waitMs > 0 ? waitMs : await this.#deadLetter(read));
+      return undefined;
+    }
 
     const claiming = this.#claim(read);
     this.#readAhead(session);

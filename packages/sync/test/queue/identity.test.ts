@@ -69,9 +69,9 @@ describe("after the server has removed the empty directories", () => {
     const [slow, fast] = [new Queue<number>(one, path, { maxItems: 3 }), new Queue<number>(two, path, { maxItems: 3 })];
     await slow.put(0);
     const exists = one.session.exists.bind(one.session);
-    const spy = vi.spyOn(one.session, "exists").mockImplementation(async (...call) => {
-      const stat = await exists(...call);
-      if (call[0] !== `${path}/items`) return stat;
+    const spy = vi.spyOn(one.session, "exists").mockImplementation(async (...args) => {
+      const stat = await exists(...args);
+      if (args[0] !== `${path}/items`) return stat;
       spy.mockRestore();
       await drained(fast, 1);
       server.reapContainers();
@@ -129,10 +129,10 @@ describe("after an operator's change", () => {
     await new Queue(one, path).put(1);
     const old = await taken(new Queue(one, path));
     const sync = one.session.sync.bind(one.session);
-    vi.spyOn(one.session, "sync").mockImplementationOnce(async (...call) => {
+    vi.spyOn(one.session, "sync").mockImplementationOnce(async (...args) => {
       await two.delete(`${path}/claims/${old.id}`);
       await drained(new Queue(two, path), 1);
-      return sync(...call);
+      return sync(...args);
     });
     server.failNext({ when: "before", op: "multi" });
     expect(await failureOf(old.ack({ with: (effects) => effects.create("/done") }))).toMatchObject({
@@ -150,9 +150,9 @@ describe("after an operator's change", () => {
       const queue = new Queue(one, path);
       const item = await taken(queue);
       const sync = one.session.sync.bind(one.session);
-      vi.spyOn(one.session, "sync").mockImplementationOnce(async (...call) => {
+      vi.spyOn(one.session, "sync").mockImplementationOnce(async (...args) => {
         await two.delete(path, { recursive: true });
-        return sync(...call);
+        return sync(...args);
       });
       server.failNext({ when: "after", op: "multi" });
       expect(await failureOf(call === "ack" ? item.ack() : queue.put(2))).toMatchObject({ outcome: "unknown" });
