@@ -46,6 +46,8 @@ export class CacheFeed implements Patrolled {
    * ensemble was set up anew meanwhile, or from a backup, and counts its zxids from there.
    */
   #isSynced = false;
+  /** Whether the store has ignored a response as too old. Only a sync can tell a lagging server from a restored one. */
+  #isAhead = false;
   #isClosed = false;
   /** False until the first look, which finds all earlier changes. */
   #isFollowing = false;
@@ -123,6 +125,7 @@ export class CacheFeed implements Patrolled {
   lookAgain(count: number): void {
     if (!this.#watch.current || this.isPending) return;
     const { root } = this.#scope;
+    if (this.#isAhead) return this.#resync();
     if (!this.#store.has(root)) this.#work.add("look", root, false);
     for (const path of this.#closedTurns.next(count)) this.#work.add(path === root ? "look" : "read", path, false);
     for (const path of this.#heldTurns.next(count)) this.#work.add("look", path, false);
@@ -182,6 +185,7 @@ export class CacheFeed implements Patrolled {
   #resync(): void {
     this.#isComplete = false;
     this.#isSynced = false;
+    this.#isAhead = false;
     this.#work.retryNow();
     this.#work.add("walk", this.#scope.root, true);
   }
@@ -285,6 +289,7 @@ export class CacheFeed implements Patrolled {
     // While the watch is away, the answer may come from the next session's server, which lags behind.
     this.#store.put(node, this.#isSynced && this.#watch.current);
     const isStoredNow = this.#store.get(path) === node;
+    this.#isAhead ||= !isStoredNow;
     const isAnother = isStoredNow && before !== undefined && before.stat.czxid !== node.stat.czxid;
     // The old znode's children have gone with it, or could not be listed.
     if ((isAnother || wasClosed) && depthOf(this.#scope, path) < this.#scope.maxDepth) {

@@ -150,7 +150,17 @@ export class NodeStore {
 
   /** Removes the znode and everything below it, deepest first. */
   remove(path: string): void {
-    for (const name of this.names(path)) this.remove(joinPath(path, name));
+    // A tree may be deeper than the call stack.
+    const parentsFirst: string[] = [];
+    for (const pending = [path]; pending.length > 0; ) {
+      const next = pending.pop() as string;
+      parentsFirst.push(next);
+      for (const name of this.#names.get(next) ?? []) pending.push(joinPath(next, name));
+    }
+    for (const one of parentsFirst.reverse()) this.#removeOne(one);
+  }
+
+  #removeOne(path: string): void {
     const node = this.#nodes.get(path);
     if (node === undefined) return;
     this.#nodes.delete(path);

@@ -11,7 +11,7 @@ export const valueLimits = {
 } as const;
 
 /** Estimated bytes, to which each character of a string or a key adds one. */
-export const sizes = { object: 64, primitive: 24, key: 16 } as const;
+export const sizes = { object: 64, dictionary: 192, primitive: 24, key: 16 } as const;
 
 /** Estimates the memory that decoded values take. Every method throws a `LimitError` as soon as a limit is exceeded. */
 export class DecodedSize {
@@ -40,7 +40,7 @@ export class DecodedSize {
     if (typeof value === "string") return this.add(sizes.primitive + value.length);
     if (typeof value !== "object" || value === null) return this.add(sizes.primitive);
     this.add(sizes.object);
-    if (ArrayBuffer.isView(value)) return this.add(value.byteLength);
+    if (ArrayBuffer.isView(value)) return this.add(sizes.dictionary + value.byteLength);
     if (ancestors.includes(value)) return;
     if (!isPlainData(value)) {
       if (instances.has(value)) return;
@@ -52,6 +52,8 @@ export class DecodedSize {
     } else if (value instanceof Map) {
       for (const entry of value) for (const item of entry) this.#visit(item, ancestors, instances);
     } else {
+      // V8 gives each object without a prototype a hash table of its own, and a date is as large.
+      if (Object.getPrototypeOf(value) !== Object.prototype) this.add(sizes.dictionary - sizes.object);
       let slots = 0;
       for (const key of Object.keys(value)) {
         this.add(sizes.key + key.length);
@@ -69,11 +71,11 @@ function isPlainData(value: object): boolean {
   return prototype === Object.prototype || prototype === null || Array.isArray(value);
 }
 
-/** V8 stores small integer keys in an array with a slot for every smaller integer: `{ 1023: 0 }` takes 12 KB. */
+/** V8 stores integer keys apart from others, small ones in an array with a slot for every smaller integer: `{ 1023: 0 }` takes 12 KB. */
 export function slotBytes(key: string): number {
-  if (key.length > 4 || key.charCodeAt(0) > 0x39) return 0;
+  if (key.charCodeAt(0) > 0x39 || !/^\d{1,10}$/.test(key)) return 0;
   const index = Number(key);
-  return Number.isInteger(index) && index > 0 && index < 5_000 ? 12 * index : 0;
+  return sizes.dictionary + (index < 5_000 ? 12 * index : 0);
 }
 
 /** @throws LimitError */

@@ -69,7 +69,7 @@ export class Format<Value> {
   /** Encodes the value and reads it back: a value that is accepted here but refused by every reader would cut them all off. */
   async write(value: unknown): Promise<({ readonly kind: "value" } & Written<Value>) | Invalid> {
     const data = await this.#encode(value);
-    if (data === undefined) return unencodable(exceededLimit(value) ?? `cannot be written as ${this.codec.label}`);
+    if (data === undefined) return exceededLimit(value) ?? unencodable(`cannot be written as ${this.codec.label}`);
     const reading = await this.read(data);
     if (reading.kind === "value") return { kind: "value", data, value: reading.value };
     return reading.kind === "invalid" ? reading : unencodable("is empty");
@@ -106,13 +106,13 @@ export class Format<Value> {
 
 const empty = new Uint8Array();
 
-/** An encoder overflows the stack on a deep value, which says nothing about the limit. */
-function exceededLimit(value: unknown): string | undefined {
+/** Checks a value before it is encoded. An encoder overflows the stack on a deep value, and that error does not name the limit. */
+export function exceededLimit(value: unknown): Invalid | undefined {
   try {
     new DecodedSize().addValue(value);
     return undefined;
   } catch (error) {
-    return error instanceof LimitError ? error.message : undefined;
+    return error instanceof LimitError ? unencodable(error.message) : undefined;
   }
 }
 
