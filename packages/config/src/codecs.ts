@@ -12,6 +12,8 @@ import type { Syntax } from "./editing/syntax.ts";
 import { tomlSyntax } from "./editing/toml.ts";
 import { yamlSyntax, yamlValue } from "./editing/yaml.ts";
 import { MissingPackageError } from "./errors.ts";
+import { assertPropertiesWithinLimits } from "./limits/properties.ts";
+import { assertTomlWithinLimits } from "./limits/toml.ts";
 
 export interface ConfigCodec extends LoadedCodec {
   /** The syntax for changes in place; undefined if documents are only written as a whole. */
@@ -77,7 +79,11 @@ const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec &
       name: "toml",
       label: "TOML",
       acceptsEmpty: false,
-      decode: (data) => toml.parse(utf8(data)),
+      decode: (data) => {
+        const text = utf8(data);
+        assertTomlWithinLimits(text);
+        return toml.parse(text);
+      },
       encode: (value) => toml.stringify(withoutNull(value)),
       syntax: tomlSyntax(toml),
     };
@@ -89,8 +95,12 @@ const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec &
       name: "properties",
       label: ".properties",
       acceptsEmpty: false,
-      // This avoids the library's parse(), which loses a key named __proto__.
-      decode: (data) => Object.fromEntries(properties.parseLines(utf8(data)).filter((line) => Array.isArray(line))),
+      decode: (data) => {
+        const text = utf8(data);
+        assertPropertiesWithinLimits(text);
+        // This avoids the library's parse(), which loses a key named __proto__.
+        return Object.fromEntries(properties.parseLines(text).filter((line) => Array.isArray(line)));
+      },
       encode: (value) => properties.stringify(pairsOf(value), { latin1: false, lineWidth: null }),
       syntax: propertiesSyntax(properties),
     };

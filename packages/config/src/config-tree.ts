@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import {
   type CachedNode,
@@ -8,14 +9,19 @@ import {
   type TreeCache,
 } from "@quorate/core";
 import {
+  assertDepth,
   type Codec,
   checkedSchema,
   checkOptions,
+  DecodedSize,
   Format,
   followNames,
+  LimitError,
   nodeName,
   parentPath,
   type Reading,
+  sizes,
+  slotBytes,
   stoppable,
   type ValueIssue,
 } from "@quorate/core/recipe";
@@ -106,7 +112,7 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
       throw new InvalidArgumentError("default is no object", subject);
     }
     const format = new Format<TreeValue>(await loadCodec(options.codec ?? "json", subject), schema);
-    const source = new TreeSource<TreeValue>(paths, format, options.default);
+    const source = new TreeSource<TreeValue>(paths, format, options.default, schema !== undefined);
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({
       client,
       binding: { kind: "tree", paths, codec: format.codec.name },
@@ -213,8 +219,21 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
 
 /** Undefined if neither the value nor its staleness differs, such as when a higher layer hides the change. */
 function versionAfter<Value>(before: Version<Value>, version: Version<Value>): TreeVersion<Value> | undefined {
-  const changes = changesBetween(before.value, version.value);
-  return changes.length === 0 && before.stale === version.stale ? undefined : { ...version, changes };
+  const changes = sharedChanges(before, version);
+  return changes.length === 0 && before.stale === version.stale ? undefined : { ...version, changes: [...changes] };
+}
+
+/** By the earlier version, so that the changes go when all readers have moved on. */
+const knownChanges = new WeakMap<object, WeakMap<object, readonly TreeChange[]>>();
+
+/** Compares two versions once for all readers. */
+function sharedChanges<Value>(before: Version<Value>, version: Version<Value>): readonly TreeChange[] {
+  const known = knownChanges.get(before) ?? new WeakMap<object, readonly TreeChange[]>();
+  const changes = known.get(version) ?? changesBetween(before.value, version.value);
+  // A getter gives each reader its own copy of a value that cannot be frozen.
+  const isFrozen = [before, version].every((one) => Object.getOwnPropertyDescriptor(one, "value")?.get === undefined);
+  if (isFrozen) knownChanges.set(before, known.set(version, changes));
+  return changes;
 }
 
 async function openAll(
@@ -238,13 +257,15 @@ class TreeSource<Value> {
   readonly #format: Format<Value>;
   readonly #standIn: unknown;
   /** The decoded znodes, so that an unchanged znode is not decoded again. */
-  readonly #decoded = new WeakMap<Node, Reading<unknown>>();
+  #decoded = new WeakMap<Node, { readonly data: Reading<unknown>; readonly bytes: number }>();
+  readonly #hasSchema: boolean;
   /** Znodes of the snapshot that stand in for those that could not be read since. */
   #standsIn: readonly SnapshotNode[] = [];
   #isFirst = true;
 
   /** @param standIn the lowest layer */
-  constructor(roots: readonly string[], format: Format<Value>, standIn: unknown) {
+  constructor(roots: readonly string[], format: Format<Value>, standIn: unknown, hasSchema: boolean) {
+    this.#hasSchema = hasSchema;
     this.#roots = roots;
     this.#format = format;
     this.#standIn = copyOf(standIn);
@@ -257,9 +278,10 @@ class TreeSource<Value> {
     const closed = held.flat().filter(({ unreadable }) => unreadable === true);
     const neverRead = closed.filter((node) => !wasRead(node));
     this.#standsIn = this.#standsIn.filter(({ path }) => neverRead.some((node) => isWithin(node.path, path)));
+    const neverReadSet = new Set(neverRead);
     const layers = held.map((nodes) =>
       nodes.flatMap((node): readonly Node[] =>
-        neverRead.includes(node) ? this.#standsIn.filter(({ path }) => isWithin(node.path, path)) : [node],
+        neverReadSet.has(node) ? this.#standsIn.filter(({ path }) => isWithin(node.path, path)) : [node],
       ),
     );
     const isRootUnknown = neverRead.some(
@@ -295,31 +317,76 @@ class TreeSource<Value> {
     return {
       read: () => this.#read(layers),
       from: { ...from, mzxid, version, time: mtime === undefined ? undefined : dateOf(mtime) },
-      key: nodes.map(({ path, stat }) => `${path} ${stat.czxid}/${stat.mzxid}/${stat.mtime}`).join("\n") || "none",
+      key: keyOf(nodes),
       nodes,
     };
   }
 
   async #read(layers: readonly (readonly Node[])[]): Promise<Reading<Value>> {
     if (this.#standIn === undefined && layers.every((nodes) => nodes.length === 0)) return { kind: "missing" };
-    const issues: ValueIssue[] = [];
-    const values: unknown[] = [this.#standIn];
-    for (const [index, root] of this.#roots.entries()) {
-      const nodes = await this.#decode(layers[index] ?? []);
-      values.push(layerValue(root, nodes, issues));
+    try {
+      const reading = await this.#merge(layers);
+      if (reading.kind !== "value") return reading;
+      // A schema may change its input, which shares objects with the decoded znodes.
+      return this.#format.validate(this.#hasSchema ? copyOf(reading.value) : reading.value);
+    } catch (error) {
+      const message = error instanceof LimitError ? error.message : "cannot be merged";
+      return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };
     }
-    if (issues.length > 0) return { kind: "invalid", reason: "undecodable", issues };
-    return this.#format.validate(merged(values) ?? {});
   }
 
-  async #decode(nodes: readonly Node[]): Promise<DecodedNodes> {
-    const decoded = nodes.map(async (node) => {
-      const data = this.#decoded.get(node) ?? (await this.#format.decode(node.data));
-      this.#decoded.set(node, data);
-      return [node.path, { node, data }] as const;
-    });
-    return new Map(await Promise.all(decoded));
+  /** One size limit applies to all znodes of all layers together. @throws LimitError */
+  async #merge(layers: readonly (readonly Node[])[]): Promise<Reading<unknown>> {
+    const issues: ValueIssue[] = [];
+    const values: unknown[] = [this.#standIn];
+    const total = new DecodedSize();
+    // Only the znodes that count towards this limit stay decoded.
+    const known = this.#decoded;
+    this.#decoded = new WeakMap();
+    for (const [index, root] of this.#roots.entries()) {
+      const nodes = new Map<string, { readonly node: Node; readonly data: Reading<unknown> }>();
+      for (const node of layers[index] ?? []) {
+        assertDepth(node.path.slice(root.length).split("/").length - 1);
+        const decoded = known.get(node) ?? (await this.#decode(node));
+        total.add(znodeBytes + node.path.length + decoded.bytes);
+        this.#decoded.set(node, decoded);
+        nodes.set(node.path, { node, data: decoded.data });
+      }
+      total.add(slotBytesOf(nodes.keys()));
+      values.push(layerValue(root, nodes, issues));
+    }
+    if (issues.length > 0) return { kind: "invalid", reason: "undecodable", issues: issues.slice(0, maxIssues) };
+    const value = merged(values) ?? {};
+    // The levels of a path and of its data add up.
+    new DecodedSize().addValue(value);
+    return { kind: "value", value };
   }
+
+  async #decode(node: Node): Promise<{ readonly data: Reading<unknown>; readonly bytes: number }> {
+    const size = new DecodedSize(Number.POSITIVE_INFINITY);
+    const data = await this.#format.decode(node.data, size);
+    return { data, bytes: size.bytes };
+  }
+}
+
+/** What each znode adds to the decoded size of a tree, apart from its path and its data. */
+const znodeBytes = 4 * sizes.object;
+const maxIssues = 100;
+
+/** The memory of znodes that are named by small integers. */
+function slotBytesOf(paths: Iterable<string>): number {
+  const byParent = new Map<string, number>();
+  for (const path of paths) {
+    const bytes = slotBytes(nodeName(path));
+    if (bytes > 0) byParent.set(parentPath(path), Math.max(bytes, byParent.get(parentPath(path)) ?? 0));
+  }
+  return [...byParent.values()].reduce((sum, bytes) => sum + bytes, 0);
+}
+
+function keyOf(nodes: readonly Node[]): string {
+  const hash = createHash("sha256");
+  for (const { path, stat } of nodes) hash.update(`${path} ${stat.czxid}/${stat.mzxid}/${stat.mtime}\n`);
+  return hash.digest("base64");
 }
 
 function isWithin(root: string, path: string): boolean {
@@ -328,8 +395,8 @@ function isWithin(root: string, path: string): boolean {
 
 /** A configuration excludes ZooKeeper's own znodes and histories. */
 export function isConfig(root: string, path: string): boolean {
-  const below = path.slice(root === "/" ? 1 : root.length + 1).split("/");
-  return !below.includes(historyName) && !(root === "/" && below[0] === "zookeeper");
+  const below = `${root === "/" ? path : path.slice(root.length)}/`;
+  return !below.includes(`/${historyName}/`) && !(root === "/" && below.startsWith("/zookeeper/"));
 }
 
 /** The znodes of one layer by path, each with its decoded data. */
@@ -347,7 +414,9 @@ export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue
   for (const path of nodes.keys()) {
     if (path === root) continue;
     const parent = parentPath(path);
-    children.set(parent, [...(children.get(parent) ?? []), path]);
+    const siblings = children.get(parent);
+    if (siblings === undefined) children.set(parent, [path]);
+    else siblings.push(path);
   }
   const valueAt = (path: string, keys: readonly string[]): unknown => {
     const own = ownValue(path, keys);
@@ -357,7 +426,7 @@ export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue
       issues.push({ path: keys, message: "has data that is no object, and children" });
       return undefined;
     }
-    const value: object = own === undefined ? {} : copyOf(own);
+    const value: object = { ...own };
     for (const child of below.sort()) {
       const name = nodeName(child);
       const inner = valueAt(child, [...keys, name]);
@@ -379,14 +448,14 @@ export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue
   return undefined;
 }
 
-/** Puts later layers over earlier ones: objects key by key, all other values as a whole. */
+/** Puts later layers over earlier ones: objects key by key, all other values as a whole. The result shares objects with the layers. */
 export function merged(layers: readonly unknown[]): unknown {
   return layers.reduce((under, over) => overlaid(under, over), undefined);
 }
 
 function overlaid(under: unknown, over: unknown): unknown {
-  if (!isObject(under) || !isObject(over)) return copyOf(over === undefined ? under : over);
-  const result = { ...copyOf(under) };
+  if (!isObject(under) || !isObject(over)) return over === undefined ? under : over;
+  const result = { ...under };
   for (const [key, value] of Object.entries(over)) {
     define(result, key, overlaid(Object.hasOwn(under, key) ? under[key] : undefined, value));
   }
@@ -408,36 +477,49 @@ export type TreeChange =
   | { readonly type: "changed"; readonly path: readonly string[]; readonly before: unknown; readonly after: unknown }
   | { readonly type: "removed"; readonly path: readonly string[]; readonly before: unknown };
 
-/** The changes, sorted by key. */
-export function changesBetween(before: unknown, after: unknown, path: readonly string[] = []): TreeChange[] {
-  if (!isObject(before) || !isObject(after)) {
-    return isDeepStrictEqual(before, after) ? [] : [{ type: "changed", path, before, after }];
+/** Each change holds its whole path, so a wide and deep value could take far more memory as changes than as a value. */
+const maxChangeBytes = 16 * 1024 * 1024;
+const pathSegmentBytes = 8;
+
+/** The changes, sorted by key. If they are too many, or the values cannot be compared, one change of the whole value. */
+export function changesBetween(before: unknown, after: unknown): TreeChange[] {
+  const changes: TreeChange[] = [];
+  const size = new DecodedSize(maxChangeBytes);
+  const path: string[] = [];
+  const add = (change: TreeChange): void => {
+    size.add(2 * sizes.object + pathSegmentBytes * path.length);
+    Object.freeze(change.path);
+    changes.push(Object.freeze(change));
+  };
+  const leaves = (type: "added" | "removed", value: unknown): void => {
+    const keys = isObject(value) ? Object.keys(value).sort() : [];
+    if (keys.length === 0) {
+      add(type === "added" ? { type, path: [...path], after: value } : { type, path: [...path], before: value });
+    }
+    for (const key of keys) {
+      path.push(key);
+      leaves(type, (value as TreeValue)[key]);
+      path.pop();
+    }
+  };
+  const compare = (old: unknown, next: unknown): void => {
+    if (!isObject(old) || !isObject(next)) {
+      if (!isDeepStrictEqual(old, next)) add({ type: "changed", path: [...path], before: old, after: next });
+      return;
+    }
+    const added = Object.keys(next).filter((key) => !Object.hasOwn(old, key));
+    for (const key of Object.keys(old).concat(added).sort()) {
+      path.push(key);
+      if (!Object.hasOwn(old, key)) leaves("added", next[key]);
+      else if (!Object.hasOwn(next, key)) leaves("removed", old[key]);
+      else compare(old[key], next[key]);
+      path.pop();
+    }
+  };
+  try {
+    compare(before, after);
+    return changes;
+  } catch {
+    return [Object.freeze({ type: "changed", path: Object.freeze([]), before, after })];
   }
-  const keys = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
-  return keys.flatMap((key): TreeChange[] => {
-    const inner = [...path, key];
-    if (!Object.hasOwn(before, key)) return leaves(after[key], inner).map(added);
-    if (!Object.hasOwn(after, key)) return leaves(before[key], inner).map(removed);
-    return changesBetween(before[key], after[key], inner);
-  });
-}
-
-interface Leaf {
-  readonly path: readonly string[];
-  readonly value: unknown;
-}
-
-function leaves(value: unknown, path: readonly string[]): Leaf[] {
-  if (!isObject(value) || Object.keys(value).length === 0) return [{ path, value }];
-  return Object.keys(value)
-    .sort()
-    .flatMap((key) => leaves(value[key], [...path, key]));
-}
-
-function added({ path, value }: Leaf): TreeChange {
-  return { type: "added", path, after: value };
-}
-
-function removed({ path, value }: Leaf): TreeChange {
-  return { type: "removed", path, before: value };
 }

@@ -17,13 +17,15 @@ import {
   callOptions,
   checkedSchema,
   checkOptions,
+  exceededLimit,
   Format,
   followNames,
   type OptionNames,
+  readBase,
   requireCapability,
   settings,
+  shown,
   TypedValue,
-  unlessMissing,
   validatePath,
   type Written,
 } from "@quorate/core/recipe";
@@ -53,11 +55,54 @@ import type { Snapshot, SnapshotNode } from "./snapshot.ts";
 import { copyOf, dateOf, treeOf } from "./values.ts";
 
 export interface SetOptions extends Bounds {
-  /** Writes only if the znode still has this version. Default: writes over any version. */
+  /**
+   * Writes only if the znode still has this version. Pass `config.version` itself, or an entry of `history()`: it matches only that very write. A
+   * number can also match a recreated znode, unless it is the number that this watcher returned last. Default: writes over any version.
+   */
+  readonly version?: number | ExpectedVersion | undefined;
+  /** @deprecated Use `version`. */
   readonly ifVersion?: number | undefined;
 }
 
-const setOptions: OptionNames<SetOptions> = callOptions({ ifVersion: true, signal: true, timeoutMs: true });
+/** Identifies one write of a znode. The time tells writes apart whose zxids repeat after a restore from a backup. */
+export interface ExpectedVersion {
+  readonly version: number;
+  readonly mzxid: bigint;
+  readonly time?: Date | undefined;
+}
+
+const setOptions: OptionNames<SetOptions> = callOptions({
+  version: true,
+  ifVersion: true,
+  signal: true,
+  timeoutMs: true,
+});
+
+type Expected = Omit<ExpectedVersion, "mzxid"> & { readonly mzxid?: bigint | undefined };
+
+/** @throws InvalidArgumentError */
+function expectedVersion(options: SetOptions, path: string): Expected | undefined {
+  // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
+  const { ifVersion, version = ifVersion } = options;
+  if (version === undefined) return undefined;
+  const subject = { op: "set", path };
+  const isObject = typeof (version as Partial<ExpectedVersion> | null)?.mzxid === "bigint";
+  const expected = isObject ? (version as ExpectedVersion) : { version: version as number };
+  if (!Number.isInteger(expected.version) || expected.version < 0) {
+    const name = options.version === undefined ? "ifVersion" : "version";
+    throw new InvalidArgumentError(`${name} must be a non-negative integer, got ${shown(expected.version)}`, subject);
+  }
+  if (ifVersion !== undefined && ifVersion !== expected.version) {
+    throw new InvalidArgumentError(`version ${expected.version} conflicts with ifVersion ${shown(ifVersion)}`, subject);
+  }
+  return expected;
+}
+
+function hasVersion(stat: Stat, { version, mzxid = stat.mzxid, time }: Expected): boolean {
+  return (
+    stat.version === version && stat.mzxid === mzxid && (time === undefined || Number(time) === Number(stat.mtime))
+  );
+}
 
 interface Parts<Value> {
   readonly client: Client;
@@ -76,6 +121,8 @@ interface Parts<Value> {
 export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDisposable {
   readonly path: string;
   readonly #parts: Parts<Value>;
+  /** The write that the caller probably means by a version number. */
+  #lastReturned: Pick<ExpectedVersion, "version" | "mzxid"> | undefined;
 
   private constructor(parts: Parts<Value>) {
     this.path = parts.typed.path;
@@ -157,17 +204,18 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
 
   /** The newest good value. It remains after `close()`. */
   get value(): Value {
-    return this.version.value;
+    return this.#parts.live.version.value;
   }
 
   /** The newest good value and its origin. */
   get version(): ConfigVersion<Value> {
-    return this.#parts.live.version;
+    return this.#returned(this.#parts.live.version);
   }
 
   /** The server's state, while that is invalid. */
   get invalid(): InvalidConfig | undefined {
-    return this.#parts.live.invalid;
+    const { invalid } = this.#parts.live;
+    return invalid && this.#returned(invalid);
   }
 
   /** Whether the znode is missing or empty, as far as is known. */
@@ -248,25 +296,33 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   /**
    * Replaces the value. Makes the znode and its parents if they are missing.
    *
-   * @throws as `update()`; BadVersionError, NoNodeError if `ifVersion` is not the znode's version
+   * @throws as `update()`; BadVersionError, NoNodeError if `version` is not the znode's version
    */
   async set(value: Input, options: SetOptions = {}): Promise<ConfigVersion<Value>> {
     checkOptions(options, setOptions, { op: "set", path: this.path });
-    const { ifVersion, ...bounds } = options;
+    const { signal, timeoutMs } = options;
     const { typed, client } = this.#parts;
     const subject = { op: "set", path: this.path };
     this.#assertOpen("set");
-    if (ifVersion !== undefined && !(Number.isInteger(ifVersion) && ifVersion >= 0)) {
-      throw new InvalidArgumentError(`ifVersion ${String(ifVersion)} is not a whole number from 0 up`, subject);
+    let expected = expectedVersion(options, this.path);
+    if (expected !== undefined && expected.version === this.#lastReturned?.version) {
+      expected = { version: expected.version, time: expected.time, mzxid: expected.mzxid ?? this.#lastReturned?.mzxid };
+      // Only once: a caller that reads the number from the server after a conflict must be able to succeed.
+      this.#lastReturned = undefined;
     }
     const written = await typed.written(value, "set");
-    return this.#change("set", bounds, async (node, write, inner) => {
-      if (ifVersion === undefined || node?.stat.version === ifVersion) return write(written, ifVersion === undefined);
+    return this.#change("set", { signal, timeoutMs }, async (node, write, inner) => {
+      if (expected === undefined) return write(written, true);
+      if (node !== undefined && hasVersion(node.stat, expected)) {
+        // After a conflict, a recreated znode with the same number must not match.
+        expected = { version: node.stat.version, mzxid: node.stat.mzxid, time: dateOf(node.stat.mtime) };
+        return write(written, false);
+      }
       // The cache and the connected server may be older than the version that the caller knows.
       await client.sync(this.path, { ...inner, quorum: true });
       const stat = await client.exists(this.path, inner);
       if (stat === undefined) throw new NoNodeError(noNodeCode, subject);
-      if (stat.version !== ifVersion) throw new BadVersionError(badVersionCode, subject);
+      if (!hasVersion(stat, expected)) throw new BadVersionError(badVersionCode, subject);
       return undefined;
     });
   }
@@ -294,6 +350,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
       if (reading.kind === "invalid") throw typed.refusal("the version is refused", reading, "rollback");
       const { value } = reading;
       if (isNewest && base.node !== undefined) return { value, stat: base.node.stat };
+      if (await history.isOutdated(base, inner)) return undefined;
       const stat = await write(base.node, data, { transaction: history.transactionOver(base, inner, mzxid) });
       return stat && { value, stat };
     });
@@ -315,7 +372,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     bounds: Bounds,
     attempt: (
       node: Znode | undefined,
-      write: (written: Written<Value>, isIdempotent?: boolean) => Promise<Changed<Value> | undefined>,
+      write: (written: Written<Value>, isUnconditional?: boolean) => Promise<Changed<Value> | undefined>,
       inner: Bounds,
     ) => Promise<Changed<Value> | undefined>,
   ): Promise<ConfigVersion<Value>> {
@@ -326,9 +383,12 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
       const node = base === undefined ? await this.#znode(overtaken === 0, inner) : base.node;
       return attempt(
         node,
-        async ({ data, value }, isIdempotent) => {
+        async ({ data, value }, isUnconditional = false) => {
+          if (base !== undefined && (await history?.isOutdated(base, inner))) return undefined;
           const stat = await write(node, data, {
-            isIdempotent,
+            isIdempotent: isUnconditional,
+            // The index of a history depends on the base.
+            isUnconditional: isUnconditional && base === undefined,
             transaction: base && history?.transactionOver(base, inner),
           });
           return stat && { value, stat };
@@ -339,18 +399,23 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     return this.#finished(changed, bounds);
   }
 
-  /** The cache's znode costs no round trip. If it is too old, the servers refuse the write over it. */
+  /** The cache's znode saves reading the data. If it is out of date, the write over it is a conflict. */
   async #znode(mayBeCached: boolean, bounds: Bounds): Promise<Znode | undefined> {
     const { client, live } = this.#parts;
     if (mayBeCached && !live.isStale) return nodesIn(live.caches)[0];
-    return unlessMissing(client.get(this.path, bounds));
+    return readBase(client, this.path, bounds);
   }
 
   /** Resolves when `value` is the written value or a newer one. */
   async #finished({ value, stat }: Changed<Value>, { signal }: Bounds): Promise<ConfigVersion<Value>> {
     const { live, history, author } = this.#parts;
     await live.caughtUp(() => (nodesIn(live.caches)[0]?.stat.mzxid ?? -1n) >= stat.mzxid, signal);
-    return published(value, originOf(stat, history && author));
+    return this.#returned(published(value, originOf(stat, history && author)));
+  }
+
+  #returned<Version extends ExpectedVersion>(version: Version): Version {
+    this.#lastReturned = version;
+    return version;
   }
 
   #assertOpen(op: string): void {
@@ -394,6 +459,9 @@ export async function planUpdate<Value>(
   const draft = syntax === undefined ? copyOf(value) : treeOf(value);
   const returned = await change(draft);
   const next = returned === undefined ? draft : returned;
+  // Comparing and editing recurse, so the limits come first.
+  const exceeded = exceededLimit(next);
+  if (exceeded !== undefined) throw typed.refusal("the value is refused", exceeded, "update");
   const isKnown = isStored && node !== undefined;
   if (isKnown && isDeepStrictEqual(next, value)) return { kind: "keep", value, stat: node.stat };
   if (!isKnown || syntax === undefined) return { kind: "write", written: await typed.written(next, "update") };

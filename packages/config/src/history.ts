@@ -12,20 +12,28 @@ import {
 import {
   type Bounds,
   boundNames,
+  DecodedSize,
   type Fate,
   type Format,
+  isFresh,
+  isSameWrite,
+  isStoredIn,
   joinPath,
   nodeName,
   type OverTransaction,
   parentPath,
+  parseJson,
   type Reading,
+  readBase,
   unknownStat,
   unlessMissing,
   type ValueIssue,
+  valueLimits,
   within,
 } from "@quorate/core/recipe";
 import { VersionNotKeptError } from "./errors.ts";
 import { copyOf, dateOf } from "./values.ts";
+import { setAtVersion } from "./version-gap.ts";
 
 export interface HistoryOptions {
   /** The znode whose history this is. */
@@ -72,15 +80,22 @@ export class HistoryStore {
 
   async load(bounds: Bounds): Promise<HistoryBase> {
     const { path, head: headPath } = this.#options;
-    const [node, head, entries, acl] = await Promise.all([
-      unlessMissing(this.#client.get(path, bounds)),
+    // The znode comes last, so that it is fresh enough to write over without another read.
+    const [head, entries, acl, node] = await Promise.all([
       unlessMissing(this.#client.get(headPath, bounds)),
       this.#client.children(headPath, bounds).catch(noneIfMissing),
       this.#aclOf(path, bounds),
+      readBase(this.#client, path, bounds),
     ]);
     // A znode that was deleted must not come back more readable than its history.
     const aclOfHead = node === undefined && head !== undefined ? await this.#aclOf(headPath, bounds) : undefined;
     return { node, head, records: recordsIn(head?.data ?? null) ?? [], entries, acl: acl ?? aclOfHead };
+  }
+
+  /** Whether the index has changed since a base was read. Its version alone would not show that it was recreated. */
+  async isOutdated({ node, head }: HistoryBase, bounds: Bounds): Promise<boolean> {
+    if (head === undefined || (node !== undefined && isFresh(node))) return false;
+    return !isSameWrite(await this.#client.exists(this.#options.head, bounds), head.stat);
   }
 
   /**
@@ -92,7 +107,8 @@ export class HistoryStore {
     const id = systemRandom.uuid();
     let seen = base;
     return {
-      commit: (data) => this.#commit(seen, data, { id, rollbackOf }, bounds),
+      // A retry does not skip versions: the size of that request may be the reason why the server closed the connection.
+      commit: (data, writing) => this.#commit(seen, data, { id, rollbackOf, maySkip: seen === base }, bounds, writing),
       fate: async () => {
         const before = seen;
         seen = await this.load(bounds);
@@ -104,8 +120,13 @@ export class HistoryStore {
   async #commit(
     base: HistoryBase,
     data: Uint8Array,
-    { id, rollbackOf }: { readonly id: string; readonly rollbackOf: string | undefined },
+    {
+      id,
+      rollbackOf,
+      maySkip,
+    }: { readonly id: string; readonly rollbackOf: string | undefined; readonly maySkip: boolean },
     bounds: Bounds,
+    writing: Bounds,
   ): Promise<Stat> {
     const { path, head: headPath, keep, author } = this.#options;
     const { node, head, acl } = base;
@@ -113,7 +134,14 @@ export class HistoryStore {
     const options = acl === undefined ? {} : { acl };
     const transaction = this.#client.transaction();
     if (node === undefined) transaction.create(path, data, options);
-    else transaction.set(path, data, { version: node.stat.version });
+    // A write changes the index and its entries together, a copy does not. The version of a copied znode has restarted at 0: it continues after the
+    // highest kept one, so that new numbers do not repeat.
+    const isCopy = head !== undefined && head.stat.pzxid !== head.stat.mzxid;
+    const to = isCopy && maySkip ? base.records.reduce((next, record) => Math.max(next, record.version + 1), 0) : 0;
+    const { version, index } =
+      node === undefined
+        ? { version: 0, index: 0 }
+        : setAtVersion(transaction, path, data, { from: node.stat.version, to });
 
     const entryAt = nextEntry(base.records, base.entries);
     const records = completed(base);
@@ -124,24 +152,22 @@ export class HistoryStore {
       records.push({ entry, ...record });
     };
     if (node !== undefined && !isRecorded(base)) {
-      const { version, mzxid, mtime } = node.stat;
-      add(node.data ?? new Uint8Array(), { version, mzxid: String(mzxid), time: Number(mtime) });
+      add(node.data ?? new Uint8Array(), recordOf(node));
     }
-    const version = node === undefined ? 0 : node.stat.version + 1;
     add(data, { version, author, id, rollbackOf });
     const kept = records.slice(-keep);
 
     if (head === undefined) transaction.create(headPath, headData(kept), options);
     else transaction.set(headPath, headData(kept), { version: head.stat.version });
-    const isKept = (entry: string): boolean => kept.some((record) => record.entry === entry);
+    const keptEntries = new Set(kept.map(({ entry }) => entry));
     for (const [entry, bytes] of created) {
-      if (isKept(entry)) transaction.create(joinPath(headPath, entry), bytes, options);
+      if (keptEntries.has(entry)) transaction.create(joinPath(headPath, entry), bytes, options);
     }
     // This also deletes entries without a record, which remain if the head was lost.
     for (const entry of base.entries) {
-      if (!isKept(entry)) transaction.delete(joinPath(headPath, entry));
+      if (!keptEntries.has(entry)) transaction.delete(joinPath(headPath, entry));
     }
-    const [result] = await transaction.commit(bounds);
+    const result = (await transaction.commit(writing))[index];
     const stat = result !== undefined && "stat" in result ? result.stat : undefined;
     if (stat !== undefined) return stat;
     // The servers do not return the stat of a znode that a transaction created. The history has it, even if the znode has changed since.
@@ -161,11 +187,13 @@ export class HistoryStore {
       const { version, mzxid = 0, time = 0 } = own;
       return { kind: "written", stat: { ...unknownStat, version, mzxid: BigInt(mzxid), mtime: BigInt(time) } };
     }
-    if (now.node?.stat.mzxid === before.node?.stat.mzxid) return { kind: "not-applied" };
-    // An applied write would still be kept, because an equally old one is.
-    const newest = before.records.at(-1)?.entry;
-    const isWhole = now.records.length < this.#options.keep || now.records.some(({ entry }) => entry === newest);
-    return isWhole && now.head !== undefined ? { kind: "overtaken" } : { kind: "unknown" };
+    // The record of an applied write would have gone with a deleted history.
+    if (before.head !== undefined && now.head?.stat.czxid !== before.head.stat.czxid) return { kind: "unknown" };
+    if (isSameWrite(now.node?.stat, before.node?.stat)) return { kind: "not-applied" };
+    // An applied write would still be kept, because an equally old one is. Another writer may keep fewer versions than this one.
+    const [oldest] = now.records;
+    const isWhole = oldest !== undefined && oldest.entry <= nextEntry(before.records, before.entries)(0);
+    return { kind: isWhole ? "overtaken" : "unknown" };
   }
 
   /**
@@ -179,7 +207,7 @@ export class HistoryStore {
     bounds: Bounds,
   ): Promise<{ readonly data: Uint8Array; readonly mzxid: string | undefined; readonly isNewest: boolean }> {
     const record = completed(base).findLast((one) => isMeant(one, wanted));
-    const data = record && (await this.bytesOf(record, bounds));
+    const data = record && (await this.bytesOf(base, record, bounds));
     if (record === undefined || data === undefined) throw this.notKept(wanted);
     const isNewest = isRecorded(base) && record.entry === base.records.at(-1)?.entry;
     return { data, mzxid: record.mzxid, isNewest };
@@ -191,9 +219,11 @@ export class HistoryStore {
   }
 
   /** The bytes of a version; undefined if its entry is gone. */
-  async bytesOf({ entry }: HistoryRecord, bounds: Bounds): Promise<Uint8Array | undefined> {
+  async bytesOf({ head }: HistoryBase, { entry }: HistoryRecord, bounds: Bounds): Promise<Uint8Array | undefined> {
     const node = await unlessMissing(this.#client.get(joinPath(this.#options.head, entry), bounds));
-    return node && (node.data ?? new Uint8Array());
+    // An entry that was created after the index was read belongs to a recreated history, and only has the same name.
+    if (node === undefined || head === undefined || node.stat.czxid > head.stat.pzxid) return undefined;
+    return node.data ?? new Uint8Array();
   }
 
   /** An ACL that protects the znode must protect its older versions too. */
@@ -225,9 +255,41 @@ export class HistoryStore {
   }
 }
 
+/**
+ * After a copy of a configuration and its history, gives the znode the version that it had, so that the numbers in the history continue. Does
+ * nothing if the znode has no history at the default path, or has reached the newest number in it.
+ *
+ * @returns false if the version could not be restored: later versions restart at a lower number
+ * @throws the errors of reading and writing; BadVersionError if another client writes meanwhile
+ */
+export async function restoreConfigVersion(client: Client, path: string, options: Bounds = {}): Promise<boolean> {
+  return within(options, { op: "restoreConfigVersion", path, options: boundNames }, async (bounds) => {
+    const headPath = historyPathOf(path);
+    const read = (at: string): Promise<Znode | undefined> => unlessMissing(client.get(at, bounds));
+    const [node, head] = await Promise.all([read(path), read(headPath)]);
+    const newest = recordsIn(head?.data ?? null)?.at(-1);
+    if (node === undefined || head === undefined || newest === undefined) return true;
+    const data = node.data ?? new Uint8Array();
+    const isNewest = isStoredIn(await read(joinPath(headPath, newest.entry)), data);
+    const [from, to] = [node.stat.version, isNewest ? newest.version : newest.version + 1];
+    if (from >= to) return true;
+    const transaction = client.transaction();
+    if (setAtVersion(transaction, path, data, { from, to }).version !== to) return false;
+    // The same mzxid marks the value as recorded.
+    if (isNewest) transaction.set(headPath, head.data, { version: head.stat.version });
+    await transaction.commit(bounds);
+    return true;
+  });
+}
+
 /** Whether the newest record belongs to the znode's present value, because one transaction wrote both. */
 function isRecorded({ node, head, records }: Pick<HistoryBase, "node" | "head" | "records">): boolean {
   return records.length > 0 && node !== undefined && head?.stat.mzxid === node.stat.mzxid;
+}
+
+/** The record of a version that was written without history. */
+function recordOf({ stat: { version, mzxid, mtime } }: Znode): Omit<HistoryRecord, "entry"> {
+  return { version, mzxid: String(mzxid), time: Number(mtime) };
 }
 
 /** The records, with facts that were still unknown when the newest of them was written. */
@@ -252,14 +314,14 @@ export interface KeptVersion<Value> {
   readonly author: string | undefined;
   /** The version whose bytes these are, if a rollback made this one. */
   readonly rollbackOf: bigint | undefined;
-  /** The value; undefined if it does not fit the present schema. */
+  /** The value; undefined if it fails validation, or exceeds a size limit. */
   readonly value: Value | undefined;
   /** The reasons why it does not fit. */
   readonly issues: readonly ValueIssue[];
 }
 
 /** A znode version, a mzxid, or an object that has one. */
-export type VersionReference = number | bigint | { readonly mzxid: bigint };
+export type VersionReference = number | bigint | { readonly mzxid: bigint; readonly version?: number | undefined };
 
 /** The kept versions, newest first. */
 export function keptVersions<Value>(
@@ -271,30 +333,43 @@ export function keptVersions<Value>(
   return within(bounds, { op: "history", path, options: boundNames }, async (inner) => {
     const base = await history.load(inner);
     const { node } = base;
-    const kept = completed(base).map(async (record): Promise<KeptVersion<Value> | undefined> => {
-      const data = await history.bytesOf(record, inner);
-      return data === undefined ? undefined : keptVersion(record, await format.read(data));
-    });
-    const versions = (await Promise.all(kept)).filter((version) => version !== undefined);
-    if (node !== undefined && !isRecorded(base)) {
-      const { version, mzxid, mtime } = node.stat;
-      const record = { entry: "", version, mzxid: String(mzxid), time: Number(mtime) };
-      versions.push(keptVersion(record, await format.read(node.data)));
+    const stored = completed(base).map(async (record) => ({
+      record,
+      data: await history.bytesOf(base, record, inner),
+    }));
+    const found: { record: Omit<HistoryRecord, "entry">; data: Uint8Array | null | undefined }[] =
+      await Promise.all(stored);
+    if (node !== undefined && !isRecorded(base)) found.push({ record: recordOf(node), data: node.data });
+    const newestFirst = found.filter(({ data }) => data !== undefined).toReversed();
+    const total = new DecodedSize(maxHistoryBytes);
+    const versions: KeptVersion<Value>[] = [];
+    for (const { record, data = null } of newestFirst.slice(0, history.keep)) {
+      versions.push(keptVersion(record, total.bytes > maxHistoryBytes ? tooLarge : await format.read(data, total)));
     }
-    return versions.toReversed().slice(0, history.keep);
+    return versions;
   });
 }
 
+/** The decoded size of all versions together. Older versions are listed without their values, and `rollback()` still restores them. */
+const maxHistoryBytes = valueLimits.decodedBytes;
+const tooLarge: Reading<never> = {
+  kind: "invalid",
+  reason: "undecodable",
+  issues: [{ message: `exceeds the decoded size limit of ${maxHistoryBytes} bytes`, path: [] }],
+};
+
+/** An imported history has the zxids of another ensemble, which can repeat here. */
 function isMeant({ version, mzxid }: HistoryRecord, wanted: VersionReference): boolean {
   if (typeof wanted === "number") return version === wanted;
-  return mzxid === String(typeof wanted === "bigint" ? wanted : wanted.mzxid);
+  if (typeof wanted === "bigint") return mzxid === String(wanted);
+  return mzxid === String(wanted.mzxid) && version === (wanted.version ?? version);
 }
 
 function inWords(wanted: VersionReference): string {
   return typeof wanted === "object" ? `of mzxid ${wanted.mzxid}` : String(wanted);
 }
 
-function keptVersion<Value>(record: HistoryRecord, reading: Reading<Value>): KeptVersion<Value> {
+function keptVersion<Value>(record: Omit<HistoryRecord, "entry">, reading: Reading<Value>): KeptVersion<Value> {
   const { version, mzxid = "0", time = 0, author, rollbackOf } = record;
   return {
     version,
@@ -326,14 +401,22 @@ export interface HistoryRecord {
 /** The records, the oldest first. */
 export function recordsIn(data: Uint8Array | null): HistoryRecord[] | undefined {
   try {
-    const { format, versions } = JSON.parse(Buffer.from(data ?? []).toString()) as {
+    const { format, versions } = parseJson(Buffer.from(data ?? []).toString(), maxIndexBytes) as {
       readonly format: unknown;
       readonly versions: HistoryRecord[];
     };
-    return format === 1 && versions.every(({ entry }) => entryNumber(entry) >= 0) ? versions : undefined;
+    return format === 1 && versions.every(isRecord) ? versions : undefined;
   } catch {
     return undefined;
   }
+}
+
+const maxIndexBytes = 4 * 1024 * 1024;
+
+function isRecord({ entry, version, author, mzxid, rollbackOf }: HistoryRecord): boolean {
+  const isZxid = (zxid: unknown): boolean => zxid === undefined || (typeof zxid === "string" && /^-?\d+$/.test(zxid));
+  const isAuthor = typeof author !== "object" || author === null;
+  return entryNumber(entry) >= 0 && Number.isInteger(version) && isAuthor && isZxid(mzxid) && isZxid(rollbackOf);
 }
 
 function headData(versions: readonly HistoryRecord[]): string {
@@ -342,7 +425,8 @@ function headData(versions: readonly HistoryRecord[]): string {
 
 /** Gives names that sort behind all of these. */
 function nextEntry(records: readonly HistoryRecord[], taken: readonly string[]): (offset: number) => string {
-  const newest = Math.max(0, ...records.map(({ entry }) => entryNumber(entry)), ...taken.map(entryNumber));
+  const names = [...records.map(({ entry }) => entry), ...taken];
+  const newest = names.reduce((highest, name) => Math.max(highest, entryNumber(name)), 0);
   return (offset) => entryName(newest + 1 + offset);
 }
 

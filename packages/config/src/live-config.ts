@@ -76,7 +76,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   #isEnded = false;
   /** The reason why there is no value yet, though the servers have answered. */
   #lack: string | undefined;
-  #snapshot: { readonly value: Value; readonly from: From } | undefined;
+  #snapshot: Published<Value, From> | undefined;
   #loadedAtMs = 0;
   #awayAtMs: number | undefined;
   #settleOpening: { resolve(): void; reject(error: Error): void } | undefined;
@@ -192,18 +192,21 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const ageMs = Math.max(0, wallClockMs() - snapshot.savedAtMs);
     const state = this.#options.fromSnapshot(snapshot, ageMs);
     const reading = await state.read();
-    if (reading.kind === "value") this.#snapshot = { value: reading.value, from: state.from };
-    else if (reading.kind === "invalid") this.#snapshotFile?.report(`is ignored: ${reading.issues[0]?.message}`);
-    else if (standIn !== undefined) {
-      this.#snapshot = { value: standIn.value, from: { ...standIn.from, stale: true, ageMs } };
-    }
+    const version =
+      reading.kind === "missing"
+        ? standIn && publishable(standIn.value, { ...standIn.from, stale: true, ageMs })
+        : reading.kind === "value"
+          ? publishable(reading.value, state.from)
+          : reading;
+    if (version?.kind === "invalid") this.#snapshotFile?.report(`is ignored: ${version.issues[0]?.message}`);
+    else this.#snapshot = version?.value;
   }
 
   #serveSnapshot(): void {
     if (this.#snapshot === undefined || this.#latest.value !== undefined) return;
-    const { value, from } = this.#snapshot;
-    this.#options.client.logger.warn(`config ${this.#path} is served from its snapshot`, { ageMs: from.ageMs });
-    this.#publish(value, from);
+    const { ageMs } = this.#snapshot;
+    this.#options.client.logger.warn(`config ${this.#path} is served from its snapshot`, { ageMs });
+    this.#publish(this.#snapshot);
   }
 
   async #follow(): Promise<void> {
@@ -325,17 +328,19 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     }
   }
 
-  #publish(value: Value, from: From): void {
+  #publish(version: Published<Value, From>): void {
     if (this.#isEnded) return;
-    const version = published(value, from);
+    // It has served, or never will.
+    this.#snapshot = undefined;
     this.#latest.set(version);
     this.#settleOpening?.resolve();
     this.events.emit("change", version);
   }
 
-  #conclude({ from, nodes }: ConfigState<Value, From>, reading: Reading<Value>): void {
+  #conclude({ from, nodes }: ConfigState<Value, From>, read: Reading<Value>): void {
     if (this.#isEnded) return;
-    if (reading.kind === "value") this.#publish(reading.value, from);
+    const reading = read.kind === "value" ? publishable(read.value, from) : read;
+    if (reading.kind === "value") this.#publish(reading.value);
     this.isMissing = reading.kind === "missing";
     if (!this.isMissing) this.#lack = undefined;
     if (reading.kind === "invalid") return this.#refuse(reading, from);
@@ -347,7 +352,9 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
       this.#serveSnapshot();
       return this.#waitFor(nodes.length === 0 ? "no such znode" : "there is nothing in the znode");
     }
-    this.#publish(standIn.value, standIn.from);
+    const byDefault = publishable(standIn.value, standIn.from);
+    if (byDefault.kind === "invalid") return this.#refuse(byDefault, standIn.from);
+    this.#publish(byDefault.value);
     this.#snapshotFile?.save([]);
   }
 
@@ -481,6 +488,18 @@ export interface ConfigState<Value, From extends Origin> {
 export function published<Value, From extends Origin>(value: Value, from: From): Published<Value, From> {
   const version = Object.defineProperty({ ...from }, "value", sharedValue(value));
   return Object.freeze(version) as Published<Value, From>;
+}
+
+/** Copying fails on a value whose getter throws, or that a schema has nested too deeply. */
+function publishable<Value, From extends Origin>(
+  value: Value,
+  from: From,
+): Exclude<Reading<Published<Value, From>>, { readonly kind: "missing" }> {
+  try {
+    return { kind: "value", value: published(value, from) };
+  } catch {
+    return { kind: "invalid", reason: "undecodable", issues: [{ message: "cannot be copied", path: [] }] };
+  }
 }
 
 /**

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, open, readFile, rename, rm, stat as statOf } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { type CachedNode, systemRandom } from "@quorate/core";
-import { wallClockMs } from "@quorate/core/recipe";
+import { LimitError, parseJson, wallClockMs } from "@quorate/core/recipe";
 import { ConfigSnapshotError } from "./errors.ts";
 import { dateOf } from "./values.ts";
 
@@ -27,7 +27,11 @@ export class SnapshotFile {
   /** Undefined if there is no usable snapshot. An unusable one is reported. */
   async read(): Promise<Snapshot | undefined> {
     try {
-      const snapshot = snapshotOf(this.#binding, await readFile(this.#file, "utf8"));
+      const { size } = await statOf(this.#file);
+      const snapshot =
+        size > maxFileBytes
+          ? `it exceeds the size limit of ${maxFileBytes} bytes`
+          : snapshotOf(this.#binding, await readFile(this.#file, "utf8"));
       if (typeof snapshot === "object") return snapshot;
       this.report(`is ignored: ${snapshot}`);
     } catch (error) {
@@ -61,7 +65,7 @@ export class SnapshotFile {
     for (let nodes = this.#next; nodes !== undefined; nodes = this.#next) {
       this.#next = undefined;
       try {
-        await writeAtomically(this.#file, textOf(this.#binding, { savedAtMs: wallClockMs(), nodes }));
+        await writeAtomically(this.#file, contentOf(this.#binding, { savedAtMs: wallClockMs(), nodes }));
       } catch (error) {
         this.report("cannot be written", error);
       }
@@ -89,31 +93,60 @@ export type SnapshotNode = Pick<CachedNode, "path" | "data"> & {
 };
 
 const format = "quorate-config-snapshot/1";
+/** Room for the largest tree: 32 MiB of data in base64. */
+const maxFileBytes = 48 * 1024 * 1024;
+const maxDecodedBytes = 64 * 1024 * 1024;
 
 /** The reason why a file is unusable, in words. Shows nothing of its content. */
 export type Offence = string;
 
-function textOf(binding: Binding, { savedAtMs, nodes }: Snapshot): string {
-  const body = {
-    format,
-    ...binding,
-    savedAt: dateOf(savedAtMs).toISOString(),
-    savedAtMs,
-    nodes: nodes.map(({ path, data, stat }) => ({
+/** Encodes one znode at a time, and keeps the result outside the heap. */
+function contentOf(binding: Binding, { savedAtMs, nodes }: Snapshot): Buffer {
+  const head = { format, ...binding, savedAt: dateOf(savedAtMs).toISOString(), savedAtMs };
+  const digest = new BodyDigest(head);
+  const lines = nodes.map(({ path, data, stat }, index) => {
+    const node = {
       path,
       data: data === null ? null : Buffer.from(data).toString("base64"),
       czxid: String(stat.czxid),
       mzxid: String(stat.mzxid),
       version: stat.version,
       mtime: String(stat.mtime),
-    })),
-  };
-  return `${JSON.stringify({ sha256: digestOf(body), body }, undefined, 1)}\n`;
+    };
+    digest.add(node);
+    return Buffer.from(`${index === 0 ? "" : ","}\n${JSON.stringify(node, undefined, 1)}`);
+  });
+  const start = `{"sha256": "${digest.end()}", "body": ${openBody(head)}`;
+  return Buffer.concat([Buffer.from(start), ...lines, Buffer.from("\n]}}\n")]);
+}
+
+/** The JSON of a body up to its first znode. */
+function openBody(head: object): string {
+  return JSON.stringify({ ...head, nodes: [] }).slice(0, -"]}".length);
+}
+
+/** The SHA-256 of `JSON.stringify(body)`, without building that string. */
+class BodyDigest {
+  readonly #hash = createHash("sha256");
+  #separator = "";
+
+  constructor(head: object) {
+    this.#hash.update(openBody(head));
+  }
+
+  add(node: object): void {
+    this.#hash.update(this.#separator).update(JSON.stringify(node));
+    this.#separator = ",";
+  }
+
+  end(): string {
+    return this.#hash.update("]}").digest("hex");
+  }
 }
 
 function snapshotOf(binding: Binding, text: string): Snapshot | Offence {
   try {
-    const { sha256, body } = JSON.parse(text) as { readonly sha256: unknown; readonly body: Body };
+    const { sha256, body } = parseJson(text, maxDecodedBytes) as { readonly sha256: unknown; readonly body: Body };
     if (body.format !== format) return "it is no snapshot of this format";
     if (sha256 !== digestOf(body)) return "it is corrupted";
     const { kind, paths, codec } = body;
@@ -121,8 +154,8 @@ function snapshotOf(binding: Binding, text: string): Snapshot | Offence {
       return "it belongs to another path";
     if (codec !== binding.codec) return "it was written with another codec";
     return { savedAtMs: body.savedAtMs, nodes: body.nodes.map(nodeOf) };
-  } catch {
-    return "it is corrupted";
+  } catch (error) {
+    return error instanceof LimitError ? `it ${error.message}` : "it is corrupted";
   }
 }
 
@@ -144,17 +177,19 @@ function nodeOf({ path, data, czxid, mzxid, version, mtime }: Body["nodes"][numb
   return { path, data: data === null ? null : Buffer.from(data, "base64"), stat };
 }
 
-function digestOf(body: object): string {
-  return createHash("sha256").update(JSON.stringify(body)).digest("hex");
+function digestOf({ nodes, ...head }: Body): string {
+  const digest = new BodyDigest(head);
+  for (const node of nodes) digest.add(node);
+  return digest.end();
 }
 
 /** Leaves either the old file or the new one, whenever the process or the machine stops. Only its owner can read it. */
-async function writeAtomically(file: string, text: string): Promise<void> {
+async function writeAtomically(file: string, content: Buffer): Promise<void> {
   const directory = dirname(file);
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const temporary = join(directory, `.${basename(file)}.${systemRandom.uuid()}.tmp`);
   try {
-    await writeSynced(temporary, text);
+    await writeSynced(temporary, content);
     await rename(temporary, file);
   } catch (error) {
     await rm(temporary, { force: true });
@@ -163,9 +198,9 @@ async function writeAtomically(file: string, text: string): Promise<void> {
   await syncDirectory(directory);
 }
 
-async function writeSynced(file: string, text: string): Promise<void> {
+async function writeSynced(file: string, content: Buffer): Promise<void> {
   await using handle = await open(file, "wx", 0o600);
-  await handle.writeFile(text);
+  await handle.writeFile(content);
   await handle.sync();
 }
 

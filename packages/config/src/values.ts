@@ -51,12 +51,13 @@ function copied(value: unknown, finish: (value: object) => object, known: Map<ob
   };
   const inner = (item: unknown): unknown => copied(item, finish, known);
   if (Array.isArray(value)) {
-    const copy = remember<unknown[]>([]);
-    for (const item of value) copy.push(inner(item));
+    // push() would reserve 17 slots for the first item.
+    const copy = remember<unknown[]>(Array.from(value));
+    for (let index = 0; index < copy.length; index++) copy[index] = inner(copy[index]);
     return finish(copy);
   }
   if (value instanceof Uint8Array) return remember(Uint8Array.from(value));
-  if (types.isDate(value)) return remember(structuredClone(value));
+  if (types.isDate(value)) return remember(dateOf(value.getTime()));
   if (value instanceof Map) {
     const copy = remember(new Map<unknown, unknown>());
     for (const [key, item] of value) copy.set(inner(key), inner(item));

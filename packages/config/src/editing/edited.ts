@@ -1,4 +1,5 @@
-import { type Format, type Invalid, unzipped, utf8 } from "@quorate/core/recipe";
+import { getHeapStatistics } from "node:v8";
+import { DecodedSize, type Format, type Invalid, unzipped, utf8 } from "@quorate/core/recipe";
 import { edit, type Path } from "./editor.ts";
 import { EditRefusal, inexactNumbers } from "./exact-numbers.ts";
 import { differenceOf, isMap, isSame, type Members, member, partnersOf } from "./same.ts";
@@ -24,7 +25,9 @@ export async function edited<Value>(
   shown: Value,
   next: unknown,
 ): Promise<Edited<Value>> {
-  const before = await format.decode(data);
+  // Editing holds several copies of the value and the position of each part.
+  const before = await format.decode(data, new DecodedSize(Math.floor(getHeapStatistics().heap_size_limit / 32)));
+  if (before.kind === "invalid") return { ...before, reason: "unencodable" };
   if (before.kind !== "value") throw new TypeError("not a valid document");
   try {
     const after = await wantedDocument(format, syntax, before.value, shown, next);

@@ -1,4 +1,5 @@
 import type { CST, Document, ParsedNode } from "yaml";
+import { assertExpandable, boundedTokens } from "../limits/yaml.ts";
 import { lineBegin } from "./splices.ts";
 import { type Child, type Style, type Syntax, scalarAt, type TextPlace } from "./syntax.ts";
 
@@ -107,37 +108,62 @@ function collectionAt(text: string, node: ParsedNode, kind: "map" | "list", chil
  * Warnings would go to process.emitWarning, and quote the document. The library compares each key with all before it, which takes 10 s for
  * 10,000 keys, so `assertUniqueKeys` looks for duplicates instead.
  */
-const reading = { logLevel: "error", prettyErrors: true, merge: true, uniqueKeys: false } as const;
+const reading = { logLevel: "error", merge: true, uniqueKeys: false } as const;
 
-/** @throws an error with the position of the mistake */
-function yamlDocument(yaml: Yaml, text: string): Document.Parsed {
+/** @throws LimitError; an error with the position of the mistake */
+function yamlDocument(yaml: Yaml, text: string, keepSourceTokens = true): Document.Parsed {
   const lineCounter = new yaml.LineCounter();
   // A lone CR ends a line in YAML, but the library takes it for text. It would make the rest of the document part of a comment.
-  const lines = text.replaceAll(/\r(?!\n)/g, "\n");
-  const document = yaml.parseDocument(lines, { ...reading, lineCounter, keepSourceTokens: true });
+  const lines = text.includes("\r") ? withoutLoneCr(text) : text;
+  const composer = new yaml.Composer({ ...reading, keepSourceTokens });
+  const [document, second] = withoutStackTraces(() => {
+    const [one, two] = composer.compose(boundedTokens(yaml, lines, lineCounter), true, lines.length);
+    return [one as Document.Parsed, two];
+  });
+  const errorAt = (message: string, offset: number): Error => {
+    const position = lineCounter.linePos(offset);
+    const error = new Error(`${message} at line ${position.line}, column ${position.col}`);
+    return Object.assign(error, { linePos: [position] });
+  };
   const [error] = document.errors;
-  if (error !== undefined) throw error;
-  assertUniqueKeys(yaml, document, ({ range: [start] }) => lineCounter.linePos(start));
+  if (error !== undefined) throw errorAt(error.message, error.pos[0]);
+  if (second !== undefined) throw errorAt("a second document begins", second.range[0]);
+  assertUniqueKeys(yaml, document, ({ range: [start] }) => errorAt("a key is there twice", start));
   return document;
 }
 
-export function yamlValue(yaml: Yaml, text: string): unknown {
-  return yamlDocument(yaml, text).toJS();
+/** Works on bytes: `replaceAll()` needs memory for each of millions of matches. */
+function withoutLoneCr(text: string): string {
+  const bytes = Buffer.from(text);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] === 0x0d && bytes[at + 1] !== 0x0a) bytes[at] = 0x0a;
+  return bytes.toString();
 }
 
-function assertUniqueKeys(
-  yaml: Yaml,
-  document: Document.Parsed,
-  linePosOf: (key: ParsedNode) => { readonly line: number; readonly col: number },
-): void {
+/** The library collects an error for each bad token, and their stack traces would take most of the memory. */
+function withoutStackTraces<T>(parse: () => T): T {
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return parse();
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
+}
+
+export function yamlValue(yaml: Yaml, text: string): unknown {
+  const document = yamlDocument(yaml, text, false);
+  assertExpandable(yaml, document);
+  // The library's own count of aliases takes quadratic time, and misses merge keys.
+  return document.toJS({ maxAliasCount: -1 });
+}
+
+function assertUniqueKeys(yaml: Yaml, document: Document.Parsed, duplicate: (key: ParsedNode) => Error): void {
   yaml.visit(document, {
     Map: (_, { items }) => {
       const seen = new Set<unknown>();
       for (const { key } of items) {
         if (!yaml.isScalar(key)) continue;
-        if (seen.has(key.value)) {
-          throw Object.assign(new Error("a key is there twice"), { linePos: [linePosOf(key as ParsedNode)] });
-        }
+        if (seen.has(key.value)) throw duplicate(key as ParsedNode);
         seen.add(key.value);
       }
     },

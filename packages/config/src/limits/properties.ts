@@ -1,0 +1,7 @@
+import { DecodedSize, sizes } from "@quorate/core/recipe";
+
+/** The library makes an object for each line and each escape. @throws LimitError */
+export function assertPropertiesWithinLimits(text: string): void {
+  const size = new DecodedSize();
+  for (const costly = /\r\n?|[\n\\]/g; costly.test(text); ) size.add(sizes.object);
+}

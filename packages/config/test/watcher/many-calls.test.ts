@@ -1,0 +1,23 @@
+import { expect, test, vi } from "vitest";
+import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+import { clientOf, startServer } from "../support/servers.ts";
+
+test.each([undefined, 3])("300 concurrent updates need a linear number of attempts (history: %s)", async (history) => {
+  const client = await clientOf(await startServer());
+  await using config = await ConfigWatcher.open(client, "/config", { default: 0 as unknown, history });
+  const increment = vi.fn((value: unknown) => Number(value) + 1);
+  await Promise.all(Array.from({ length: 300 }, () => config.update(increment)));
+  expect(Buffer.from((await client.get("/config")).data ?? []).toString()).toBe("300");
+  expect(increment.mock.calls.length).toBeLessThan(4 * 300);
+});
+
+test("the iterators of a ConfigTree share one comparison of two versions", async () => {
+  const client = await clientOf(await startServer());
+  await using tree = await ConfigTree.open(client, "/config", { default: { a: 1 } });
+  const iterators = Array.from({ length: 100 }, () => tree.watch());
+  await Promise.all(iterators.map((iterator) => iterator.next()));
+  await client.create("/config", '{"a":2}');
+  const results = await Promise.all(iterators.map((iterator) => iterator.next()));
+  const changes = new Set(results.flatMap(({ value }) => value?.changes ?? []));
+  expect([...changes]).toEqual([{ type: "changed", path: ["a"], before: 1, after: 2 }]);
+});
