@@ -231,14 +231,25 @@ export interface SearchResult {
 /** One version of a configuration, with its text to read and to compare. */
 export interface ConfigVersion {
   readonly version: number;
+  /** The zxid of the write, in decimal. Unlike `version`, it does not repeat when the znode is recreated. */
+  readonly mzxid: string;
   readonly atMs: number;
   readonly text: string;
+  /** Set if `text` is incomplete because of a size limit. */
+  readonly truncated?: true;
+}
+
+/** A version of a configuration. With `mzxid`, a recreated znode that has the same version does not match. */
+export interface ConfigReference {
+  readonly path: string;
+  readonly version: number;
+  readonly mzxid?: string | undefined;
 }
 
 /** A change that a person asks for. Refused unless the inspector was created with `allowChanges`. */
 export type Change =
-  | { readonly do: "edit-config"; readonly path: string; readonly text: string; readonly version: number }
-  | { readonly do: "roll-back-config"; readonly path: string; readonly version: number }
+  | ({ readonly do: "edit-config"; readonly text: string } & ConfigReference)
+  | ({ readonly do: "roll-back-config" } & ConfigReference)
   | { readonly do: "ask-to-hand-over"; readonly path: string }
   | { readonly do: "retry-failed-item"; readonly path: string; readonly item: string }
   | { readonly do: "set-enabled"; readonly path: string; readonly enabled: boolean };

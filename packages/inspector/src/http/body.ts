@@ -1,4 +1,5 @@
 import type { IncomingMessage } from "node:http";
+import { LimitError, parseJson } from "@quorate/core/recipe";
 import { Refusal } from "./refusal.ts";
 
 /** A znode holds 1 MiB at most, and JSON may write a character of it as six. */
@@ -11,8 +12,9 @@ export async function jsonOf(request: IncomingMessage & { readonly body?: unknow
   if (request.readableEnded) return request.body;
   const text = await textOf(request);
   try {
-    return JSON.parse(text);
-  } catch {
+    return parseJson(text, 2 * maxBytes);
+  } catch (error) {
+    if (error instanceof LimitError) throw new Refusal(413, "TOO_LARGE", `the request ${error.message}`);
     throw new Refusal(400, "INVALID_ARGUMENT", "this is no JSON");
   }
 }

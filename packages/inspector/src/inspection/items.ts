@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { CacheChange, CachedNode } from "@quorate/core";
 import type { Item, ItemKind } from "../view.ts";
 import { layouts } from "./layouts/index.ts";
-import type { Layout, ZnodeTree } from "./layouts/layout.ts";
+import type { Layout, Sighting, ZnodeTree } from "./layouts/layout.ts";
 
 /** A place where a layout has, had or may have an item. */
 interface Site {
@@ -89,9 +89,18 @@ export class Items {
     this.#changed.set(keyOf(site.layout.kind, site.path), site);
   }
 
+  /** One znode with unexpected data must not end the whole inspection. */
+  #sighting(layout: Layout, path: string, before: Item | undefined): Sighting | undefined {
+    try {
+      return layout.itemAt(path, this.#tree, before);
+    } catch {
+      return undefined;
+    }
+  }
+
   #look(key: string, { layout, path }: Site): ItemChange | undefined {
     const before = this.#items.get(key);
-    const { item, untilMs = Number.POSITIVE_INFINITY } = layout.itemAt(path, this.#tree, before) ?? {};
+    const { item, untilMs = Number.POSITIVE_INFINITY } = this.#sighting(layout, path, before) ?? {};
     if (untilMs === Number.POSITIVE_INFINITY) this.#due.delete(key);
     else this.#due.set(key, { layout, path, atMs: untilMs });
     if (isDeepStrictEqual(item, before)) return undefined;

@@ -1,5 +1,6 @@
 import type { Item, Party, Tenure } from "../view.ts";
 import type { ItemChange } from "./items.ts";
+import { identityOf } from "./layouts/party.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** The most tenures that are kept after their end. */
@@ -10,7 +11,7 @@ interface Holding extends Pick<Tenure, "kind" | "path" | "shard" | "party"> {}
 
 /** Remembers who held which lock, leadership or shard, and for how long. */
 export class Tenures {
-  /** By the paths of the holders' znodes. */
+  /** By the identities of the holders. */
   readonly #lasting = new Map<string, Tenure>();
   /** By id, the oldest end first. */
   readonly #ended = new Map<number, Tenure>();
@@ -46,25 +47,25 @@ export class Tenures {
 
   #follow({ item, before }: ItemChange, sessions: Sessions, nowMs: number): readonly Tenure[] {
     const holdings = holdingsIn(item);
-    const held = new Set(holdings.map(({ party }) => party.path));
+    const held = new Set(holdings.map(({ party }) => identityOf(party)));
     const ended = holdingsIn(before)
-      .flatMap(({ party }) => (held.has(party.path) ? [] : (this.#lasting.get(party.path) ?? [])))
+      .flatMap(({ party }) => (held.has(identityOf(party)) ? [] : (this.#lasting.get(identityOf(party)) ?? [])))
       .map((tenure) => this.#end(tenure, sessions, nowMs));
     const begun = holdings
-      .filter(({ party }) => !this.#lasting.has(party.path))
+      .filter(({ party }) => !this.#lasting.has(identityOf(party)))
       .map((holding): Tenure => {
         // If somebody has just gone, the new holder may have waited for that.
         const gone = ended.filter(({ shard }) => shard === holding.shard);
         const fromMs = Math.max(holding.party.sinceMs, ...gone.map(({ toMs = 0 }) => toMs));
         const tenure = { id: ++this.#lastId, ...holding, fromMs };
-        this.#lasting.set(holding.party.path, tenure);
+        this.#lasting.set(identityOf(holding.party), tenure);
         return tenure;
       });
     return [...ended, ...begun];
   }
 
   #end(tenure: Tenure, sessions: Sessions, nowMs: number): Tenure {
-    this.#lasting.delete(tenure.party.path);
+    this.#lasting.delete(identityOf(tenure.party));
     const end = sessions.endOf(tenure.party.session);
     // The clocks of the servers and of this machine differ.
     return this.#keep({ ...tenure, toMs: Math.max(nowMs, tenure.fromMs), end });

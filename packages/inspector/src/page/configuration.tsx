@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
-import { structuredPatch } from "diff";
 import type { JSX } from "preact";
 import type { ConfigItem, ConfigVersion } from "../view.ts";
 import { ask, ChangeButton } from "./changes.tsx";
 import { isJsonLine, laidOut, onOneLine } from "./json-text.ts";
+import { linesBetween } from "./line-diff.ts";
 import { useLoaded } from "./loaded.ts";
 import { PathLink, Time } from "./parts.tsx";
 import { linkTo, route } from "./route.ts";
@@ -39,22 +39,22 @@ export function Configuration(): JSX.Element {
 }
 
 function History({ config }: { readonly config: ConfigItem }): JSX.Element {
-  const { path, version } = config;
-  const { value, failure } = useLoaded(`${path} ${version}`, () => server.versions(path));
-  const chosen = useSignal<number | undefined>(undefined);
+  const { path, version, changedMs } = config;
+  const { value, failure } = useLoaded(`${path} ${version} ${changedMs}`, () => server.versions(path));
+  const chosen = useSignal<string | undefined>(undefined);
   const isEdited = useSignal(false);
   const versions = value.value ?? [];
   const [newest] = versions;
   const index = Math.max(
     0,
-    versions.findIndex((one) => one.version === chosen.value),
+    versions.findIndex((one) => keyOf(one) === chosen.value),
   );
   const shown = versions[index];
   return (
     <section aria-labelledby="config-title">
       <h2 id="config-title">
         <PathLink path={path} />
-        {allowChanges.value && newest !== undefined && !isEdited.value && (
+        {allowChanges.value && newest !== undefined && newest.truncated !== true && !isEdited.value && (
           <button type="button" class="small" onClick={() => (isEdited.value = true)}>
             Edit…
           </button>
@@ -67,8 +67,8 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
         <>
           <ul class="versions" aria-label="Versions">
             {versions.map((one) => (
-              <li key={one.version}>
-                <button type="button" aria-pressed={one === shown} onClick={() => (chosen.value = one.version)}>
+              <li key={keyOf(one)}>
+                <button type="button" aria-pressed={one === shown} onClick={() => (chosen.value = keyOf(one))}>
                   <strong>{one.version}</strong> <Time at={one.atMs} />
                 </button>
               </li>
@@ -83,7 +83,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
                     title={`Go back to version ${shown.version}?`}
                     text={`${path} gets the text of version ${shown.version} again, as a new version. Every process that follows it takes the text over at once.`}
                     verb="Go back"
-                    change={{ do: "roll-back-config", path, version: shown.version }}
+                    change={{ do: "roll-back-config", path, version: shown.version, mzxid: shown.mzxid }}
                     done={() => (chosen.value = undefined)}
                   >
                     Go back to version {shown.version}…
@@ -98,6 +98,14 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
   );
 }
 
+/** The number alone repeats if the znode was recreated. */
+function keyOf({ version, mzxid }: ConfigVersion): string {
+  return `${version} ${mzxid}`;
+}
+
+/** Each changed line is an element of the page. */
+const maxShownLines = 50_000;
+
 interface DifferenceProps {
   readonly before: ConfigVersion | undefined;
   readonly after: ConfigVersion;
@@ -106,6 +114,7 @@ interface DifferenceProps {
 /** The whole text, with its changes since the version before. */
 function Difference({ before, after }: DifferenceProps): JSX.Element {
   const lines = linesBetween(laidOut((before ?? after).text), laidOut(after.text));
+  const isCut = after.truncated === true || before?.truncated === true || lines.length > maxShownLines;
   const [added, removed] = ["+", "-"].map((sign) => lines.filter((line) => line.startsWith(sign)).length);
   return (
     <>
@@ -114,8 +123,9 @@ function Difference({ before, after }: DifferenceProps): JSX.Element {
           ? `version ${after.version}, the oldest that is kept`
           : `version ${after.version}: ${counted(added ?? 0, "line")} added, ${removed} removed since version ${before.version}`}
       </p>
+      {isCut && <p class="trouble">The text is too long to show in full.</p>}
       <pre class="difference" tabIndex={0}>
-        {lines.map((line, index) => {
+        {lines.slice(0, maxShownLines).map((line, index) => {
           const sign = line[0];
           const text = `${line}\n`;
           if (sign === "+") return <ins key={index}>{text}</ins>;
@@ -124,13 +134,6 @@ function Difference({ before, after }: DifferenceProps): JSX.Element {
       </pre>
     </>
   );
-}
-
-/** Each line behind its sign: a space, `+` or `-`. */
-function linesBetween(before: string, after: string): readonly string[] {
-  if (before === after) return after.split("\n").map((line) => ` ${line}`);
-  const { hunks } = structuredPatch("", "", before, after, "", "", { context: Number.POSITIVE_INFINITY });
-  return hunks.flatMap(({ lines }) => lines).filter((line) => !line.startsWith("\\"));
 }
 
 interface EditorProps {
@@ -155,6 +158,7 @@ function Editor({ path, newest, close }: EditorProps): JSX.Element {
         path,
         text: isJsonLine(base.text) ? onOneLine(text.value) : text.value,
         version: base.version,
+        mzxid: base.mzxid,
       },
       done: close,
     });

@@ -1,8 +1,14 @@
-/** JSON as people read it: a line for each value. Its numbers and strings stay as they are written, since a number may be too large for JavaScript. */
+/** Indentation grows with the depth, so the result can be thousands of times longer than the text. */
+const maxIndentation = 4_000_000;
+
+/**
+ * JSON as people read it: a line for each value. Its numbers and strings stay as they are written, since a number may be too large for JavaScript.
+ * A text that would become too long stays as it is.
+ */
 export function laidOut(text: string): string {
-  if (!isJsonLine(text)) return text;
+  if (!isJsonLine(text) || indentationOf(text) > maxIndentation) return text;
   let newLine = "\n";
-  return text.replace(/"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g, (token) => {
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g, (token) => {
     const [first = ""] = token;
     if (first === '"') return token;
     if (first === ",") return `,${newLine}`;
@@ -19,9 +25,21 @@ export function laidOut(text: string): string {
   });
 }
 
+/** An upper bound for the spaces and line ends that `laidOut()` adds. */
+function indentationOf(text: string): number {
+  let [depth, total] = [0, 0];
+  for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],]/g)) {
+    if (token.startsWith('"')) continue;
+    if (token === "{" || token === "[") depth++;
+    else if (token !== ",") depth--;
+    total += 1 + 2 * depth;
+  }
+  return total;
+}
+
 /** The same on one line again. */
 export function onOneLine(text: string): string {
-  return text.replace(/"(?:[^"\\]|\\.)*"|\s+/g, (token) => (token.startsWith('"') ? token : ""));
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) => (token.startsWith('"') ? token : ""));
 }
 
 export function isJsonLine(text: string): boolean {

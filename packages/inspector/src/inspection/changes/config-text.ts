@@ -1,6 +1,6 @@
-import { ConfigWatcher } from "@quorate/config";
+import { ConfigWatcher, type ExpectedVersion } from "@quorate/config";
 import type { Client } from "@quorate/core";
-import { type Bounds, joinPath, nodeName, parentPath, within } from "@quorate/core/recipe";
+import { type Bounds, joinPath, LimitError, nodeName, parentPath, parseJson, within } from "@quorate/core/recipe";
 import type { ConfigVersion } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
@@ -10,6 +10,9 @@ const usualKeep = 20;
 const maxKeep = 1_000;
 /** A history is read as a whole. */
 const maxBytes = 16 * 1024 * 1024;
+/** Characters of one version, and of all versions, that the page gets. JSON may write a character as six. */
+const maxLength = 2 * 1024 * 1024;
+const maxTotalLength = 16 * 1024 * 1024;
 
 export interface ConfigSubject {
   readonly client: Client;
@@ -23,7 +26,13 @@ export interface ConfigSubject {
 export function versionsOf(subject: ConfigSubject, bounds: Bounds): Promise<readonly ConfigVersion[]> {
   return withConfig("history", subject, bounds, async (config, inner) => {
     const versions = await config.history(inner);
-    return versions.map(({ version, time, value = "" }) => ({ version, atMs: time.getTime(), text: value }));
+    let remaining = maxTotalLength;
+    return versions.map(({ version, mzxid, time, value }) => {
+      const text = (value ?? "").slice(0, Math.max(0, Math.min(maxLength, remaining)));
+      remaining -= JSON.stringify(text).length;
+      const isWhole = text.length === value?.length;
+      return { version, mzxid: String(mzxid), atMs: time.getTime(), text, ...(!isWhole && { truncated: true }) };
+    });
   });
 }
 
@@ -32,18 +41,23 @@ export function versionsOf(subject: ConfigSubject, bounds: Bounds): Promise<read
  *
  * @throws ChangeRefusedError if the present text is a JSON document and the new one is not: no reader would take it
  */
-export async function edit(subject: ConfigSubject, text: string, version: number, bounds: Bounds): Promise<void> {
+export async function edit(
+  subject: ConfigSubject,
+  text: string,
+  version: number | ExpectedVersion,
+  bounds: Bounds,
+): Promise<void> {
   const { tree, path } = subject;
   if ((tree.get(path)?.stat.ephemeralOwner ?? 0n) !== 0n) {
     throw new ChangeRefusedError(`${path} belongs to a session, and is no configuration`, { op: "edit", path });
   }
   return withConfig("edit", subject, bounds, async (config, inner) => {
     refuseDamage(path, config.value, text);
-    await config.set(text, { ifVersion: version, ...inner });
+    await config.set(text, { version, ...inner });
   });
 }
 
-export function rollBack(subject: ConfigSubject, version: number, bounds: Bounds): Promise<void> {
+export function rollBack(subject: ConfigSubject, version: number | ExpectedVersion, bounds: Bounds): Promise<void> {
   return withConfig("rollback", subject, bounds, async (config, inner) => {
     await config.rollback(version, inner);
   });
@@ -70,18 +84,24 @@ function withConfig<T>(
 }
 
 function refuseDamage(path: string, before: string, text: string): void {
-  if (isDocument(before) && !isDocument(text)) {
-    const message = `edit ${path}: the text is no JSON document, and the present one is`;
-    throw new ChangeRefusedError(message, { op: "edit", path });
+  const stored = asDocument(before);
+  const given = asDocument(text);
+  const subject = { op: "edit", path };
+  if (given instanceof LimitError && stored !== false) {
+    throw new ChangeRefusedError(`edit ${path}: the text ${given.message}`, { ...subject, cause: given });
+  }
+  if (stored === true && given === false) {
+    throw new ChangeRefusedError(`edit ${path}: the text is no JSON document, and the present one is`, subject);
   }
 }
 
-/** An object or a list. Other JSON, such as a number, may be plain text just as well. */
-function isDocument(text: string): boolean {
+/** Whether the text is a JSON object or array, or the limit that it exceeds. Other JSON, such as a number, may just as well be plain text. */
+function asDocument(text: string): boolean | LimitError {
+  if (!/^\s*[[{]/.test(text)) return false;
   try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null;
-  } catch {
-    return false;
+    parseJson(text);
+    return true;
+  } catch (error) {
+    return error instanceof LimitError && error;
   }
 }

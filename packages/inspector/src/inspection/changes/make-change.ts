@@ -1,9 +1,10 @@
-import { type Client, InvalidArgumentError } from "@quorate/core";
-import { type Bounds, parentPath, within } from "@quorate/core/recipe";
+import type { ExpectedVersion } from "@quorate/config";
+import { BadVersionError, type Client, InvalidArgumentError } from "@quorate/core";
+import { type Bounds, hex, parentPath, within, writeOver } from "@quorate/core/recipe";
 import { revokeMessage } from "@quorate/lock";
 import { entryWithEnabled } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
-import type { Change, Item, ItemKind } from "../../view.ts";
+import type { Change, ConfigReference, Item, ItemKind } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 import { edit, rollBack } from "./config-text.ts";
@@ -22,9 +23,9 @@ export async function makeChange(changing: Changing, change: Change, bounds: Bou
   const { path } = change;
   switch (change.do) {
     case "edit-config":
-      return edit({ ...changing, path }, checked("text", change.text, "string"), change.version, bounds);
+      return edit({ ...changing, path }, checked("text", change.text, "string"), versionIn(change), bounds);
     case "roll-back-config":
-      return rollBack({ ...changing, path }, checked("version", change.version, "number"), bounds);
+      return rollBack({ ...changing, path }, versionIn(change), bounds);
     case "ask-to-hand-over":
       return askToHandOver(changing, path, bounds);
     case "retry-failed-item":
@@ -39,17 +40,38 @@ export async function makeChange(changing: Changing, change: Change, bounds: Bou
 /** Only holders of a mutex listen. The request takes the place of the data with the holder's name, so nobody else may get one. */
 async function askToHandOver({ client, itemAt }: Changing, path: string, bounds: Bounds): Promise<void> {
   const lock = itemAt("lock", parentPath(path));
-  const isHolder =
-    lock?.kind === "lock" && lock.type === "mutex" && lock.holders.some((holder) => holder.path === path);
-  if (!isHolder) throw new ChangeRefusedError(`${path} does not hold a mutex now`, { op: "ask-to-hand-over", path });
-  await client.set(path, revokeMessage, bounds);
+  const holder =
+    lock?.kind === "lock" && lock.type === "mutex" ? lock.holders.find((one) => one.path === path) : undefined;
+  const notHeld = (): Error =>
+    new ChangeRefusedError(`${path} does not hold a mutex now`, { op: "ask-to-hand-over", path });
+  if (holder === undefined) throw notHeld();
+  await within(bounds, { op: "ask-to-hand-over", path }, async (inner) => {
+    // The model may lag, and the path may belong to another contender by now.
+    const stat = holder.unreadable === true ? undefined : await client.exists(path, inner);
+    const isOther =
+      stat !== undefined && (hex(stat.ephemeralOwner) !== holder.session || Number(stat.ctime) !== holder.sinceMs);
+    if (isOther) throw notHeld();
+    await client.set(path, revokeMessage, inner);
+  });
 }
 
 function setEnabled(client: Client, path: string, enabled: boolean, bounds: Bounds): Promise<void> {
-  return within(bounds, { op: "set-enabled", path }, async (inner) => {
-    const { data, stat } = await client.get(path, inner);
-    await client.set(path, entryWithEnabled(path, data, enabled), { version: stat.version, ...inner });
+  const subject = { op: "set-enabled", path };
+  return within(bounds, subject, async (inner) => {
+    // A restarted instance has the same path and version, and may have another address.
+    const base = await client.get(path, inner);
+    const result = await writeOver(client, path, base, Buffer.from(entryWithEnabled(path, base.data, enabled)), inner);
+    if (result.kind !== "written") throw new BadVersionError(badVersionCode, subject);
   });
+}
+
+const badVersionCode = -103;
+
+function versionIn({ version, mzxid }: ConfigReference): number | ExpectedVersion {
+  checked("version", version, "number");
+  if (mzxid === undefined) return version;
+  if (/^-?\d{1,19}$/.test(checked("mzxid", mzxid, "string"))) return { version, mzxid: BigInt(mzxid) };
+  throw new InvalidArgumentError("mzxid must be a decimal integer", { op: "change" });
 }
 
 /** Changes come from a page, so their types prove nothing. */

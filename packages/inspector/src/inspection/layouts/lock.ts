@@ -3,7 +3,7 @@ import { contenderOf, revokeMessage } from "@quorate/lock";
 import type { LockItem, Party } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { isContender, locksAt } from "./lock-line.ts";
-import { moreThan, partyOf, shownParties } from "./party.ts";
+import { identityOf, moreThan, partyOf, shownParties } from "./party.ts";
 
 /** Locks of `@quorate/lock`, Apache Curator and kazoo. */
 export const lockLayout: Layout<LockItem> = {
@@ -42,6 +42,9 @@ function partyAt(path: string, tree: ZnodeTree, before: Party | undefined): Part
   if (znode === undefined) return undefined;
   const isAsked = znode.data !== null && Buffer.from(znode.data).toString() === revokeMessage;
   const { id, host } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode);
+  const party = partyOf(znode, id, host);
+  if (!isAsked) return party;
   // The request has taken the place of the holder's name.
-  return isAsked ? { ...partyOf(znode, before?.id, before?.host), asked: true } : partyOf(znode, id, host);
+  const named = before !== undefined && identityOf(before) === identityOf(party) ? before : undefined;
+  return { ...partyOf(znode, named?.id, named?.host), asked: true };
 }

@@ -21,6 +21,11 @@ export function partyOf(znode: CachedNode, id?: string, host?: string): Party {
   };
 }
 
+/** Tells a party from an earlier one at the same path: sequence numbers restart in a recreated directory. */
+export function identityOf({ path, session, sinceMs }: Party): string {
+  return `${session} ${sinceMs} ${path}`;
+}
+
 export function textIn(data: Uint8Array | null): string {
   return shortened(Buffer.from(data ?? []).toString("utf8"));
 }

@@ -30,19 +30,23 @@ function instanceOf(znode: CachedNode): Instance | undefined {
   return { ...partyOf(znode, entry.id, entry.address), address: addressOf(entry), enabled: entry.enabled };
 }
 
-function addressOf({ address = "?", port, sslPort }: ServiceInstance): string {
+function addressOf({ address = "?", port, sslPort }: Entry): string {
   const host = address.includes(":") ? `[${address}]` : address;
   const chosen = port ?? sslPort;
   return chosen === undefined ? host : `${host}:${chosen}`;
 }
 
-function entryOf(znode: CachedNode): ServiceInstance | undefined {
+/** An instance without its payload, which can take many times the memory of its znode. */
+type Entry = Pick<ServiceInstance, "id" | "address" | "port" | "sslPort" | "enabled">;
+
+function entryOf(znode: CachedNode): Entry | undefined {
   return znode.data === null ? undefined : decoded(znode);
 }
 
-const decoded = askedOnce(({ path, data }): ServiceInstance | undefined => {
+const decoded = askedOnce(({ path, data }): Entry | undefined => {
   try {
-    return decodeInstance(path, data);
+    const { id, address, port, sslPort, enabled } = decodeInstance(path, data);
+    return { id, address, port, sslPort, enabled };
   } catch {
     return undefined;
   }
