@@ -5,7 +5,7 @@ import { runChild } from "../shared/child.ts";
 import { doing, plainCommand } from "../shared/command.ts";
 import { parsePort } from "../shared/duration.ts";
 import { codeOf, UsageError } from "../shared/exit-status.ts";
-import { type ExportedTree, parseExportedTree } from "../shared/exported-tree.ts";
+import { type ExportedTree, exportLimit, parseExportedTree } from "../shared/exported-tree.ts";
 import { readNamedText } from "../shared/given-text.ts";
 import { asNotRun } from "../shared/holding.ts";
 import { loadTesting } from "../shared/load-testing.ts";
@@ -40,7 +40,9 @@ export function dev(): Command {
   return doing<[string[]], Options>(command, async (run, [line], options) => {
     const { out, interrupt, signal } = run;
     const tree =
-      options.import === undefined ? undefined : parseExportedTree(await readNamedText(options.import, "the export"));
+      options.import === undefined
+        ? undefined
+        : parseExportedTree(await readNamedText(options.import, "the export", exportLimit()));
     try {
       await using server = await started(run, options, tree);
       const { connectString, port } = server;
@@ -62,7 +64,7 @@ export function dev(): Command {
 /** @throws UsageError on a release that the server cannot behave like, EmbeddedServerError if the port is not available */
 async function started(run: Run, { port, version }: Options, tree: ExportedTree | undefined): Promise<EmbeddedServer> {
   const { EmbeddedServer: Server, EmbeddedServerError } = await loadTesting();
-  const snapshot = tree === undefined ? undefined : await run.out.progress("importing", snapshotOf(tree, run.signal));
+  const snapshot = tree === undefined ? undefined : await run.out.progress("importing", snapshotOf(tree, run));
   try {
     const server = await Server.start({ port, version });
     // No client has come yet, so none sees the tree without these znodes.
@@ -78,7 +80,7 @@ async function started(run: Run, { port, version }: Options, tree: ExportedTree 
 }
 
 /** Another server makes the znodes, because this one must have them before anybody can reach it. */
-async function snapshotOf(tree: ExportedTree, signal: AbortSignal): Promise<ReturnType<EmbeddedServer["snapshot"]>> {
+async function snapshotOf(tree: ExportedTree, { out, signal }: Run): Promise<ReturnType<EmbeddedServer["snapshot"]>> {
   const { EmbeddedServer: Server } = await loadTesting();
   const { connect, digestAcl, wireDriver } = await import("@quorate/core");
   // ACLs of the export may close znodes to everyone else, and their children come later. So the superuser makes them all.
@@ -90,7 +92,7 @@ async function snapshotOf(tree: ExportedTree, signal: AbortSignal): Promise<Retu
     auth: [{ scheme: "digest", username, password }],
     signal,
   });
-  await putTree(client, tree, { signal });
+  await putTree(client, tree, { signal, warn: (text) => out.warn(text) });
   return server.snapshot();
 }
 

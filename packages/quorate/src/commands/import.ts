@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseExportedTree } from "../shared/exported-tree.ts";
+import { exportLimit, parseExportedTree } from "../shared/exported-tree.ts";
 import { givenText, readNamedText } from "../shared/given-text.ts";
 import { readStdin } from "../shared/input-data.ts";
 import { type Done, putTree } from "../shared/put-tree.ts";
@@ -22,7 +22,7 @@ export function importTree(): Command {
       ],
       summary: "Create or update a subtree from JSON",
       details:
-        "Makes what is missing, parents included. A znode with other data stops it (status 4) unless --overwrite or --skip is given; nothing is ever deleted. Not atomic: what was done before a failure stays done.",
+        "Makes what is missing, parents included. A znode with other data stops it (status 4) unless --overwrite or --skip is given; nothing is ever deleted. Not atomic: what was done before a failure stays done. Sequence counters and the versions of configurations with a history continue, or a warning says that they restart. Other versions restart at 0, and containers become persistent.",
       examples: [
         ["import config.json", "to where it was"],
         ["import config.json /staging/config --dry-run", "what would be done elsewhere"],
@@ -38,10 +38,12 @@ export function importTree(): Command {
   return doingConnected<[string, string?], Options>(command, async (run, [file, target], options) => {
     const { out } = run;
     const what = "the export";
-    const text = file === "-" ? givenText(await readStdin(out), what) : await readNamedText(file, what);
-    const tree = parseExportedTree(text);
+    const limit = exportLimit();
+    const tree = parseExportedTree(
+      file === "-" ? givenText(await readStdin(out, limit), what) : await readNamedText(file, what, limit),
+    );
     const root = target ?? tree.root;
-    const putting = putTree(run.client, tree, { ...options, root, signal: run.signal });
+    const putting = putTree(run.client, tree, { ...options, root, signal: run.signal, warn: (text) => out.warn(text) });
     const done = await out.progress(`importing ${tree.nodes.length} znodes`, putting);
     const dryRun = options.dryRun === true;
     const counts: Record<Done, number> = { created: 0, updated: 0, unchanged: 0, skipped: 0 };

@@ -1,9 +1,11 @@
 import { spawn } from "node:child_process";
+import { createReadStream } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CommandError, ExitStatus } from "../shared/exit-status.ts";
 import { givenText } from "../shared/given-text.ts";
+import { readUpTo } from "../shared/named-file.ts";
 
 /** A file for a text that the user edits. Nobody else can read it. */
 export interface EditedFile {
@@ -21,7 +23,7 @@ export async function editedFile(text: string, extension: string): Promise<Edite
   await writeFile(path, text, { mode: 0o600 });
   return {
     path,
-    read: async () => givenText(await readFile(path), "the text"),
+    read: async () => givenText(await readUpTo(createReadStream(path), "the text"), "the text"),
     isEdited: async () => {
       const content = await readFile(path).catch(() => undefined);
       return content !== undefined && !content.equals(Buffer.from(text));

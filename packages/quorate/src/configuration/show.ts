@@ -16,7 +16,7 @@ export function versionJson(path: string, { value, version, mzxid, author, time 
 export function show(out: Output, path: string, version: ConfigVersion<string>): void {
   const { value } = version;
   out.result(versionJson(path, version), () => {
-    if (out.isTerminal) out.line(safeText(value).replace(/\n$/, ""));
+    if (out.isTerminal) out.longLine(value.replace(/\n$/, ""), safeText);
     else out.bytes(Buffer.from(value));
   });
 }

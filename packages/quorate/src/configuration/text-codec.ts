@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { type Codec, codecNamed } from "@quorate/config";
-import { unzipped, utf8 } from "@quorate/core/recipe";
+import { DecodedSize, LimitError, sizes, unzipped, utf8, valueLimits } from "@quorate/core/recipe";
 import { UsageError } from "../shared/exit-status.ts";
 
 export const formats = ["json", "yaml", "toml", "properties", "text"] as const;
@@ -50,6 +50,7 @@ export async function assertParses(text: string, format: TextFormat): Promise<vo
   try {
     (await checkOf(format))(text);
   } catch (cause) {
+    if (cause instanceof LimitError) throw new UsageError(`the text ${cause.message}`, { cause });
     const reason = cause instanceof Error ? (cause.message.split("\n")[0] ?? "") : String(cause);
     throw new UsageError(`not valid ${format}: ${reason}`, { cause });
   }
@@ -59,8 +60,14 @@ type Check = (text: string) => void;
 
 /** Uses the codec with which `ConfigWatcher` reads, so that it can read every text written here. */
 async function checkOf(format: TextFormat): Promise<Check> {
-  // Every text is valid: a line without a separator is a key.
-  if (format === "properties") return () => {};
-  const codec = await codecNamed(format);
-  return (text) => void codec.decode(Buffer.from(text));
+  const codec = format === "properties" ? undefined : await codecNamed(format);
+  return (text) => {
+    const data = Buffer.from(text);
+    if (data.length > valueLimits.textBytes)
+      throw new LimitError(`exceeds the text limit of ${valueLimits.textBytes} bytes`);
+    const size = new DecodedSize();
+    if (codec !== undefined) return size.addValue(codec.decode(data));
+    // Every text is valid as properties: a line without a separator is a key. Readers count its lines.
+    for (const lineEnd = /\r\n?|\n/g; lineEnd.test(text); ) size.add(sizes.object);
+  };
 }

@@ -1,5 +1,8 @@
+import { getHeapStatistics } from "node:v8";
+import { LimitError, parseJson } from "@quorate/core/recipe";
 import { parseAclEntry } from "./acl-text.ts";
 import { UsageError } from "./exit-status.ts";
+import type { InputLimit } from "./named-file.ts";
 
 export const exportFormat = "quorate-tree-1";
 
@@ -20,12 +23,24 @@ export interface ExportedTree {
   readonly nodes: readonly ExportedNode[];
 }
 
+const advice = "import it in parts, or raise --max-old-space-size in NODE_OPTIONS";
+/** Below the length of the longest string. */
+const maxTextBytes = 500 * 1024 * 1024;
+/** The client's limit for a request. */
+const maxZnodeBytes = 1_048_575;
+
+/** An export can be as large as a tree, so its limit follows the heap: an eighth of it. */
+export function exportLimit(): InputLimit {
+  return { bytes: Math.min(maxTextBytes, Math.floor(getHeapStatistics().heap_size_limit / 8)), advice };
+}
+
 /** @throws UsageError that names the mistake */
 export function parseExportedTree(text: string): ExportedTree {
   let tree: Partial<ExportedTree> | null;
   try {
-    tree = JSON.parse(text) as Partial<ExportedTree> | null;
+    tree = parseJson(text, Math.floor(getHeapStatistics().heap_size_limit / 6)) as Partial<ExportedTree> | null;
   } catch (cause) {
+    if (cause instanceof LimitError) throw new UsageError(`the export ${cause.message}: ${advice}`, { cause });
     throw new UsageError("what is to be imported is not JSON", { cause });
   }
   if (tree?.format !== exportFormat || !Array.isArray(tree.nodes)) {
@@ -43,6 +58,11 @@ function checkNode(node: Partial<ExportedNode> | null, index: number): void {
     node?.acl === undefined || (Array.isArray(node.acl) && node.acl.every((entry) => typeof entry === "string"));
   if (!(isPath && isData && isEncoded && isAcl))
     throw new UsageError(`node ${index} of what is to be imported is malformed`);
+  const dataBytes = Buffer.byteLength(node.data ?? "", node.encoding ?? "utf8");
+  // The length of base64 counts line breaks too. The client applies the exact limit.
+  if ((node.path ?? "").length + dataBytes > (node.encoding === undefined ? 1 : 1.1) * maxZnodeBytes) {
+    throw new UsageError(`node ${index} of the export exceeds the size limit of ${maxZnodeBytes} bytes`);
+  }
   if (node.encoding === "base64" && typeof node.data === "string" && !isBase64(node.data))
     throw new UsageError(
       `node ${index} of what is to be imported (${JSON.stringify(node.path)}): its data are not base64`,

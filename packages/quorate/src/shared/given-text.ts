@@ -1,6 +1,6 @@
 import { TextError, unzipped, utf8 } from "@quorate/core/recipe";
 import { UsageError } from "./exit-status.ts";
-import { readNamedFile } from "./named-file.ts";
+import { type InputLimit, readNamedFile } from "./named-file.ts";
 
 /**
  * Reads the text of a file, of stdin or of a znode, in any form in which it was saved: UTF-8 with or without a byte order mark, UTF-16 with
@@ -22,8 +22,8 @@ export function givenText(bytes: Uint8Array, what: string): string {
 }
 
 /** @throws UsageError if the file cannot be read, or is no text */
-export async function readNamedText(path: string, what: string): Promise<string> {
-  return givenText(await readNamedFile(path, what), `${what} ${path}`);
+export async function readNamedText(path: string, what: string, limit?: InputLimit): Promise<string> {
+  return givenText(await readNamedFile(path, what, limit), `${what} ${path}`);
 }
 
 function isUnmarkedUtf16(data: Uint8Array): boolean {

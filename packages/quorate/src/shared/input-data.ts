@@ -1,6 +1,6 @@
 import { enclosingShell } from "./enclosing-shell.ts";
 import { UsageError } from "./exit-status.ts";
-import { readNamedFile } from "./named-file.ts";
+import { type InputLimit, readNamedFile, readUpTo } from "./named-file.ts";
 import type { Output } from "./output.ts";
 
 export interface DataOptions {
@@ -25,15 +25,10 @@ export async function inputData(
   return readStdin(out);
 }
 
-/** @throws UsageError in a shell, whose lines come from stdin */
-export async function readStdin(out: Output): Promise<Buffer> {
+/** @throws UsageError beyond the limit, and in a shell, whose lines come from stdin */
+export async function readStdin(out: Output, limit?: InputLimit): Promise<Buffer> {
   if (enclosingShell.getStore() !== undefined) throw new UsageError("stdin is read by the shell: name a file");
+  const reading = readUpTo(process.stdin, "stdin", limit);
   // On a terminal somebody is typing, and nothing may wipe that line.
-  return process.stdin.isTTY ? out.endless(allOfStdin()) : out.progress("reading stdin", allOfStdin());
-}
-
-async function allOfStdin(): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of process.stdin) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks);
+  return process.stdin.isTTY ? out.endless(reading) : out.progress("reading stdin", reading);
 }

@@ -7,6 +7,7 @@ import { begun, Progress, type Work } from "./progress.ts";
 import { safeLine } from "./safe-text.ts";
 
 const lineFeed = 0x0a;
+const partLength = 8 * 1024;
 
 type Colors = ReturnType<typeof createColors>;
 
@@ -33,6 +34,12 @@ export class Output {
     process.stdout.write(`${text}\n`);
   }
 
+  /** Prints a line that may be too long to escape at once. */
+  longLine(text: string, escape: (part: string) => string): void {
+    this.#writeEscaped(text, escape);
+    this.line();
+  }
+
   /** Prints exactly these bytes. In a shell, where another command's output follows, they get lines of their own. */
   bytes(bytes: Uint8Array): void {
     this.#progress?.wipe();
@@ -50,13 +57,14 @@ export class Output {
 
   /** Prints the result as a whole: as a JSON document, or by `print`. */
   result(value: unknown, print: () => void): void {
-    if (this.isJson) this.line(toJson(value, 2));
+    if (this.isJson) this.#json(value, 2);
     else print();
   }
 
   /** Prints one of many results that come over time: as a JSON document on one line, or as a line of text. */
   event(value: unknown, text: string): void {
-    this.line(this.isJson ? toJson(value) : text);
+    if (this.isJson) this.#json(value);
+    else this.line(text);
   }
 
   /** Prints rows under a heading, in columns. The caller has to make the cells safe. */
@@ -86,6 +94,30 @@ export class Output {
   /** Reports no wait while `work` runs, because it lasts until somebody ends it, or because people are doing the work themselves. */
   async endless<T>(work: Work<T>): Promise<T> {
     return this.#progress === undefined ? begun(work) : this.#progress.during(undefined, work);
+  }
+
+  /** Escapes can make a string six times as long, so long strings are written in parts. */
+  #json(value: unknown, indent?: number): void {
+    const long: string[] = [];
+    const marker = `long-string-${process.hrtime.bigint()}`;
+    const document = toJson(value, indent, (text) => (text.length > partLength && long.push(text) > 0 ? marker : text));
+    const between = document.split(marker);
+    for (const [index, text] of long.entries()) {
+      this.#writeEscaped(between[index] ?? "", (part) => part);
+      this.#writeEscaped(text, (part) => JSON.stringify(part).slice(1, -1));
+    }
+    this.line(between.at(-1));
+  }
+
+  #writeEscaped(text: string, escape: (part: string) => string): void {
+    this.#progress?.wipe();
+    for (let start = 0, end = 0; start < text.length; start = end) {
+      end = start + partLength;
+      // This keeps a surrogate pair together.
+      if ((text.codePointAt(end - 1) ?? 0) > 0xffff) end++;
+      // A buffer waits for a slow reader outside the heap.
+      process.stdout.write(Buffer.from(escape(text.slice(start, end))));
+    }
   }
 
   #tell(text: string): void {
@@ -120,8 +152,11 @@ export async function columns(rows: readonly (readonly string[])[]): Promise<str
 }
 
 /** 64-bit values are decimal strings: JSON's numbers cannot hold them. */
-export function toJson(value: unknown, indent?: number): string {
-  const replacer = (_key: string, part: unknown): unknown => (typeof part === "bigint" ? part.toString() : part);
+export function toJson(value: unknown, indent?: number, replaceString = (text: string): string => text): string {
+  const replacer = (_key: string, part: unknown): unknown => {
+    if (typeof part === "string") return replaceString(part);
+    return typeof part === "bigint" ? part.toString() : part;
+  };
   return JSON.stringify(value, replacer, indent);
 }
 

@@ -1,6 +1,7 @@
 import { type Client, NodeExistsError } from "@quorate/core";
 import { validatePath } from "@quorate/core/recipe";
 import { parseAclEntry } from "./acl-text.ts";
+import { continueNumbering } from "./continue-numbering.ts";
 import { CommandError, ExitStatus } from "./exit-status.ts";
 import { dataOf, type ExportedNode, type ExportedTree } from "./exported-tree.ts";
 import { safeLine } from "./safe-text.ts";
@@ -16,6 +17,8 @@ export interface PutOptions {
   readonly skip?: true | undefined;
   readonly dryRun?: true | undefined;
   readonly signal: AbortSignal;
+  /** Receives each difference from the original tree that the user has to know about. */
+  readonly warn: (message: string) => void;
 }
 
 /**
@@ -38,18 +41,21 @@ export async function putTree(
     changes.push({ done: path === "/" ? "unchanged" : await written(client, path, node, options), path });
   };
   for (const level of levelsOf(nodes)) await inBatches(level, put);
+  const created = changes.filter(({ done }) => done === "created").map(({ path }) => path);
+  await continueNumbering(client, created, options);
   return changes;
 }
 
 /** Znodes of one depth do not depend on each other, only on those above them. */
 function levelsOf(nodes: readonly ExportedNode[]): ExportedNode[][] {
-  const levels: ExportedNode[][] = [];
+  const levels = new Map<number, ExportedNode[]>();
   for (const node of nodes) {
     const depth = node.path === "" ? 0 : node.path.split("/").length;
-    while (levels.length <= depth) levels.push([]);
-    levels[depth]?.push(node);
+    const level = levels.get(depth);
+    if (level === undefined) levels.set(depth, [node]);
+    else level.push(node);
   }
-  return levels;
+  return [...levels].sort(([a], [b]) => a - b).map(([, level]) => level);
 }
 
 async function written(

@@ -26,7 +26,9 @@ export function editConfig(): Command {
     const { client, out, signal } = run;
     givenText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
     await using watcher = await openConfig(client, path, options, { signal, standIn: "", isLenient: true });
-    const { value: before, version: ifVersion } = watcher.version;
+    // The znode may be recreated while the editor is open, so its version number alone is not enough.
+    const { version } = watcher;
+    const before = version.value;
     const file = await editedFile(before, options.format === "text" ? "txt" : options.format);
     try {
       // Editors use Ctrl-C for something else.
@@ -35,7 +37,7 @@ export function editConfig(): Command {
       if (text === before) out.result(versionJson(path, watcher.version), () => out.line("unchanged"));
       else {
         await assertParses(text, options.format);
-        const written = await watcher.set(text, { ifVersion, signal });
+        const written = await watcher.set(text, { version, signal });
         out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
       }
       await file.remove();

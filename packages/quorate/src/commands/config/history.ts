@@ -26,7 +26,7 @@ export function configHistory(): Command {
       time.toISOString(),
       safeLine(author ?? ""),
       rollbackOf === undefined ? "" : `as ${versions.find(({ mzxid }) => mzxid === rollbackOf)?.version ?? rollbackOf}`,
-      safeLine(value ?? "").slice(0, 60),
+      safeLine(value?.slice(0, 60) ?? "").slice(0, 60),
     ]);
     await out.table(["VERSION", "TIME", "AUTHOR", "ROLLBACK", "TEXT"], rows);
   });

@@ -26,7 +26,7 @@ export function rollbackConfig(): Command {
       const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
       // No reader would take a version that does not parse.
       if (wanted?.value !== undefined) await assertParses(wanted.value, options.format);
-      const written = await watcher.rollback(version, { signal });
+      const written = await watcher.rollback(wanted ?? version, { signal });
       const text = `${safeLine(path)} now has version ${written.version}, with the text of ${version}`;
       out.result(versionJson(path, written), () => out.line(text));
     },

@@ -42,7 +42,7 @@ export function setConfig(): Command {
       const text = givenText(Buffer.from(data ?? ""), "the text");
       await assertParses(text, options.format);
       await using watcher = await openConfig(client, path, options, { signal, standIn: text, isLenient: true });
-      const written = await watcher.set(text, { signal, ...(version === undefined ? {} : { ifVersion: version }) });
+      const written = await watcher.set(text, { signal, version });
       out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
     },
   );

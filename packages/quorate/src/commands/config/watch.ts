@@ -1,3 +1,4 @@
+import { LimitError } from "@quorate/core/recipe";
 import type { Command } from "commander";
 import { addConfigOptions, type ConfigOptions, openConfig } from "../../configuration/open.ts";
 import { versionJson } from "../../configuration/show.ts";
@@ -27,21 +28,22 @@ export function watchConfig(): Command {
     await using watcher = await out.endless(openConfig(client, path, options, { signal, isLenient: true }));
     await out.endless(async () => {
       for await (const version of watcher.watch({ signal })) {
-        if (!(await doesParse(version.value, options.format))) {
-          out.warn(`version ${version.version} of ${safeLine(path)} does not parse: not taken`);
+        const problem = await problemWith(version.value, options.format);
+        if (problem !== undefined) {
+          out.warn(`version ${version.version} of ${safeLine(path)} ${problem}: not taken`);
           continue;
         }
         const by = version.author === undefined ? "" : `, by ${safeLine(version.author)}`;
-        const text = `${out.colors.dim(timeOfDay())}  version ${version.version}${by}  ${safeLine(version.value).slice(0, 100)}`;
+        const text = `${out.colors.dim(timeOfDay())}  version ${version.version}${by}  ${safeLine(version.value.slice(0, 100)).slice(0, 100)}`;
         out.event(versionJson(path, version), text);
       }
     });
   });
 }
 
-function doesParse(text: string, format: TextFormat): Promise<boolean> {
+function problemWith(text: string, format: TextFormat): Promise<string | undefined> {
   return assertParses(text, format).then(
-    () => true,
-    () => false,
+    () => undefined,
+    ({ cause }: Error) => (cause instanceof LimitError ? cause.message : "does not parse"),
   );
 }
