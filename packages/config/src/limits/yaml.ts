@@ -53,7 +53,7 @@ export function assertExpandable(yaml: Yaml, document: Document.Parsed): void {
       const target = anchors.get(node.source);
       isCircular ||= target !== undefined && target.bytes === undefined;
       // The library searches all earlier anchors and aliases for each alias, so this bounds the time too.
-      size.add((target?.bytes ?? sizes.object) + references++ / 8);
+      size.add((target?.bytes ?? sizes.object) + 2 * references++);
       return size.bytes - before;
     }
     const anchor: { bytes?: number } = {};
