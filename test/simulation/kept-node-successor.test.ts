@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { connect } from "@quorate/core";
 import { EphemeralNode, Group } from "@quorate/liveness";
 import { type Registration, ServiceRegistry } from "@quorate/registry";
-import { type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
+import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
 
 const path = "/services/orders/one";
@@ -16,6 +16,7 @@ interface Instance {
 
 interface Scene {
   readonly world: World;
+  readonly zookeeper: SimulatedEnsemble;
   readonly operator: Client;
   connect(): Promise<Client>;
   /** The entry on the server. */
@@ -25,15 +26,15 @@ interface Scene {
 function scenario(title: string, play: (scene: Scene) => Promise<void>): void {
   it(title, () =>
     simulate({ runs: 2 }, async (world) => {
-      const { connectString } = world.ensemble({ members: 1 });
-      const open = (): Promise<Client> => connect(connectString, { sessionTimeoutMs: 5_000 });
+      const zookeeper = world.ensemble({ members: 1 });
+      const open = (): Promise<Client> => connect(zookeeper.connectString, { sessionTimeoutMs: 5_000 });
       await using operator = await open();
       const entry: Scene["entry"] = async () => {
         await world.run("2s");
         if ((await operator.exists(path)) === undefined) return undefined;
         return JSON.parse(Buffer.from((await operator.get(path)).data ?? []).toString());
       };
-      await play({ world, operator, connect: open, entry });
+      await play({ world, zookeeper, operator, connect: open, entry });
     }),
   );
 }
@@ -120,6 +121,17 @@ describe.each(["DYNAMIC", "STATIC", "PERMANENT"] as const)("of two %s registrati
       await scene.world.run("2s");
     }
     expect(await scene.entry()).toMatchObject({ port: 2 });
+  });
+
+  scenario("the later one rewrites its entry after a restore that its session survives", async (scene) => {
+    await start(scene, 1);
+    const { registration } = await start(scene, 2);
+    await scene.world.run("1s");
+    const backup = scene.zookeeper.snapshot();
+    await registration.update({ port: 3 });
+    scene.zookeeper.restore(backup);
+    await scene.world.run("3s");
+    expect(await scene.entry()).toMatchObject({ port: 3 });
   });
 
   scenario("the later one still owns the entry after an operator edits it", async (scene) => {

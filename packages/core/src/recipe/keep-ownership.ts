@@ -76,7 +76,12 @@ export class Ownership {
 
   /** Whether this is the znode of the last write, and no other process has taken it over. */
   isIntact(stat: Stat): boolean {
-    return this.#written !== undefined && this.#isUnchanged(this.#written, stat);
+    return this.#written !== undefined && this.#isUnchanged(this.#written, stat) && !this.#precedesClaim(stat);
+  }
+
+  /** Whether a restore from a backup has undone the last write. */
+  isRolledBack({ czxid, mzxid }: Stat): boolean {
+    return czxid === this.#written?.czxid && mzxid < this.#written.mzxid;
   }
 
   /** Like `isIntact()`, but also recognizes a write whose response was lost. */
@@ -102,10 +107,14 @@ export class Ownership {
     }
     if (await this.isOwn(session, stat)) return "self";
     const isEarlier =
-      (this.#predecessor !== undefined && this.#isUnchanged(this.#predecessor, stat)) ||
-      // A restore from a backup brought an older znode back.
-      (this.#written !== undefined && stat.czxid < this.#written.czxid);
+      (this.#predecessor !== undefined && this.#isUnchanged(this.#predecessor, stat)) || this.#precedesClaim(stat);
     return isEarlier ? "predecessor" : "other";
+  }
+
+  /** Whether a restore from a backup has undone this keeper's creation or takeover of the znode. */
+  #precedesClaim({ czxid, pzxid }: Stat): boolean {
+    const written = this.#written;
+    return written !== undefined && (czxid < written.czxid || (czxid === written.czxid && pzxid < written.pzxid));
   }
 
   #isUnchanged(known: Stat, stat: Stat): boolean {

@@ -15,7 +15,7 @@ import {
   ServerError,
 } from "../errors/server-errors.ts";
 import { nodeName, parentPath } from "../path.ts";
-import type { Session } from "../session/session.ts";
+import { coreOf, type Session } from "../session/session.ts";
 import { watchOnce } from "./deletion-watch.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
 import { isFinalRefusal, overLoss } from "./in-session.ts";
@@ -118,6 +118,8 @@ export class Keeper {
   async #liveIn(session: Session): Promise<void> {
     const ring = (): void => this.#bell.ring();
     const unfollow = onAbort(session.signal, ring);
+    // A session can outlive a restore from a backup, and no watch reports data that went back.
+    const stopChecking = coreOf(session).onSuspended(() => void session.whenConnected().then(ring, () => {}));
     this.#ownership.enter(session);
     if (this.#node !== undefined && this.#node.session !== session) {
       // Other kinds of znodes outlive the session, and may have to be withdrawn in this one.
@@ -145,6 +147,7 @@ export class Keeper {
       }
     } finally {
       unfollow();
+      stopChecking();
       clearTimeout(this.#touchTimer);
     }
   }
@@ -228,7 +231,7 @@ export class Keeper {
       isStale || this.#isTouchDue
         ? await this.#write(node)
         : await this.#waitWhile(node.session, node.path, {
-            isSame: (stat) => this.#ownership.isIntact(stat),
+            isSame: (stat) => this.#inspect(stat),
             isOwn: true,
           });
     if (isThere) return;
@@ -236,6 +239,15 @@ export class Keeper {
     this.#ownership.follow(undefined);
     this.#node = undefined;
     this.#enter({ kind: "absent", reason: "deleted" });
+  }
+
+  /** Whether this is still the keeper's znode. Schedules a write if its data went back. */
+  #inspect(stat: Stat): boolean {
+    if (this.#ownership.isRolledBack(stat)) {
+      this.#isTouchDue = true;
+      this.#bell.ring();
+    }
+    return this.#ownership.isIntact(stat);
   }
 
   /** Waits for the bell while the path holds this znode. @returns false if it does not */
