@@ -9,12 +9,14 @@ import {
   onAbort,
   onceAborted,
   overLoss,
+  unlessMissing,
+  unlessUnreadable,
   watchOnce,
 } from "@quorate/core/recipe";
 import { persistently } from "./persistently.ts";
 import { decodePlan, encodeMember, type Introduction } from "./plan.ts";
 import { keepPlanning, membersOf } from "./planner.ts";
-import { aborted, type Job, keepShard, toEnd } from "./shard.ts";
+import { aborted, type Job, keepShard, type LastingJob, toEnd } from "./shard.ts";
 
 /** The end of a membership after which the member does not join again. */
 export interface Ending {
@@ -29,7 +31,7 @@ export interface Ending {
  * @throws the session's end, or the server's refusal, if it could not join
  */
 export async function takePart(
-  job: Omit<Job, "onFailure">,
+  job: LastingJob,
   introduction: Introduction,
   session: Session,
   signal: AbortSignal | undefined,
@@ -52,20 +54,25 @@ class Membership {
   readonly #over = new AbortController();
   /** Rung when the plan may be out of date. */
   readonly #planning = new Bell();
+  /** The check of the membership that is about to be sent. */
+  #confirming: Promise<boolean> | undefined;
+  /** The last probe to which this member has responded. */
+  #probe: string | undefined;
 
-  constructor(job: Omit<Job, "onFailure">, introduction: Introduction, place: ListedPlace) {
+  constructor(job: LastingJob, introduction: Introduction, place: ListedPlace) {
     const { session, path, czxid: fencingToken } = place;
-    this.#job = { ...job, onFailure: (error) => this.#fail(error) };
+    this.#job = { ...job, onFailure: (error) => this.#fail(error), confirmMember: () => this.#confirm() };
     this.#introduction = introduction;
     this.#place = place;
     this.#lease = new NodeLease({
       session,
       path,
+      czxid: fencingToken,
       fencingToken,
       subject: `membership of shards ${job.path}`,
       onSuspended: "hold-until-deadline",
       logger: job.client.logger,
-      watch: new DeletionWatch(session, path, () => {}),
+      watch: new DeletionWatch(session, place, () => {}),
     });
   }
 
@@ -112,12 +119,36 @@ class Membership {
         const plan = decodePlan(await persistently(() => overLoss(read), attempts));
         // Without a plan, all shards stay in place until there is one.
         if (plan !== undefined && !over.aborted) this.#want(new Set(plan.shards.get(String(this.#place.czxid))));
+        const probe = plan?.probes?.get(String(this.#place.czxid));
+        if (probe !== undefined && probe !== this.#probe) {
+          await persistently(() => this.#announce(), { ...attempts, aim: `respond to the planner of ${path}` });
+          this.#probe = probe;
+        }
         this.#planning.ring();
       }
     } finally {
       stopLooking();
       cancel();
     }
+  }
+
+  /** Writes the member's znode, with `leaving` once the membership is ending. */
+  async #announce(): Promise<void> {
+    const { session, path } = this.#place;
+    const data = (): string => encodeMember({ ...this.#introduction, isLeaving: this.#over.signal.aborted });
+    await unlessMissing(overLoss(() => session.set(path, data())));
+  }
+
+  /** Shards that are acquired together share one request. */
+  #confirm(): Promise<boolean> {
+    const { session, path } = this.#place;
+    this.#confirming ??= Promise.resolve().then(async () => {
+      this.#confirming = undefined;
+      const isMember = (await unlessUnreadable(overLoss(() => session.exists(path)))) !== undefined;
+      if (!isMember) this.#over.abort();
+      return isMember;
+    });
+    return this.#confirming;
   }
 
   #want(ids: ReadonlySet<number>): void {
@@ -142,14 +173,12 @@ class Membership {
 
   /** Announces the end before it leaves, so that the next member of each shard is waiting already. */
   async #leave(): Promise<void> {
-    const { session, path } = this.#place;
     this.#wanted = new Set();
     const runs = [...this.#runs.values()];
     for (const { stop } of runs) stop.abort(toEnd(this.#job.path, "this member leaves"));
     if (runs.length > 0 && !this.#lease.signal.aborted) {
-      const farewell = encodeMember({ ...this.#introduction, isLeaving: true });
       // If this write fails, the others learn of the end a little later, when the znode goes.
-      await overLoss(() => session.set(path, farewell)).catch(() => {});
+      await this.#announce().catch(() => {});
     }
     await Promise.all(runs.map(({ ended }) => ended));
   }

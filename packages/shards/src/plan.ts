@@ -1,3 +1,5 @@
+import { parseJson } from "@quorate/core/recipe";
+
 /** A member as the plan needs it. */
 export interface Member {
   /** The czxid of its znode, which is new each time it joins. */
@@ -14,6 +16,8 @@ export interface Plan {
   readonly count: number;
   /** The shards by the members' keys. */
   readonly shards: ReadonlyMap<string, readonly number[]>;
+  /** The members that must show that they are alive, by their keys. A member writes its znode once for each new value. */
+  readonly probes?: ReadonlyMap<string, string> | undefined;
 }
 
 /**
@@ -26,8 +30,8 @@ export interface Plan {
  * @param members the oldest member first
  */
 export function nextPlan(before: Plan | undefined, members: readonly Member[]): Plan {
-  const isInUse = members.some(({ count }) => count === before?.count);
-  const count = (isInUse ? before?.count : members[0]?.count) ?? 0;
+  const count = countOf(before?.count, members);
+  const isInUse = count === before?.count;
   const staying = members.filter((member) => member.count === count && !member.isLeaving);
   const had = (member: Member): readonly number[] => (isInUse && before?.shards.get(member.key)) || [];
   const sizes = sizesOf(count, staying, (member) => had(member).length);
@@ -43,6 +47,11 @@ export function nextPlan(before: Plan | undefined, members: readonly Member[]): 
     return [member.key, [...own, ...left.splice(0, (sizes[index] as number) - own.length)].sort((a, b) => a - b)];
   });
   return { count, shards: new Map(shards) };
+}
+
+/** The previous count as long as a member has it, else that of the oldest member. */
+export function countOf(previous: number | undefined, members: readonly Member[]): number {
+  return (members.find(({ count }) => count === previous) ?? members[0])?.count ?? 0;
 }
 
 /** The number of shards for each member. The remainder from rounding goes first to members that would have to give a shard away without it. */
@@ -62,35 +71,46 @@ function sizesOf(count: number, members: readonly Member[], sizeBefore: (member:
   return sizes;
 }
 
-export function encodePlan({ count, shards }: Plan): string {
-  return JSON.stringify({ count, shards: Object.fromEntries(shards) });
+export function encodePlan({ count, shards, probes = new Map() }: Plan): string {
+  const asked = probes.size > 0 && { probes: Object.fromEntries(probes) };
+  return JSON.stringify({ count, shards: Object.fromEntries(shards), ...asked });
 }
 
 /** @returns undefined if the data is no plan */
 export function decodePlan(data: Uint8Array | null): Plan | undefined {
-  const { count, shards } = parsed(data);
+  const { count, shards, probes } = parsed(data);
   if (!isCount(count) || typeof shards !== "object" || shards === null) return undefined;
   const entries = Object.entries(shards as Record<string, unknown>);
   const isPlan = entries.every(
     ([, own]) => Array.isArray(own) && own.every((shard) => Number.isInteger(shard) && shard >= 0 && shard < count),
   );
-  return isPlan ? { count, shards: new Map(entries as [string, number[]][]) } : undefined;
+  if (!isPlan) return undefined;
+  const asked = Object.entries(typeof probes === "object" ? (probes ?? {}) : {}).filter(
+    (probe): probe is [string, string] => typeof probe[1] === "string",
+  );
+  return {
+    count,
+    shards: new Map(entries as [string, number[]][]),
+    ...(asked.length > 0 && { probes: new Map(asked) }),
+  };
 }
 
 /** The data of a member's znode, which introduces it to the others. */
 export interface Introduction extends Omit<Member, "key"> {
   readonly id: string;
+  /** The host name, if the id is the default one. Such a member responds to probes. */
+  readonly host?: string | undefined;
 }
 
-export function encodeMember({ id, count, weight, isLeaving }: Introduction): string {
-  return JSON.stringify({ id, count, weight, ...(isLeaving && { leaving: true }) });
+export function encodeMember({ id, host, count, weight, isLeaving }: Introduction): string {
+  return JSON.stringify({ id, host, count, weight, ...(isLeaving && { leaving: true }) });
 }
 
 /** @returns undefined if the data is no member */
 export function decodeMember(data: Uint8Array | null): Introduction | undefined {
-  const { id, count, weight, leaving } = parsed(data);
+  const { id, host, count, weight, leaving } = parsed(data);
   if (typeof id !== "string" || !isCount(count) || !isWeight(weight)) return undefined;
-  return { id, count, weight, isLeaving: leaving === true };
+  return { id, count, weight, isLeaving: leaving === true, ...(typeof host === "string" && { host }) };
 }
 
 /** A larger count would make the plan too large for a znode. */
@@ -107,7 +127,7 @@ export function isWeight(weight: unknown): weight is number {
 
 function parsed(data: Uint8Array | null): Readonly<Record<string, unknown>> {
   try {
-    return (JSON.parse(Buffer.from(data ?? []).toString("utf8")) as Record<string, unknown> | null) ?? {};
+    return (parseJson(Buffer.from(data ?? []).toString("utf8")) as Record<string, unknown> | null) ?? {};
   } catch {
     return {};
   }

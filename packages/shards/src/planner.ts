@@ -1,17 +1,21 @@
-import type { ChildrenCache } from "@quorate/core";
+import type { ChildrenCache, Client } from "@quorate/core";
 import {
   type Bell,
+  DeletionWatch,
   inOrder,
   joinPath,
   onAbort,
   overLoss,
   type Place,
   pause,
+  shown,
   untilFirst,
   type WaitingLine,
 } from "@quorate/core/recipe";
+import { admit, type Candidate } from "./admission.ts";
+import { type Holder, readHolders } from "./holders.ts";
 import { persistently } from "./persistently.ts";
-import { decodeMember, decodePlan, encodePlan, type Member, nextPlan } from "./plan.ts";
+import { countOf, decodeMember, decodePlan, encodePlan, nextPlan, type Plan } from "./plan.ts";
 import type { Job } from "./shard.ts";
 
 /** The line of the members. The first of them plans, and the plan is the directory's data. */
@@ -27,8 +31,8 @@ const gatherMs = 100;
 const gatherMsPerMember = 2;
 
 /**
- * Waits until this member is the first in line, and from then on keeps the plan up to date. Safety does not depend on the plan: it says which
- * member tries to have a shard, and the shard's own line decides which one has it.
+ * Waits until this member is the first in line, and from then on keeps the plan up to date. The plan says which member tries to have
+ * a shard, and the shard's own line decides which one has it.
  *
  * @param bell rung when the plan may have changed
  * @throws the session's end, the signal's reason, a refusal that will not pass
@@ -56,27 +60,131 @@ export async function keepPlanning(
     bell.ring();
   });
   onAbort(signal, () => bell.ring());
-  for (; !signal.aborted; await bell.heard()) {
+  const planner = new Planner(client, path, place);
+  let watch: DeletionWatch | undefined;
+  const gather = async (): Promise<Candidate[]> => {
     await pause(gatherMs + gatherMsPerMember * members.size, signal);
     await members.settled();
     if (refusal !== undefined) throw refusal.error;
-    await persistently(() => plan(place, membersIn(members, line)), attempts);
+    return membersIn(members, line);
+  };
+  try {
+    for (; !signal.aborted; await bell.heard()) {
+      const blocker = await persistently(() => planner.plan(gather), attempts);
+      watch?.stop();
+      watch = blocker && new DeletionWatch(session, blocker.path, () => bell.ring());
+    }
+  } finally {
+    watch?.stop();
   }
 }
 
-/** Writes over the version that it read, so a late planner overwrites no newer plan. */
-async function plan({ session, line }: Place, members: readonly Member[]): Promise<void> {
-  const { data, stat } = await overLoss(() => session.get(line.directory));
-  const next = encodePlan(nextPlan(decodePlan(data), members));
-  if (next === Buffer.from(data ?? []).toString("utf8")) return;
-  await session.set(line.directory, next, { version: stat.version });
+/** The plan as it was read, and the version to write over. */
+interface Stored {
+  readonly plan: Plan | undefined;
+  readonly text: string;
+  readonly version: number;
+}
+
+class Planner {
+  readonly #client: Client;
+  readonly #path: string;
+  readonly #place: Place;
+  /** The keys of the members that a newer one with their id has replaced, and that were reported. */
+  #replaced: ReadonlySet<string> = new Set();
+  #isBlocked = false;
+
+  constructor(client: Client, path: string, place: Place) {
+    this.#client = client;
+    this.#path = path;
+    this.#place = place;
+  }
+
+  /** @returns a shard's znode that must go before there can be a new plan */
+  async plan(gather: () => Promise<Candidate[]>): Promise<Holder | undefined> {
+    let members = await gather();
+    let stored = await this.#read();
+    const count = await this.#countFor(stored.plan, members);
+    if (typeof count === "object" && !this.#isBlocked) {
+      this.#client.logger.warn(`shards ${this.#path}: waiting for shards that former members still hold`);
+    }
+    this.#isBlocked = typeof count === "object";
+    if (typeof count !== "number") {
+      // A member that the planner cannot read may still follow the plan.
+      if (stored.plan !== undefined) await this.#write(stored, { count: stored.plan.count, shards: new Map() });
+      return count;
+    }
+    const eligible = (): Candidate[] => members.filter((member) => member.count === count);
+    const shards = stored.plan?.count === count ? stored.plan.shards : new Map();
+    const { probes = new Map() } = admit(eligible(), stored.plan);
+    if ([...probes].some(([key, probe]) => stored.plan?.probes?.get(key) !== probe)) {
+      // Members that start together get their shards in one plan.
+      await this.#write(stored, { count, shards, probes });
+      members = await gather();
+      stored = await this.#read();
+    }
+    const admission = admit(eligible(), stored.plan);
+    this.#report(eligible(), admission.admitted);
+    await this.#write(stored, { ...nextPlan({ count, shards }, admission.admitted), count, probes: admission.probes });
+    return undefined;
+  }
+
+  /**
+   * The count of the next plan. A member whose znode was deleted still holds its shards while their callbacks end, so the members alone do not tell
+   * whether a count is in use.
+   *
+   * @returns a holder that may have another count, if there is one; undefined if no member can be read
+   */
+  async #countFor(before: Plan | undefined, members: readonly Candidate[]): Promise<number | Holder | undefined> {
+    if (members.length === 0) return undefined;
+    const count = countOf(before?.count, members);
+    if (count === before?.count) return count;
+    const holders = await readHolders(this.#place.session, this.#path, before?.count ?? count);
+    if (before !== undefined || holders.length === 0) return holders.at(-1) ?? count;
+    // The plan was lost. Holders that are still members tell its count.
+    const bySession = new Map(members.toReversed().map((member) => [member.session, member]));
+    const counts = holders.map(({ stat }) => {
+      const member = stat && bySession.get(stat.ephemeralOwner);
+      return stat !== undefined && member !== undefined && member.czxid < stat.czxid ? member.count : undefined;
+    });
+    return holders.findLast((_, index) => counts[index] === undefined || counts[index] !== counts[0]) ?? counts[0];
+  }
+
+  async #read(): Promise<Stored> {
+    const { session, line } = this.#place;
+    const { data, stat } = await overLoss(() => session.get(line.directory));
+    return { plan: decodePlan(data), text: Buffer.from(data ?? []).toString("utf8"), version: stat.version };
+  }
+
+  /** Writes over the version that was read, and only while the planner's znode exists: a recreated directory has the same versions again. */
+  async #write({ text, version }: Stored, plan: Plan): Promise<void> {
+    const { session, line, path } = this.#place;
+    const next = encodePlan(plan);
+    if (next === text) return;
+    if (session.capabilities.has("transactions")) {
+      await session.transaction().check(path).set(line.directory, next, { version }).commit();
+    } else await session.set(line.directory, next, { version });
+  }
+
+  #report(members: readonly Candidate[], admitted: readonly Candidate[]): void {
+    const counted = new Set(admitted);
+    const replaced = members.filter((member) => member.host === undefined && !member.isLeaving && !counted.has(member));
+    for (const { id } of replaced.filter(({ key }) => !this.#replaced.has(key))) {
+      this.#client.logger.warn(
+        `shards ${this.#path}: several members have the id ${shown(id)}; only the newest gets shards`,
+      );
+    }
+    this.#replaced = new Set(replaced.map(({ key }) => key));
+  }
 }
 
 /** The members, the oldest first. Leaves out znodes that may not be read, or that describe no member. */
-function membersIn(cache: ChildrenCache, { directory, marker }: WaitingLine): Member[] {
+function membersIn(cache: ChildrenCache, { directory, marker }: WaitingLine): Candidate[] {
   return inOrder(cache.children(), marker).flatMap(({ name }) => {
     const node = cache.get(joinPath(directory, name));
     const member = decodeMember(node?.data ?? null);
-    return node === undefined || member === undefined ? [] : [{ ...member, key: node.stat.czxid.toString() }];
+    if (node === undefined || member === undefined) return [];
+    const { czxid, mzxid, ephemeralOwner } = node.stat;
+    return [{ ...member, key: czxid.toString(), czxid, mzxid, session: ephemeralOwner }];
   });
 }

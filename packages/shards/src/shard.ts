@@ -33,7 +33,12 @@ export interface Job {
   readonly held: Set<HeldShard>;
   /** Called at once with an error that a body throws while it should go on. */
   readonly onFailure: (error: unknown) => void;
+  /** Asks the servers whether the member's znode still exists. If it does not, the membership ends. */
+  readonly confirmMember: () => Promise<boolean>;
 }
+
+/** The part of a job that outlasts a membership. */
+export type LastingJob = Omit<Job, "onFailure" | "confirmMember">;
 
 /** The line of members for a shard. The first in line has the shard. */
 export function lineOf(path: string, shard: number | string): WaitingLine {
@@ -66,8 +71,8 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
   const { client, path, onSuspended } = job;
   const subject = `shard ${id} of ${path}`;
   const logger = client.logger;
-  const contend = (): Promise<NodeLease | undefined> =>
-    firstInLine(session, lineOf(path, id), {
+  const contend = async (): Promise<NodeLease | undefined> => {
+    const lease = await firstInLine(session, lineOf(path, id), {
       data: job.id,
       subject,
       resource: { kind: "shard", path },
@@ -76,6 +81,15 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
       isLong: true,
       signal: stop,
     });
+    let isMember = false;
+    try {
+      // Before it changes the count, the planner waits for the shards of members that are gone. It cannot see one that is acquired after that.
+      isMember = lease !== undefined && (await job.confirmMember());
+    } finally {
+      if (!isMember) await lease?.[Symbol.asyncDispose]();
+    }
+    return isMember ? lease : undefined;
+  };
   try {
     return await persistently(contend, { client, session, signal: stop, aim: `line up for ${subject}` });
   } catch (error) {

@@ -25,7 +25,10 @@ export interface ShardsOptions {
    * with the old count has left.
    */
   readonly count: number;
-  /** The name of this member, for all to see. Default `<host name>:<process id>`. */
+  /**
+   * The name of this member, for all to see. Of the members with one id, only the newest gets shards. Default `<host name>:<process id>`; all
+   * living members with a default id get shards.
+   */
   readonly id?: string | undefined;
   /** The share of this member compared with others, a whole number from 1 to 1,000: twice the weight, twice the shards. Default 1. */
   readonly weight?: number | undefined;
@@ -155,7 +158,8 @@ export class Shards {
   async #run(body: (shard: Shard) => unknown, signal: AbortSignal | undefined): Promise<void> {
     const { path, id, count } = this;
     const client = this.#client;
-    const introduction: Introduction = { id, count, weight: this.#weight, isLeaving: false };
+    const host = /^(.*):\d+$/.exec(id)?.[1] === hostname() ? hostname() : undefined;
+    const introduction: Introduction = { id, host, count, weight: this.#weight, isLeaving: false };
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
     const job = { client, path, id, drainTimeoutMs, onSuspended, body, held };
     const aim = `join those that share the shards ${path}`;

@@ -1,0 +1,35 @@
+import type { Session, Stat } from "@quorate/core";
+import { inOrder, joinPath, overLoss, unlessMissing, unlessUnreadable } from "@quorate/core/recipe";
+import { lineOf } from "./shard.ts";
+
+/** The znode of a member that holds a shard, or waits for it. */
+export interface Holder {
+  readonly path: string;
+  /** Undefined if the znode may not be read. */
+  readonly stat: Stat | undefined;
+}
+
+/**
+ * Lists the znodes in the wait queues of all shards.
+ *
+ * @param count the number of shards to check if `path` may not be listed
+ */
+export async function readHolders(session: Session, path: string, count: number): Promise<Holder[]> {
+  const list = (directory: string): Promise<string[] | undefined> =>
+    unlessMissing(overLoss(() => session.children(directory)));
+  const names = await unlessUnreadable(list(path));
+  const shards =
+    names === "unreadable"
+      ? Array.from({ length: count }, (_, shard) => String(shard))
+      : (names ?? []).filter((name) => /^\d+$/.test(name));
+  const readShard = async (shard: string): Promise<Holder[]> => {
+    const { directory, marker } = lineOf(path, shard);
+    const paths = inOrder((await list(directory)) ?? [], marker).map(({ name }) => joinPath(directory, name));
+    const stats = await Promise.all(paths.map((holder) => unlessUnreadable(overLoss(() => session.exists(holder)))));
+    return paths.flatMap((holder, index) => {
+      const stat = stats[index];
+      return stat === undefined ? [] : [{ path: holder, stat: stat === "unreadable" ? undefined : stat }];
+    });
+  };
+  return (await Promise.all(shards.map(readShard))).flat();
+}
