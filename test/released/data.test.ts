@@ -6,27 +6,30 @@ import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect, openAcl } from "@quorate/core";
 import { Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
+import { Schedule } from "@quorate/schedule";
+import { Shards } from "@quorate/shards";
 import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer, type TreeSnapshot } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
 
-/** What the first release has stored, by `write.ts`: every later one opens it, and goes on with it. */
-const data = join(import.meta.dirname, "data");
+/** What the releases have stored, by `write.ts`: every later release opens it and continues with it. */
+const formats = { 1: join(import.meta.dirname, "data"), 2: join(import.meta.dirname, "data/format-2") };
 let server: EmbeddedServer;
 let client: Client;
 
-beforeEach(async () => {
+async function open(data: string): Promise<void> {
   server = await EmbeddedServer.start();
-  server.load(storedZnodes());
+  server.load(storedZnodes(data));
   client = await connect(server.connectString);
-});
+}
 
 afterEach(async () => {
   await client.close();
   await server.stop();
 });
 
-function storedZnodes(): TreeSnapshot {
+function storedZnodes(data: string): TreeSnapshot {
   const [first = "", ...rest] = readFileSync(join(data, "znodes.jsonl"), "utf8").trimEnd().split("\n");
   const { zxid } = JSON.parse(first) as Pick<TreeSnapshot, "zxid">;
   const znodes = rest.map((line) => {
@@ -38,107 +41,139 @@ function storedZnodes(): TreeSnapshot {
   return { zxid, znodes };
 }
 
-test("a queue: ready, given back, due, delayed and failed items", async () => {
-  const jobs = new Queue<string>(client, "/queues/jobs", { maxAttempts: 3 });
-  const [failed] = await jobs.failed.list();
-  expect(failed).toMatchObject({ value: "poison", attempts: 1 });
-  await jobs.failed.putBack(failed?.id ?? "");
+describe.for(Object.entries(formats))("format %s", ([, data]) => {
+  beforeEach(() => open(data));
 
-  const attempts = new Map<string, number>();
-  for await (const item of jobs.consume()) {
-    attempts.set(item.value, item.attempts);
-    await item.ack();
-    if (attempts.size === 5) break;
-  }
-  expect(Object.fromEntries(attempts)).toEqual({ due: 1, first: 1, poison: 1, second: 1, urgent: 2 });
-  expect(await jobs.stats()).toEqual({ ready: 0, delayed: 1, claimed: 0, failed: 0 });
-});
+  test("a queue: ready, given back, due, delayed and failed items", async () => {
+    const jobs = new Queue<string>(client, "/queues/jobs", { maxAttempts: 3 });
+    const [failed] = await jobs.failed.list();
+    expect(failed).toMatchObject({ value: "poison", attempts: 1 });
+    await jobs.failed.putBack(failed?.id ?? "");
 
-test("counters of every layout, and a shared value", async () => {
-  expect(await new AtomicCounter(client, "/counters/int64").increment()).toMatchObject({ after: 42n });
-  expect(await new AtomicCounter(client, "/counters/int32", { layout: "int32" }).add(8)).toMatchObject({ after: 1n });
-  expect(await new AtomicCounter(client, "/counters/text", { layout: "text" }).add(8)).toMatchObject({ after: 20n });
-  const routing = new SharedValue<{ zone: string }>(client, "/shared/routing");
-  expect(await routing.get()).toMatchObject({ value: { zone: "ü" }, version: 0 });
-  await routing.set({ zone: "b" }, { version: 0 });
-});
-
-test("a configuration with its history", async () => {
-  await using config = await ConfigWatcher.open(client, "/config/app", { history: 5 });
-  expect(config.value).toEqual({ poolSize: 4 });
-  const history = await config.history();
-  expect(history.map(({ version, author, value }) => [version, author, value])).toEqual([
-    [2, "deploy", { poolSize: 4 }],
-    [1, "deploy", { poolSize: 4, name: "ü" }],
-    [0, "deploy", { poolSize: 4 }],
-  ]);
-  await config.rollback(1);
-  expect(config.value).toEqual({ poolSize: 4, name: "ü" });
-  expect(await config.history()).toHaveLength(4);
-});
-
-test("snapshot files of configurations, while no server can be reached", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
-  try {
-    const [snapshotFile, treeFile] = [join(directory, "config.snapshot"), join(directory, "tree.snapshot")];
-    await copyFile(join(data, "config.snapshot"), snapshotFile);
-    await copyFile(join(data, "tree.snapshot"), treeFile);
-    await using away = await EmbeddedServer.start();
-    away.freeze();
-    await using cutOff = await connect(away.connectString, { waitForSession: false });
-    const soon = { snapshotAfterMs: 10 };
-    await using config = await ConfigWatcher.open(cutOff, "/config/app", { ...soon, snapshotFile });
-    expect(config.version).toMatchObject({ value: { poolSize: 4 }, stale: true, source: "snapshot" });
-    await using tree = await ConfigTree.open(cutOff, "/config/tree", { ...soon, snapshotFile: treeFile });
-    expect(tree.version).toMatchObject({ value: { db: { host: "db1" }, limits: { orders: 3 } }, stale: true });
-  } finally {
-    await rm(directory, { recursive: true });
-  }
-});
-
-test("the shared limit of a semaphore", async () => {
-  const semaphore = new Semaphore(client, "/limits/exports", { limit: { path: "/limits/size" } });
-  await using both = await semaphore.acquire({ permits: 2 });
-  both.assertHeld();
-  expect(await semaphore.tryAcquire()).toBeUndefined();
-});
-
-test("a barrier, a latch and a double barrier between two rounds", async () => {
-  const barrier = new Barrier(client, "/barriers/migration");
-  expect(await barrier.isSet()).toBe(true);
-  await barrier.remove();
-  await barrier.wait();
-
-  const latch = new CountDownLatch(client, "/latches/shards", { count: 3 });
-  expect(await latch.countDown({ id: "one" })).toMatchObject({ count: 1 });
-  expect(await latch.countDown({ id: "three" })).toMatchObject({ count: 0 });
-  await latch.wait();
-
-  const members = ["a", "b"].map((id) => new DoubleBarrier(client, "/barriers/rounds", { members: 2, id }));
-  await Promise.all(members.map((member) => member.enter()));
-  const rounds = await Promise.all(members.map((member) => member.leave()));
-  expect(rounds).toEqual([
-    { members: 2, lost: [], unknown: [] },
-    { members: 2, lost: [], unknown: [] },
-  ]);
-});
-
-test("registered instances of every type, with payloads of every kind", async () => {
-  const registry = new ServiceRegistry(client);
-  await using orders = await registry.discover("orders");
-  expect(orders.invalid).toEqual([]);
-  expect(Object.fromEntries(orders.instances.map(({ id, payload }) => [id, payload]))).toEqual({
-    dynamic: { zone: "a" },
-    dynamic_sequential: { zone: "a" },
-    permanent: { zone: "a" },
-    static: { zone: "a" },
+    const attempts = new Map<string, number>();
+    for await (const item of jobs.consume()) {
+      attempts.set(item.value, item.attempts);
+      await item.ack();
+      if (attempts.size === 5) break;
+    }
+    expect(Object.fromEntries(attempts)).toEqual({ due: 1, first: 1, poison: 1, second: 1, urgent: 2 });
+    expect(await jobs.stats()).toEqual({ ready: 0, delayed: 1, claimed: 0, failed: 0 });
   });
-  await using odd = await registry.discover("odd");
-  const byId = new Map(odd.instances.map((instance) => [instance.id, instance]));
-  expect(byId.get("bare")).toMatchObject({ port: undefined, payload: undefined, enabled: true });
-  expect(byId.get("list")?.payload).toEqual([1, 2]);
-  expect(byId.get("text")?.payload).toBe("blue");
-  const drained = byId.get("drained");
-  expect(drained).toMatchObject({ enabled: false, sslPort: 443 });
-  expect(drained && String(odd.resolve(drained, { scheme: "https" }))).toBe("https://10.0.0.2/api");
+
+  test("counters of every layout, and a shared value", async () => {
+    expect(await new AtomicCounter(client, "/counters/int64").increment()).toMatchObject({ after: 42n });
+    expect(await new AtomicCounter(client, "/counters/int32", { layout: "int32" }).add(8)).toMatchObject({ after: 1n });
+    expect(await new AtomicCounter(client, "/counters/text", { layout: "text" }).add(8)).toMatchObject({ after: 20n });
+    const routing = new SharedValue<{ zone: string }>(client, "/shared/routing");
+    expect(await routing.get()).toMatchObject({ value: { zone: "ü" }, version: 0 });
+    await routing.set({ zone: "b" }, { version: 0 });
+  });
+
+  test("a configuration with its history", async () => {
+    await using config = await ConfigWatcher.open(client, "/config/app", { history: 5 });
+    expect(config.value).toEqual({ poolSize: 4 });
+    const history = await config.history();
+    expect(history.map(({ version, author, value }) => [version, author, value])).toEqual([
+      [2, "deploy", { poolSize: 4 }],
+      [1, "deploy", { poolSize: 4, name: "ü" }],
+      [0, "deploy", { poolSize: 4 }],
+    ]);
+    await config.rollback(1);
+    expect(config.value).toEqual({ poolSize: 4, name: "ü" });
+    expect(await config.history()).toHaveLength(4);
+  });
+
+  test("snapshot files of configurations, while no server can be reached", async () => {
+    const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
+    try {
+      const [snapshotFile, treeFile] = [join(directory, "config.snapshot"), join(directory, "tree.snapshot")];
+      await copyFile(join(data, "config.snapshot"), snapshotFile);
+      await copyFile(join(data, "tree.snapshot"), treeFile);
+      await using away = await EmbeddedServer.start();
+      away.freeze();
+      await using cutOff = await connect(away.connectString, { waitForSession: false });
+      const soon = { snapshotAfterMs: 10 };
+      await using config = await ConfigWatcher.open(cutOff, "/config/app", { ...soon, snapshotFile });
+      expect(config.version).toMatchObject({ value: { poolSize: 4 }, stale: true, source: "snapshot" });
+      await using tree = await ConfigTree.open(cutOff, "/config/tree", { ...soon, snapshotFile: treeFile });
+      expect(tree.version).toMatchObject({ value: { db: { host: "db1" }, limits: { orders: 3 } }, stale: true });
+    } finally {
+      await rm(directory, { recursive: true });
+    }
+  });
+
+  test("the shared limit of a semaphore", async () => {
+    const semaphore = new Semaphore(client, "/limits/exports", { limit: { path: "/limits/size" } });
+    await using both = await semaphore.acquire({ permits: 2 });
+    both.assertHeld();
+    expect(await semaphore.tryAcquire()).toBeUndefined();
+  });
+
+  test("a barrier, a latch and a double barrier between two rounds", async () => {
+    const barrier = new Barrier(client, "/barriers/migration");
+    expect(await barrier.isSet()).toBe(true);
+    await barrier.remove();
+    await barrier.wait();
+
+    const latch = new CountDownLatch(client, "/latches/shards", { count: 3 });
+    expect(await latch.countDown({ id: "one" })).toMatchObject({ count: 1 });
+    expect(await latch.countDown({ id: "three" })).toMatchObject({ count: 0 });
+    await latch.wait();
+
+    const members = ["a", "b"].map((id) => new DoubleBarrier(client, "/barriers/rounds", { members: 2, id }));
+    await Promise.all(members.map((member) => member.enter()));
+    const rounds = await Promise.all(members.map((member) => member.leave()));
+    expect(rounds).toEqual([
+      { members: 2, lost: [], unknown: [] },
+      { members: 2, lost: [], unknown: [] },
+    ]);
+  });
+
+  test("registered instances of every type, with payloads of every kind", async () => {
+    const registry = new ServiceRegistry(client);
+    await using orders = await registry.discover("orders");
+    expect(orders.invalid).toEqual([]);
+    expect(Object.fromEntries(orders.instances.map(({ id, payload }) => [id, payload]))).toEqual({
+      dynamic: { zone: "a" },
+      dynamic_sequential: { zone: "a" },
+      permanent: { zone: "a" },
+      static: { zone: "a" },
+    });
+    await using odd = await registry.discover("odd");
+    const byId = new Map(odd.instances.map((instance) => [instance.id, instance]));
+    expect(byId.get("bare")).toMatchObject({ port: undefined, payload: undefined, enabled: true });
+    expect(byId.get("list")?.payload).toEqual([1, 2]);
+    expect(byId.get("text")?.payload).toBe("blue");
+    const drained = byId.get("drained");
+    expect(drained).toMatchObject({ enabled: false, sslPort: 443 });
+    expect(drained && String(odd.resolve(drained, { scheme: "https" }))).toBe("https://10.0.0.2/api");
+  });
+});
+
+describe("format 2", () => {
+  beforeEach(() => open(formats[2]));
+
+  test("a schedule keeps its history and continues after the last stored run", async () => {
+    const schedule = new Schedule(client, "/schedules/report", { every: "1s", id: "new" });
+    const stored = await schedule.history();
+    expect(stored.map(({ by, outcome }) => `${by} ${outcome}`)).toEqual(["old done", "old failed", "old done"]);
+    const stop = new AbortController();
+    await schedule.run(() => stop.abort(), { signal: stop.signal });
+    const history = await schedule.history();
+    expect(history).toEqual(expect.arrayContaining(stored));
+    expect(history.filter(({ by }) => by === "new")).toMatchObject([{ outcome: "done" }]);
+  });
+
+  test("a member takes over the shards of a stored plan when the old member's znodes are gone", async () => {
+    const shards = new Shards(client, "/shards/orders", { count: 4, id: "new" });
+    expect((await shards.owners()).map(({ id }) => id)).toEqual(["old", "old", "old", "old"]);
+    const stop = new AbortController();
+    const running = shards.run(() => {}, { signal: stop.signal });
+    for (const { path } of storedZnodes(formats[2]).znodes) {
+      if (/^\/shards\/orders\/\w+\/_c_/.test(path)) await client.delete(path);
+    }
+    await eventually(() => shards.owned.length === 4);
+    stop.abort();
+    await running;
+  });
 });

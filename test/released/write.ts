@@ -10,14 +10,17 @@ import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { connect } from "@quorate/core";
 import { Semaphore } from "@quorate/lock";
 import { ServiceRegistry, type ServiceType } from "@quorate/registry";
+import { Schedule } from "@quorate/schedule";
+import { Shards } from "@quorate/shards";
 import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 
-const directory = argv[2] ?? "test/released/data";
+const directory = argv[2] ?? "test/released/data/format-2";
 await mkdir(directory, { recursive: true });
 
-// The servers' clock stands years back: no machine that opens the data is behind it.
+// The clocks are set years back, so that the stored times are in the past on every machine.
 Object.defineProperty(performance, "timeOrigin", { value: Date.UTC(2025, 0, 6) });
+Date.now = () => Math.floor(performance.timeOrigin + performance.now());
 
 await using server = await EmbeddedServer.start();
 await using client = await connect(server.connectString);
@@ -70,6 +73,18 @@ await registry.register({ ...odd, id: "bare" });
 await registry.register({ ...odd, id: "list", port: 80, payload: [1, 2] });
 await registry.register({ ...odd, id: "text", port: 80, payload: "blue" });
 await registry.register({ ...odd, id: "drained", sslPort: 443, enabled: false, uriSpec: "{scheme}://{address}/api" });
+
+// Schedules and shards exist from format 2 on.
+const stop = new AbortController();
+let runs = 0;
+const report = (): void => {
+  if (++runs === 2) throw new Error("the second run fails");
+  if (runs === 3) stop.abort();
+};
+await new Schedule(client, "/schedules/report", { every: "1s", id: "old" }).run(report, { signal: stop.signal });
+const shards = new Shards(client, "/shards/orders", { count: 4, id: "old" });
+shards.run(() => {}).catch(() => {});
+while (shards.owned.length < 4) await pause(10);
 
 const { zxid, znodes } = server.snapshot();
 const kept = znodes.filter(({ path }) => !path.startsWith("/zookeeper")).map(({ acl: _open, ...znode }) => znode);
