@@ -5,6 +5,7 @@ import {
   deletionOf,
   overLoss,
   throughSessions,
+  uninterrupted,
   unlessUnreadable,
   validatePath,
   within,
@@ -44,12 +45,24 @@ export class Barrier {
 
   /**
    * Lets all clients through. Idempotent; goes on over connection loss and lost sessions. It leaves parents to the servers, which remove empty
-   * containers.
+   * containers. A retry after a lost response does not remove a barrier that was set again in the meantime.
    *
    * @throws as `set()`
    */
   async remove(bounds: Bounds = {}): Promise<void> {
+    let czxid: bigint | undefined;
     await this.#write("remove", bounds, async (session, inner) => {
+      const [, stat] = await uninterrupted(session, () =>
+        Promise.all([
+          session.sync(this.path, { ...inner, quorum: true }),
+          unlessUnreadable(session.exists(this.path, inner)),
+        ]),
+      );
+      if (stat === undefined) return;
+      if (stat !== "unreadable") {
+        czxid ??= stat.czxid;
+        if (stat.czxid !== czxid) return;
+      }
       try {
         await session.delete(this.path, inner);
       } catch (error) {
@@ -68,8 +81,8 @@ export class Barrier {
 
   /**
    * Resolves when the barrier is seen not to be set: at once if it is not set now, by the newest state that the servers know. Goes on over
-   * connection loss and lost sessions. Leaves no watch at the servers, however it ends. If the barrier is quickly set again, this may miss the
-   * gap and go on waiting.
+   * connection loss and lost sessions. Leaves no watch at the servers, however it ends. If the barrier is removed and set again while the client
+   * has no session, this keeps waiting.
    *
    * @throws TimeoutError, AbortedError by the bounds; ServerError; ClosedError
    */
@@ -86,7 +99,7 @@ export class Barrier {
     );
   }
 
-  /** Repeating the write is safe once the first attempt is over: changes by others in the meantime came before this was answered. */
+  /** Retries the write only when the previous attempt can no longer be applied. */
   async #write(op: string, bounds: Bounds, write: (session: Session, inner: Bounds) => Promise<void>): Promise<void> {
     await within(bounds, { op, path: this.path, options: boundNames }, (inner) =>
       throughSessions(this.#client, inner.signal, async (session) => {

@@ -7,8 +7,10 @@ import {
   InvalidArgumentError,
   NodeExistsError,
   NoNodeError,
+  type Stat,
   systemRandom,
   type WatchMode,
+  type Znode,
 } from "@quorate/core";
 import {
   type Bounds,
@@ -60,6 +62,12 @@ interface LatchState {
   /** Changes with every reset. */
   readonly version: number;
   readonly czxid: bigint;
+}
+
+/** The state of the latch when a reset was sent. */
+interface ResetAttempt {
+  readonly stat: Stat;
+  readonly children: readonly string[];
 }
 
 /**
@@ -144,7 +152,7 @@ export class CountDownLatch {
   async reset(bounds: Bounds = {}): Promise<void> {
     const subject = { op: "reset", path: this.path, options: boundNames };
     requireCapability(this.#client, "transactions", subject);
-    await within(bounds, subject, (inner) => inAnySession(() => this.#resetOnce(inner)));
+    await within(bounds, subject, (inner) => this.#reset(inner));
   }
 
   /** @returns whether it had been counted before */
@@ -168,11 +176,11 @@ export class CountDownLatch {
           return !(await this.#holds(child, token, lost, inner));
         } else if (isLoss(error)) {
           if (error.outcome === "unknown") lost ??= error;
+          // No version guards the first attempt.
+          if (lost === error) await outlast(client, session, inner.signal);
           const now = await inAnySession(() => this.#newestState(inner));
           // The first attempt may or may not have counted before the reset. A second one could count once too often.
           if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
-          // No version guards the first attempt.
-          if (lost === error) await outlast(client, session, inner.signal);
         } else throw error;
       }
     }
@@ -195,34 +203,51 @@ export class CountDownLatch {
     try {
       // A count-down that may not be read is not ours.
       const znode = await unlessUnreadable(inAnySession(() => this.#client.get(child, inner)));
-      return znode !== "unreadable" && Buffer.from(znode.data ?? []).toString() === token;
+      return znode !== "unreadable" && textIn(znode.data) === token;
     } catch (error) {
       // The latch was reset meanwhile.
       throw error instanceof NoNodeError ? lost : error;
     }
   }
 
-  async #resetOnce(inner: Bounds): Promise<void> {
+  async #reset(inner: Bounds): Promise<void> {
     const client = this.#client;
+    let lost: ResetAttempt | undefined;
     for (;;) {
-      await client.sync(this.path, { ...inner, quorum: true });
-      const { version } = (await this.#read(inner)).stat;
-      const children = await client.children(this.path, inner);
-      const transaction = client.transaction().set(this.path, String(this.#initial), { version });
-      for (const name of children) transaction.delete(joinPath(this.path, name));
+      let attempt: ResetAttempt | undefined;
       try {
+        await client.sync(this.path, { ...inner, quorum: true });
+        const latch = await this.#read(inner);
+        // A second reset would remove the count-downs that followed the first.
+        if (lost !== undefined && (await this.#isResetSince(lost, latch, inner))) return;
+        const children = await client.children(this.path, inner);
+        const { stat } = latch;
+        const transaction = client.transaction().set(this.path, String(this.#initial), { version: stat.version });
+        for (const name of children) transaction.delete(joinPath(this.path, name));
+        attempt = { stat, children };
         await transaction.commit(inner);
         return;
       } catch (error) {
-        if (!(error instanceof BadVersionError || error instanceof NoNodeError)) throw error;
+        if (isLoss(error)) lost ??= error.outcome === "unknown" ? attempt : undefined;
+        else if (!(error instanceof BadVersionError || error instanceof NoNodeError)) throw error;
       }
     }
+  }
+
+  /** Whether the attempt has had its effect: the latch was reset to this count, and no count-down from before the attempt is left. */
+  async #isResetSince({ stat, children }: ResetAttempt, now: Znode, inner: Bounds): Promise<boolean> {
+    const isUnchanged = now.stat.czxid === stat.czxid && now.stat.version === stat.version;
+    if (isUnchanged || textIn(now.data) !== String(this.#initial)) return false;
+    const found = await Promise.all(
+      children.map((name) => unlessUnreadable(this.#client.exists(joinPath(this.path, name), inner))),
+    );
+    return found.every((child) => child === undefined || (child !== "unreadable" && child.czxid > stat.pzxid));
   }
 
   /** @throws CountMismatchError */
   async #state(inner: Bounds): Promise<LatchState> {
     const { data, stat } = await this.#read(inner);
-    const text = data === null ? "" : Buffer.from(data).toString();
+    const text = textIn(data);
     if (text !== String(this.#initial)) {
       const found = /^\d{1,5}$/.test(text) ? `another count, ${text}` : "no count";
       const message = `the latch ${this.path} has ${found}, not ${this.#initial}`;
@@ -233,7 +258,7 @@ export class CountDownLatch {
   }
 
   /** The latch's znode, made if it is missing. */
-  async #read(inner: Bounds): ReturnType<Client["get"]> {
+  async #read(inner: Bounds): Promise<Znode> {
     const client = this.#client;
     for (;;) {
       try {
@@ -249,6 +274,10 @@ export class CountDownLatch {
       }
     }
   }
+}
+
+function textIn(data: Uint8Array | null): string {
+  return Buffer.from(data ?? []).toString();
 }
 
 /** Repeats a request that is safe to repeat, in the next session too. */

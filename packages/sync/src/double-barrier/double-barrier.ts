@@ -188,6 +188,7 @@ class Stay extends NodeLease implements BarrierStay {
     super({
       session,
       path,
+      czxid,
       fencingToken: czxid,
       subject: `place inside the double barrier ${path}`,
       onSuspended: "hold-until-deadline",

@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { type Acl, NodeExistsError, type Session, systemRandom } from "@quorate/core";
+import { type Acl, NodeExistsError, type Session, systemRandom, type Transaction } from "@quorate/core";
 import {
   Bell,
   DeletionWatch,
@@ -173,6 +173,8 @@ async function act(
   seen: Look,
   step: Exclude<EntryStep, { readonly kind: "evicted" | "wait" | "stand-aside" }>,
 ): Promise<Roster | undefined> {
+  // The member's own znode has a unique name, so it proves that the directory was not recreated.
+  const inSameRound = (): Transaction => session.transaction().check(path).check(barrier.path, seen.version);
   switch (step.kind) {
     case "passed":
       return step.roster;
@@ -186,6 +188,8 @@ async function act(
       // These checks prove that all counted members exist at this moment. Members that may not be read cannot be checked, so they may be lost from
       // the beginning.
       for (const member of found.readable) transaction.check(memberPath(barrier, member));
+      // Each `ready` starts at version 0. The version of the directory tells the rounds apart, even if an operator deleted the last `ready`.
+      transaction.set(barrier.path, seen.data, { version: seen.version });
       const { roster } = found;
       return (await attempted(transaction.create(barrier.ready, encodeRoster(roster), { acl }))) ? roster : undefined;
     }
@@ -193,13 +197,12 @@ async function act(
       if (step.roster.size !== barrier.size) throw mismatch(barrier, step.roster);
       const roster = withMember(step.roster, name, barrier.id);
       const { version } = step;
-      const transaction = session.transaction().check(path).set(barrier.ready, encodeRoster(roster), { version });
+      const transaction = inSameRound().set(barrier.ready, encodeRoster(roster), { version });
       return (await attempted(transaction)) ? roster : undefined;
     }
     case "clear": {
       await attempted(
-        session
-          .transaction()
+        inSameRound()
           .delete(barrier.ready, { version: step.version })
           .set(barrier.path, encodeEndings(endingOf(step.roster), decodeEndings(seen.data)), { version: seen.version }),
       );
@@ -209,8 +212,7 @@ async function act(
       const { version } = step;
       if (!(await isUnderWay(barrier, session, seen.names, { name, czxid, ready: step.czxid }))) {
         await attempted(
-          session
-            .transaction()
+          inSameRound()
             .delete(barrier.ready, { version })
             .set(barrier.path, encodeEndings(nobody(), decodeEndings(seen.data)), { version: seen.version }),
         );
@@ -218,7 +220,7 @@ async function act(
       }
       const roster = (await rosterOf(barrier, session, seen.names))?.roster;
       if (roster === undefined) return undefined;
-      const transaction = session.transaction().check(path).set(barrier.ready, encodeRoster(roster), { version });
+      const transaction = inSameRound().set(barrier.ready, encodeRoster(roster), { version });
       return (await attempted(transaction)) ? roster : undefined;
     }
   }

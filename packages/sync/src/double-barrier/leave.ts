@@ -38,6 +38,8 @@ interface Leaver {
   readonly waits: boolean;
   /** Whether the member is still in the session in which it entered. */
   readonly isSameSession: boolean;
+  /** Whether it has sent a write to leave. */
+  readonly hasBegun: boolean;
 }
 
 /** Follows Curator's order: the lowest stays and waits for the highest, the others go and wait for the lowest. The last one removes `ready`. */
@@ -49,6 +51,7 @@ function nextLeaveStep({ ready, names, data }: Look, { name, waits, isSameSessio
     if (ending !== undefined) return Object.hasOwn(ending.lost, name) ? { kind: "lost" } : { kind: "over", ending };
     // A member of another client has removed `ready` early, or somebody removed it by hand.
     if (isStanding) return { kind: "go" };
+    if (!leaver.hasBegun) return { kind: "lost" };
     const [blocker] = names.filter((member) => isIn(leaver.roster, member));
     return blocker === undefined || !waits ? { kind: "over", ending: undefined } : { kind: "wait", blocker };
   }
@@ -79,6 +82,7 @@ export async function leave(
   let { roster } = entered;
   let attempts = 0;
   let hasLookedAgain = false;
+  let hasBegun = false;
   return throughSessions(barrier.client, signal, async (session) => {
     for (;;) {
       signal?.throwIfAborted();
@@ -86,7 +90,7 @@ export async function leave(
       const now = seen.ready && decodeRoster(seen.ready.data);
       if (now?.round === roster.round) roster = now;
       const isSameSession = session === entered.session;
-      const step = nextLeaveStep(seen, { name: entered.name, roster, waits, isSameSession });
+      const step = nextLeaveStep(seen, { name: entered.name, roster, waits, isSameSession, hasBegun });
       if (step.kind === "over") {
         // A look reads the recorded endings first. They may be from before the last member went, so this looks again.
         const isSure = step.ending !== undefined || hasLookedAgain || !waits;
@@ -95,6 +99,7 @@ export async function leave(
         continue;
       }
       if (step.kind === "lost") throw lost(barrier, entered);
+      hasBegun = true;
       if (await take(barrier, session, entered, { step, seen, signal })) continue;
       // Others leave at the same moment, but only one write at a time succeeds.
       await pause(systemRandom.float() * seen.names.length * Math.min(10, 2 ** ++attempts), signal);
@@ -128,7 +133,7 @@ async function take(
       await unlessMissing(overLoss(() => session.delete(path)));
       return true;
     case "say": {
-      const transaction = session.transaction();
+      const transaction = session.transaction().check(barrier.path, seen.version);
       if (step.stays) transaction.check(path);
       else transaction.delete(path);
       return attempted(transaction.set(barrier.ready, encodeRoster(step.roster), { version: step.version }));

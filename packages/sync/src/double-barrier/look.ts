@@ -16,7 +16,7 @@ export interface Rendezvous {
 
 /** The state at the servers. The members are from the same moment as `ready` or later, and `ready` is from the same moment as `version` or later. */
 export interface Look {
-  /** The version of the barrier's own znode, which each ended round changes. */
+  /** The version of the barrier's own znode, which changes when a round begins or ends. */
   readonly version: number;
   readonly data: Uint8Array | null;
   /** The zxid of the last time that a member, or `ready`, came or went; from the same moment as `version`. */
