@@ -3,6 +3,7 @@ import { type AddressInfo, createConnection, createServer, type Socket } from "n
 import { connect } from "@quorate/core";
 import { Barrier } from "@quorate/sync";
 import { expect, inject, onTestFinished, test } from "vitest";
+import { beforeNextDelete } from "../support/before-next-delete.ts";
 import { ownPath } from "../support/own-path.ts";
 
 /** A network in which requests can hang. Unlike a FaultProxy, it keeps the server's side open when the client hangs up. */
@@ -49,7 +50,10 @@ test("a late request of a barrier's remove() does not undo the set() after it", 
   const barrier = new Barrier(client, path);
   await barrier.set();
 
-  const deliver = network.hang(client.session.signal);
+  let deliver = (): Promise<unknown> => expect.fail("remove() sent no delete");
+  beforeNextDelete(client.session, () => {
+    deliver = network.hang(client.session.signal);
+  });
   await barrier.remove();
   await barrier.set();
   await deliver();

@@ -176,14 +176,21 @@ export class CountDownLatch {
           return !(await this.#holds(child, token, lost, inner));
         } else if (isLoss(error)) {
           if (error.outcome === "unknown") lost ??= error;
-          // No version guards the first attempt.
-          if (lost === error) await outlast(client, session, inner.signal);
-          const now = await inAnySession(() => this.#newestState(inner));
-          // The first attempt may or may not have counted before the reset. A second one could count once too often.
-          if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
+          await this.#assertSameLatch(before, lost, inner);
+          // No version guards the first attempt. A server has responded now, so it is known whether that attempt's session has ended.
+          if (lost === error) {
+            await outlast(client, session, inner.signal);
+            await this.#assertSameLatch(before, lost, inner);
+          }
         } else throw error;
       }
     }
+  }
+
+  /** After a reset or a deletion, the lost attempt may or may not have counted. A retry could count once too often. */
+  async #assertSameLatch(before: LatchState, lost: Error | undefined, inner: Bounds): Promise<void> {
+    const now = await inAnySession(() => this.#newestState(inner));
+    if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
   }
 
   /** The latch may have been reset since the last look. If the driver has transactions, this counts only in the latch as it was. */

@@ -3,6 +3,7 @@ import { Barrier, CountDownLatch } from "@quorate/sync";
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
+import { beforeNextDelete } from "../../support/before-next-delete.ts";
 
 const connected = (): Promise<Client> => connect("zk1:2181", { sessionTimeoutMs: 10_000 });
 
@@ -20,7 +21,10 @@ async function behindSilence(world: World, isSet: boolean) {
   const client = await connected();
   const barrier = new Barrier(client, "/barrier");
   if (isSet) await barrier.set();
-  holdBack(world, zookeeper, client);
+  const hold = (): void => holdBack(world, zookeeper, client);
+  // remove() reads first. Its write is the request that has to hang.
+  if (isSet) beforeNextDelete(client.session, hold);
+  else hold();
   return { client, barrier, stands: () => zookeeper.leader?.state.tree.get("/barrier") !== undefined };
 }
 
@@ -69,4 +73,20 @@ test("a late request of a count-down does not count again after a reset", () =>
     await latch.reset();
     await world.run("1m");
     expect(await latch.count()).toBe(1);
+  }));
+
+test("countDown() does not retry in a latch that was recreated while it waited for the old session to end", () =>
+  simulate({ runs: 1 }, async (world) => {
+    const zookeeper = world.ensemble();
+    const client = await connected();
+    const other = new CountDownLatch(await connect("zk3:2181"), "/latch", { count: 1 });
+    const latch = new CountDownLatch(client, "/latch", { count: 1 });
+    await latch.count();
+    const counting = latch.countDown();
+    await world.run(0);
+    holdBack(world, zookeeper, client);
+    world.at("15s", () => zookeeper.delete("/latch"));
+    world.at("16s", () => other.count());
+    await expect(counting).rejects.toMatchObject({ outcome: "unknown" });
+    expect(await other.count()).toBe(1);
   }));

@@ -146,11 +146,24 @@ function checkNames(bounds: Bounds, { op, path, options }: Subject): void {
   else checkOptions(bounds, options, { op, path });
 }
 
-function aborted(signal: AbortSignal, subject: Subject): AbortedError {
-  return new AbortedError(`${describe(subject)}: aborted by the caller's signal`, {
-    ...details(subject),
-    cause: signal.reason,
-  });
+/** The error of a call whose signal has aborted. */
+export function aborted(signal: AbortSignal, subject: Subject): AbortedError {
+  // Capturing a stack is half the cost of an abort. An inner call's error never reaches the caller, and the calls of a mass abort share one stack,
+  // which the cause has.
+  const isInner = signal.reason instanceof AbortedError || signal.reason instanceof TimeoutError;
+  const { stackTraceLimit } = Error;
+  const { op, path, outcome } = details(subject);
+  if (isInner || (followers.get(signal)?.isCrowded ?? false)) Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return new AbortedError(`${describe(subject)}: aborted by the caller's signal`, {
+      op,
+      path,
+      outcome,
+      cause: signal.reason,
+    });
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
 }
 
 function timedOut(timeoutMs: number, subject: Subject): TimeoutError {
@@ -260,7 +273,11 @@ interface Followers {
   readonly listeners: Set<() => void>;
   /** The one listener on the signal itself. */
   readonly tell: () => void;
+  /** Whether the signal had more than `crowd` listeners when it aborted. */
+  isCrowded: boolean;
 }
+
+const crowd = 100;
 
 const followers = new WeakMap<AbortSignal, Followers>();
 
@@ -293,10 +310,11 @@ function followersOf(signal: AbortSignal): Followers {
   if (known !== undefined) return known;
   const listeners = new Set<() => void>();
   const tell = (): void => {
+    added.isCrowded = listeners.size > crowd;
     // An earlier listener can remove a later one, which is then not called, as with the signal's own listeners.
     for (const listener of listeners) listener();
   };
-  const added = { listeners, tell };
+  const added = { listeners, tell, isCrowded: false };
   followers.set(signal, added);
   signal.addEventListener("abort", tell, { once: true });
   return added;

@@ -9,7 +9,7 @@ import {
   type Reply,
   type Stat,
 } from "@quorate/protocol";
-import { type Bounds, bounded, type WaitLimit, type WaitOptions, within } from "../bounds/bounded.ts";
+import { aborted, type Bounds, bounded, onAbort, type WaitLimit, type WaitOptions, within } from "../bounds/bounded.ts";
 import type { Capability } from "../driver/capability.ts";
 import {
   ClosedError,
@@ -111,14 +111,35 @@ export class Caller {
     bounds: CallBounds = {},
   ): Promise<Reply<Name>> {
     const run = (): Promise<Reply<Name>> => {
-      if (!this.#route.connected || bounds.signal !== undefined || bounds.timeoutMs !== undefined) {
+      const { signal, timeoutMs } = bounds;
+      const needsTimer = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
+      if (!this.#route.connected || needsTimer || (signal !== undefined && signal?.aborted !== false)) {
         return this.#persist(operation, intent, bounds);
       }
       const { sessionId, seenZxid } = this.#route;
-      return this.#sender.request(operation).catch((error: Error) => {
+      const recover = (error: Error): Promise<Reply<Name>> => {
         const failed = { error, sessionId, seenZxid };
         if (!this.#mayRepeat(error, intent, lossIn(failed))) throw this.#named(error, operation, bounds);
         return this.#persist(operation, intent, bounds, failed);
+      };
+      if (signal === undefined) return this.#sender.request(operation).catch(recover);
+      // Most requests succeed at the first attempt, which needs neither a signal of its own nor a retry loop.
+      return new Promise((resolve, reject) => {
+        bounds[sent]?.();
+        const off = onAbort(signal, () => {
+          const { op, path } = bounds[subject] ?? subjectOf(operation as Operation, this.chroot);
+          reject(aborted(signal, { op, path, outcome: () => (intent === "read" ? "not-applied" : "unknown") }));
+        });
+        this.#sender.request(operation).then(
+          (reply) => {
+            off();
+            resolve(reply);
+          },
+          (error: Error) => {
+            off();
+            if (!signal.aborted) resolve(new Promise((retried) => retried(recover(error))));
+          },
+        );
       });
     };
     return operationChannel.hasSubscribers ? traced(operationChannel, traceOf(operation as Operation), run) : run();

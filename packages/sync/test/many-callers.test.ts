@@ -1,0 +1,51 @@
+import { zookeeperTest } from "@quorate/testing/vitest";
+import { expect, vi } from "vitest";
+import { AtomicCounter, SharedValue } from "../src/index.ts";
+
+const test = zookeeperTest({ listen: false });
+
+test("increment() counts 150,000 waiting calls when another one aborts", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect({ sessionTimeoutMs: 40_000 });
+  const counter = new AtomicCounter(client, "/many-increments");
+  const controller = new AbortController();
+  const aborted = counter.increment({ signal: controller.signal });
+  const others = Array.from({ length: 150_000 }, () => counter.increment());
+  controller.abort();
+  await expect(aborted).rejects.toMatchObject({ code: "ABORTED", outcome: "not-applied" });
+  await Promise.all(others);
+  expect(await counter.get()).toBe(150_000n);
+});
+
+test("a mass abort of increments does constant work for each call and writes nothing", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const counter = new AtomicCounter(client, "/aborted-increments");
+  const controllers = Array.from({ length: 500 }, () => new AbortController());
+  const calls = controllers.map(({ signal }) => counter.increment({ signal }));
+  const checks = vi.spyOn(AbortSignal.prototype, "aborted", "get");
+  for (const controller of controllers) controller.abort();
+  const count = checks.mock.calls.length;
+  checks.mockRestore();
+  await Promise.allSettled(calls);
+  expect(count).toBeLessThan(20 * calls.length);
+  expect(await client.exists(counter.path)).toBeUndefined();
+});
+
+test("concurrent update() calls of one SharedValue take about two attempts each", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const value = new SharedValue(client, "/many-updates", { initial: 0 });
+  const increment = vi.fn((number: number) => number + 1);
+  await Promise.all(Array.from({ length: 500 }, () => value.update(increment)));
+  expect((await value.get()).value).toBe(500);
+  expect(increment.mock.calls.length).toBeLessThan(2.5 * 500);
+});
+
+test("a retry of update() that waits for another retry of the same SharedValue finishes", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const value = new SharedValue(client, "/nested-updates", { initial: 0 });
+  let attempts = 0;
+  await value.update(async (number) => {
+    if (++attempts <= 2) await Promise.all([1, 2].map(() => value.update((inner) => inner + 1)));
+    return number + 100;
+  });
+  expect((await value.get()).value).toBe(104);
+});
