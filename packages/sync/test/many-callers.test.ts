@@ -1,3 +1,5 @@
+import { connect } from "@quorate/core";
+import { simulate } from "@quorate/testing/simulation";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { expect, vi } from "vitest";
 import { AtomicCounter, SharedValue } from "../src/index.ts";
@@ -30,13 +32,13 @@ test("a mass abort of increments does constant work for each call and writes not
   expect(await client.exists(counter.path)).toBeUndefined();
 });
 
-test("concurrent update() calls of one SharedValue take about two attempts each", async ({ zookeeper }) => {
+test("concurrent update() calls of one SharedValue take a linear number of attempts", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   const value = new SharedValue(client, "/many-updates", { initial: 0 });
   const increment = vi.fn((number: number) => number + 1);
   await Promise.all(Array.from({ length: 500 }, () => value.update(increment)));
   expect((await value.get()).value).toBe(500);
-  expect(increment.mock.calls.length).toBeLessThan(2.5 * 500);
+  expect(increment.mock.calls.length).toBeLessThan(1.5 * 500);
 });
 
 test("a retry of update() that waits for another retry of the same SharedValue finishes", async ({ zookeeper }) => {
@@ -49,3 +51,14 @@ test("a retry of update() that waits for another retry of the same SharedValue f
   });
   expect((await value.get()).value).toBe(104);
 });
+
+test("waiting set() calls all reject within a few operation timeouts if no server is reachable", () =>
+  simulate({ runs: 1 }, async (world) => {
+    const ensemble = world.ensemble({ members: 1 });
+    const client = await connect(ensemble.connectString, { operationTimeoutMs: 5_000 });
+    ensemble.kill(1);
+    const value = new SharedValue(client, "/unreachable");
+    const results = await Promise.allSettled(Array.from({ length: 500 }, () => value.set(1)));
+    expect(results.filter(({ status }) => status === "fulfilled")).toEqual([]);
+    expect(world.now).toBeLessThan(20_000);
+  }));

@@ -5,6 +5,7 @@ import type { Client } from "../client/client.ts";
 import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
+import { AttemptQueue } from "./attempt-queue.ts";
 import {
   type Format,
   type Invalid,
@@ -13,7 +14,6 @@ import {
   type ValueIssue,
   type Written,
 } from "./format.ts";
-import { RetryTurns } from "./retry-turns.ts";
 import { backOffMs, type WriteOverOptions, writeOver } from "./write-over.ts";
 
 export interface TypedValueOptions<Value, E extends InvalidValueError>
@@ -34,7 +34,9 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
   readonly format: Format<Value>;
   readonly #client: Client;
   readonly #options: TypedValueOptions<Value, E>;
-  readonly #retries = new RetryTurns();
+  readonly #queue = new AttemptQueue();
+  /** The number of changes in progress. */
+  #changes = 0;
   /** The bytes of the stand-in value: each reader gets its own copy from them. */
   #standIn: Uint8Array | undefined;
 
@@ -79,7 +81,8 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
 
   /**
    * Changes the value by compare-and-set. `attempt` reads the znode, and writes over the version that it read. If it returns undefined, because
-   * someone else wrote first, it is called again after a random time. The retries of one object run one at a time.
+   * someone else wrote first, it is called again after a random time. Retries run one at a time, and so do first attempts while many
+   * changes are in progress.
    *
    * @throws the errors of `attempt` and of `writeOver()`; TimeoutError, AbortedError with the `outcome`
    */
@@ -100,17 +103,25 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
         outcome = "not-applied";
         return undefined;
       };
-      for (let overtaken = 0; ; overtaken++) {
-        const run = (): Promise<Result | undefined> => attempt(write, inner, overtaken);
-        const result = await (overtaken === 0 ? run() : this.#retries.run(inner.signal, run));
-        if (result !== undefined) return result;
-        await pause(backOffMs(overtaken), inner.signal);
+      const isCrowded = ++this.#changes > maxConcurrentChanges;
+      try {
+        for (let overtaken = 0; ; overtaken++) {
+          const run = (): Promise<Result | undefined> => attempt(write, inner, overtaken);
+          const result = await (overtaken === 0 && !isCrowded ? run() : this.#queue.run(inner.signal, run));
+          if (result !== undefined) return result;
+          await pause(backOffMs(overtaken), inner.signal);
+        }
+      } finally {
+        this.#changes--;
       }
     });
   }
 }
 
 const noNodeCode = -101;
+
+/** Further changes wait locally, where they cost no requests. */
+const maxConcurrentChanges = 64;
 
 /** The current value. */
 export interface Present<Value> {
