@@ -21,12 +21,14 @@ import {
   Format,
   followNames,
   type OptionNames,
+  RetryTurns,
   readBase,
   requireCapability,
   settings,
   shown,
   TypedValue,
   validatePath,
+  type Write,
   type Written,
 } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
@@ -121,6 +123,10 @@ interface Parts<Value> {
 export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDisposable {
   readonly path: string;
   readonly #parts: Parts<Value>;
+  /** First attempts take turns too: each parses and edits the document, and of concurrent ones only one can succeed. */
+  readonly #firstAttempts = new RetryTurns();
+  /** The number of unfinished calls of `set()` and `update()`. */
+  #writers = 0;
   /** The write that the caller probably means by a version number. */
   #lastReturned: Pick<ExpectedVersion, "version" | "mzxid"> | undefined;
 
@@ -377,10 +383,10 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     ) => Promise<Changed<Value> | undefined>,
   ): Promise<ConfigVersion<Value>> {
     this.#assertOpen(op);
-    const { typed, history } = this.#parts;
-    const changed = await typed.change<Changed<Value>>(op, bounds, async (write, inner, overtaken) => {
+    const { client, typed, history } = this.#parts;
+    const run = async (write: Write, inner: Bounds, mayBeCached: boolean): Promise<Changed<Value> | undefined> => {
       const base = await history?.load(inner);
-      const node = base === undefined ? await this.#znode(overtaken === 0, inner) : base.node;
+      const node = base === undefined ? await this.#znode(mayBeCached, inner) : base.node;
       return attempt(
         node,
         async ({ data, value }, isUnconditional = false) => {
@@ -395,8 +401,19 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
         },
         inner,
       );
-    });
-    return this.#finished(changed, bounds);
+    };
+    // The cache does not have the writes of the other calls yet.
+    const isAlone = this.#writers++ === 0;
+    try {
+      const changed = await typed.change<Changed<Value>>(op, bounds, (write, inner, conflicts) => {
+        // Calls that wait for a server do so concurrently.
+        if (conflicts > 0 || client.state !== "connected") return run(write, inner, false);
+        return this.#firstAttempts.run(inner.signal, () => run(write, inner, isAlone));
+      });
+      return await this.#finished(changed, bounds);
+    } finally {
+      this.#writers--;
+    }
   }
 
   /** The cache's znode saves reading the data. If it is out of date, the write over it is a conflict. */
