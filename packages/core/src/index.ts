@@ -41,6 +41,7 @@ export {
   type ConnectAttempt,
   ConnectError,
   ConnectionLossError,
+  EphemeralLimitError,
   InvalidArgumentError,
   LeaseLostError,
   type LeaseLostReason,
@@ -72,6 +73,7 @@ export type { ZnodeOperations } from "./operations/znode-operations.ts";
 export type { Created, DeleteOptions, NodeAcl, SyncOptions, VersionOptions, Znode } from "./operations/znode-types.ts";
 export { type RandomSource, systemRandom } from "./random.ts";
 export type { Lease, LeaseTransaction, SuspendedPolicy } from "./recipe/lease.ts";
+export { ZnodeReplacedError } from "./recipe/write-base.ts";
 export type { RetryOptions } from "./retry/retry-policy.ts";
 export type { Session } from "./session/session.ts";
 export type { LeasedResource, LeaseTrace, OperationTrace, StateTrace, WaitTrace } from "./tracing.ts";

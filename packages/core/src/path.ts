@@ -24,3 +24,8 @@ export function ancestors(path: string): string[] {
   }
   return found;
 }
+
+/** The paths or names that the create of a sequential znode may have asked for. The number has 10 characters, or 11 if it is negative and long. */
+export function prefixesOf(sequential: string): readonly string[] {
+  return [sequential.slice(0, -10), sequential.slice(0, -11)];
+}

@@ -277,6 +277,9 @@ async function contend(
 ): Promise<NodeLease | undefined> {
   const mustStandBack = (names: readonly string[]): boolean => isOutranked(priority ?? 0, names, line);
   let standsBack: boolean | undefined;
+  const onFirst = (names: readonly string[]): void => {
+    standsBack = mustStandBack(names);
+  };
   const lease = await firstInLine(session, line, {
     name: candidateName(priority, line),
     data: id,
@@ -286,9 +289,7 @@ async function contend(
     logger: client.logger,
     isLong: true,
     signal,
-    onFirst: (names) => {
-      standsBack = mustStandBack(names);
-    },
+    onFirst: priority === undefined ? undefined : onFirst,
   });
   if (lease === undefined || priority === undefined) return lease;
   try {

@@ -115,11 +115,27 @@ export async function holderIn(
 ): Promise<string | undefined> {
   const looking = lines.map(async (line) => {
     const subject = { op: "holder", path: line.directory };
-    const holder = await within({ timeoutMs }, subject, (inner) => firstIn(client, line, inner));
+    const holder = await within({ timeoutMs }, subject, () => sharedFirstIn(client, line, timeoutMs));
     return holder && `${line.directory} is held by ${nameOf(holder)}`;
   });
   const found = await Promise.allSettled(looking);
   return found.flatMap((each) => (each.status === "fulfilled" && each.value) || [])[0];
+}
+
+/** The lookups in flight, by client and wait queue. */
+const lookups = new WeakMap<Client, Map<string, Promise<LockContender | undefined>>>();
+
+/** Waiters that time out together share one listing. */
+function sharedFirstIn(client: Client, line: WaitingLine, timeoutMs: number): Promise<LockContender | undefined> {
+  const key = JSON.stringify([line.directory, line.marker, line.others]);
+  const inFlight = lookups.get(client) ?? new Map<string, Promise<LockContender | undefined>>();
+  const lookup =
+    inFlight.get(key) ??
+    within({ timeoutMs }, { op: "holder", path: line.directory }, (inner) => firstIn(client, line, inner)).finally(() =>
+      inFlight.delete(key),
+    );
+  lookups.set(client, inFlight.set(key, lookup));
+  return lookup;
 }
 
 function nameOf({ path, id, host, sessionId, since, unreadable }: LockContender): string {

@@ -1,5 +1,5 @@
 import { type Client, type Lease, type LeaseTransaction, QuorateError, type Session } from "@quorate/core";
-import { type NodeLease, onAbort, onceAborted, throughSessions } from "@quorate/core/recipe";
+import { LinkedQueue, type NodeLease, onAbort, onceAborted, throughSessions } from "@quorate/core/recipe";
 import type { MutexLine } from "./mutex-line.ts";
 import { Entry } from "./owner.ts";
 import { followRevocation } from "./revocation.ts";
@@ -32,7 +32,7 @@ export class HandOffs {
   readonly #line: MutexLine;
   readonly #limit: number;
   /** The waiting tasks, the next one first. */
-  readonly #waiting = new Set<Waiter>();
+  readonly #waiting = new LinkedQueue<Waiter>();
   /** Whether a znode of these tasks stands in line, or is about to. */
   #isInLine = false;
   /** Whether the last holder read its token. */
@@ -131,7 +131,7 @@ export class HandOffs {
   /** Gives the znode back if no task waits, or if there is no token for the next one. */
   async #handOn(held: HeldZnode): Promise<void> {
     const hasToken = await held.tokens.hasNext();
-    const [next] = this.#waiting;
+    const next = this.#waiting.first;
     if (next !== undefined && hasToken && isHeld(held)) {
       this.#waiting.delete(next);
       return next.begin(held);

@@ -1,11 +1,13 @@
 import { type Client, InvalidArgumentError, type Lease, type Session } from "@quorate/core";
 import {
+  assertContendersFit,
   type Bounds,
   boundNames,
   checkOptions,
   JointLease,
   type NodeLease,
   onAbort,
+  onceAborted,
   throughSessions,
   validatePath,
   type WaitingLine,
@@ -61,17 +63,18 @@ export class MultiLock extends Lock<Bounds, MultiLease> {
 
   /** @returns undefined if one of them is taken and `waits` is false, or if one was lost during the wait for another; none is held then */
   async #holdAll(session: Session, signal: AbortSignal | undefined, waits: boolean): Promise<MultiLease | undefined> {
+    assertContendersFit(session, this.lines);
     const held: NodeLease[] = [];
     const ending = new AbortController();
     const offs = [onAbort(signal, () => ending.abort(signal?.reason))];
-    const isLost = (): boolean => held.some((lease) => lease.signal.aborted);
+    const isLost = (): boolean => ending.signal.aborted && held.some((lease) => lease.signal.aborted);
     try {
       signal?.throwIfAborted();
       for (const lock of this.#locks) {
         const lease = isLost() ? undefined : await lock.hold(session, { signal: ending.signal, waits });
         if (lease === undefined) return await givenBack(held);
         held.push(lease);
-        offs.push(onAbort(lease.signal, () => ending.abort(lease.signal.reason)));
+        offs.push(onceAborted(lease.signal, () => ending.abort(lease.signal.reason)));
       }
       if (isLost()) return await givenBack(held);
     } catch (error) {

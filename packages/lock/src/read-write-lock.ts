@@ -1,7 +1,6 @@
-import { type Client, type Lease, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
+import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
   type Bounds,
-  type Contender,
   callOptions,
   checkOptions,
   checkSequence,
@@ -10,11 +9,13 @@ import {
   inOrder,
   joinPath,
   type LeasedResource,
+  LinkedQueue,
   NodeLease,
   nodeName,
   type OptionNames,
   onAbort,
   overLoss,
+  sharePlace,
   throughSessions,
   unlessUnreadable,
   untilCertain,
@@ -248,24 +249,27 @@ export interface SessionHold {
 
 /** The holds of one side of a lock by owner. */
 export class OwnedHolds {
-  readonly #holds = new Map<unknown, Set<SessionHold>>();
+  readonly #holds = new Map<unknown, LinkedQueue<SessionHold>>();
+  readonly #byLease = new WeakMap<NodeLease, SessionHold>();
 
   of(owner: unknown): SessionHold | undefined {
-    const [hold] = this.#holds.get(owner) ?? [];
-    return hold;
+    return this.#holds.get(owner)?.first;
   }
 
   /** Keeps the hold until it is lost or removed. */
   add(owner: unknown, hold: SessionHold): void {
     if (owner === undefined || hold.lease.signal.aborted) return;
-    const holds = this.#holds.get(owner) ?? new Set();
-    this.#holds.set(owner, holds.add(hold));
+    const holds = this.#holds.get(owner) ?? new LinkedQueue();
+    holds.add(hold);
+    this.#holds.set(owner, holds);
+    this.#byLease.set(hold.lease, hold);
     onAbort(hold.lease.signal, () => this.remove(owner, hold.lease));
   }
 
   remove(owner: unknown, lease: NodeLease): void {
     const holds = this.#holds.get(owner);
-    for (const hold of holds ?? []) if (hold.lease === lease) holds?.delete(hold);
+    const hold = this.#byLease.get(lease);
+    if (hold !== undefined) holds?.delete(hold);
     if (holds?.size === 0) this.#holds.delete(owner);
   }
 }
@@ -292,18 +296,23 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
   const { client, line, subject, resource, data, onSuspended, onRelease } = options;
   const { session, lease } = own;
   lease.assertHeld();
-  const prefix = line.marker + formatSequence(placeOf(lease.path));
-  const { path, stat } = await session.create(joinPath(line.directory, prefix), data, {
-    mode: "ephemeral-sequential",
-    protected: true,
-  });
+  const place = placeOf(lease.path);
+  const prefix = line.marker + formatSequence(place);
+  const unshare = sharePlace(session, line, place);
+  const { path, stat } = await session
+    .create(joinPath(line.directory, prefix), data, { mode: "ephemeral-sequential", protected: true })
+    .catch((error: unknown) => {
+      unshare();
+      throw error instanceof NoNodeError ? lease.fence.gone(error) : error;
+    });
+  const remove = (): Promise<void> => deleteOwn(session, path).then(unshare);
   try {
     // This read follows the create, which proves that the other hold still existed by then.
     if ((await unlessUnreadable(overLoss(() => session.exists(lease.path)))) === undefined) throw lease.fence.gone();
     await checkSequence(session, { path, sequence: Number(path.slice(path.lastIndexOf(prefix) + prefix.length)) });
     await untilCertain(session);
   } catch (error) {
-    await deleteOwn(session, path);
+    await remove();
     throw error;
   }
   return new NodeLease({
@@ -317,7 +326,7 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
     logger: client.logger,
     giveBack: () => {
       onRelease();
-      return deleteOwn(session, path);
+      return remove();
     },
   });
 }
@@ -328,14 +337,12 @@ const writeMarker = "__WRIT__";
 
 /** A reader waits for the last writer before it. */
 function readerLine(directory: string): WaitingLine {
-  const blocker = (ahead: readonly Contender[]): Contender | undefined =>
-    ahead.findLast(({ marker }) => marker === writeMarker);
-  return { directory, marker: readMarker, others: [writeMarker], blocker, handsPlacesOn: true };
+  return { ...writerLine(directory), marker: readMarker, others: [writeMarker], waitsFor: writeMarker };
 }
 
 /** A writer waits for the contender right before it. */
 function writerLine(directory: string): WaitingLine {
-  return { directory, marker: writeMarker, others: [readMarker], handsPlacesOn: true };
+  return { directory, marker: writeMarker, others: [readMarker], handsPlacesOn: true, reportsSharedPlaces: true };
 }
 
 /** The sequence number that orders a contender. A further hold of an owner has the number of the first hold, as in Curator. */

@@ -1,4 +1,4 @@
-import type { Session } from "@quorate/core";
+import type { Session, Stat } from "@quorate/core";
 import {
   inOrder,
   joinPath,
@@ -72,8 +72,13 @@ export class TokenRange {
     if (own === -1) return this.#end;
     const next = contenders[own + 1];
     if (next === undefined) return seen;
-    const stat = await overLoss(() => this.#session.exists(joinPath(directory, next.name)));
-    return stat === undefined ? this.#end : stat.czxid - 1n;
+    const statOf = (name: string): Promise<Stat | undefined> =>
+      overLoss(() => this.#session.exists(joinPath(directory, name)));
+    const stat = await statOf(next.name);
+    if (stat === undefined) return this.#end;
+    // An unprotected name repeats in a recreated directory, with a czxid above the tokens of the holders there.
+    const isSameDirectory = next.name.startsWith("_c_") || (await statOf(this.#name)) !== undefined;
+    return isSameDirectory ? stat.czxid - 1n : this.#end;
   }
 }
 

@@ -64,7 +64,7 @@ export interface ConnectOptions {
   readonly retry?: RetryOptions | false | undefined;
   /** ACL of znodes created without one. Default open to anyone. */
   readonly acl?: readonly Acl[] | undefined;
-  /** Largest request the servers take (their `jute.maxbuffer`), bytes. Default 1 048 575. */
+  /** Largest request the servers take (their `jute.maxbuffer`), bytes. The paths of a session's ephemeral znodes may take 15/16 of it. Default 1 048 575. */
   readonly maxRequestBytes?: number | undefined;
   /** Default: the protocol in TypeScript. */
   readonly driver?: Driver | undefined;

@@ -97,6 +97,16 @@ export class TooLargeError extends QuorateError {
   readonly code = "TOO_LARGE";
 }
 
+/** The paths of the session's ephemeral znodes would be too long in total for the transaction that ends the session. Nothing was sent. */
+export class EphemeralLimitError extends QuorateError {
+  static override readonly name: string = "EphemeralLimitError";
+  readonly code = "EPHEMERAL_LIMIT";
+
+  constructor(message: string, details: QuorateErrorDetails = {}) {
+    super(message, { ...details, retryable: true });
+  }
+}
+
 /** The directory's sequence counter is at its maximum, where the servers repeat numbers. Delete the directory, or use another one. */
 export class SequenceExhaustedError extends QuorateError {
   static override readonly name: string = "SequenceExhaustedError";

@@ -14,6 +14,7 @@ import type { Capability } from "../driver/capability.ts";
 import {
   ClosedError,
   ConnectionLossError,
+  EphemeralLimitError,
   type Outcome,
   SessionExpiredError,
   TooLargeError,
@@ -427,6 +428,7 @@ const renamable: readonly (new (message: string, details: Details) => QuorateErr
   SessionExpiredError,
   ClosedError,
   TooLargeError,
+  EphemeralLimitError,
   UnsupportedError,
   EncodingError,
 ];

@@ -14,7 +14,7 @@ import {
 import type { Bounds } from "../bounds/bounded.ts";
 import { ConnectionLossError, InvalidArgumentError, UnsupportedError } from "../errors/client-errors.ts";
 import { NoAuthError, NodeExistsError, NoNodeError, unlessMissing } from "../errors/server-errors.ts";
-import { joinPath, nodeName, parentPath } from "../path.ts";
+import { joinPath, nodeName, parentPath, prefixesOf } from "../path.ts";
 import type { Caller, Chroot } from "./caller.ts";
 import type { BasicOperations, Created } from "./znode-types.ts";
 
@@ -197,14 +197,43 @@ async function find(
   bounds: Bounds,
 ): Promise<{ readonly path: string; readonly stat: Stat } | undefined> {
   const parent = parentPath(path);
-  await operations.sync(parent, { ...bounds, quorum: true });
-  const prefix = nodeName(path);
-  const children = await unlessMissing(operations.children(parent, bounds));
-  const name = children?.find((child) => child.startsWith(prefix));
+  const isBounded = bounds.signal !== undefined || bounds.timeoutMs !== undefined;
+  const names = await (isBounded ? listByPrefix(operations, parent, bounds) : sharedListing(operations, parent));
+  const name = names.get(nodeName(path));
   if (name === undefined) return undefined;
   const found = joinPath(parent, name);
   const stat = await operations.exists(found, bounds);
   return stat === undefined ? undefined : { path: found, stat };
+}
+
+/** The sequential children of `parent` by their requested names, after all earlier writes. */
+async function listByPrefix(
+  operations: BasicOperations,
+  parent: string,
+  bounds: Bounds,
+): Promise<ReadonlyMap<string, string>> {
+  await operations.sync(parent, { ...bounds, quorum: true });
+  const names = new Map<string, string>();
+  for (const name of (await unlessMissing(operations.children(parent, bounds))) ?? []) {
+    for (const prefix of prefixesOf(name)) names.set(prefix, name);
+  }
+  return names;
+}
+
+/** The listings that have not started yet, by parent. */
+const dueListings = new WeakMap<BasicOperations, Map<string, ReturnType<typeof listByPrefix>>>();
+
+/** One lost connection fails all creates in flight together. A listing for each of them would cost quadratic time. */
+function sharedListing(operations: BasicOperations, parent: string): ReturnType<typeof listByPrefix> {
+  const due = dueListings.get(operations) ?? new Map<string, ReturnType<typeof listByPrefix>>();
+  const listing =
+    due.get(parent) ??
+    Promise.resolve().then(() => {
+      due.delete(parent);
+      return listByPrefix(operations, parent, {});
+    });
+  dueListings.set(operations, due.set(parent, listing));
+  return listing;
 }
 
 /**

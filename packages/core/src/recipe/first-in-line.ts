@@ -1,12 +1,17 @@
 import type { Data } from "../arguments.ts";
+import { unlessMissing } from "../errors/server-errors.ts";
 import type { Logger } from "../logger.ts";
+import type { Created } from "../operations/znode-types.ts";
 import { joinPath, nodeName } from "../path.ts";
-import { pooled, type Session } from "../session/session.ts";
+import { ephemeralBytes } from "../session/ephemeral-ledger.ts";
+import { coreOf, pooled, type Session } from "../session/session.ts";
 import { soon } from "../soon.ts";
 import type { LeasedResource } from "../tracing.ts";
+import { admissionOf, admissionShares, type Slot } from "./admission.ts";
 import { DeletionWatch, deletionOf } from "./deletion-watch.ts";
-import { isCertain, overLoss, untilCertain } from "./in-session.ts";
+import { isCertain, overLoss, unlessUnreadable, untilCertain } from "./in-session.ts";
 import { deleteOwn, NodeLease, type SuspendedPolicy } from "./lease.ts";
+import { type OwnContender, OwnContenders, type Predecessor } from "./own-contenders.ts";
 import { checkSequence, isJustWrapped } from "./sequence-counter.ts";
 
 export interface FirstInLineOptions extends LineUpOptions {
@@ -20,8 +25,8 @@ export interface FirstInLineOptions extends LineUpOptions {
   readonly signal?: AbortSignal | undefined;
   /** Whether to wait for contenders that are ahead. Default true. */
   readonly waits?: boolean | undefined;
-  /** Called if others are ahead. */
-  readonly onWait?: (() => void) | undefined;
+  /** Called if others are ahead. There is no place if `waits` is false and they wait locally. */
+  readonly onWait?: ((place?: Place) => void) | undefined;
   /** Called if nobody is ahead, with the names in the line. */
   readonly onFirst?: ((names: readonly string[]) => void) | undefined;
   /** Whether to watch the holder's znode from its first moment on. Default: a lease that lasts gets its watch after 100 ms. */
@@ -31,7 +36,8 @@ export interface FirstInLineOptions extends LineUpOptions {
 }
 
 /**
- * Lines up, waits for its turn, and returns the lease. In any other case it leaves nothing behind.
+ * Lines up, waits for its turn, and returns the lease. In any other case it leaves nothing behind. While the session's ephemeral paths are near
+ * their limit, it waits locally before it creates its znode.
  *
  * @returns undefined if someone else deleted its znode, and with `waits: false` if others are ahead
  * @throws the session's end, the signal's reason, or the server's refusal
@@ -42,13 +48,23 @@ export async function firstInLine(
   options: FirstInLineOptions,
 ): Promise<NodeLease | undefined> {
   const { waits = true, signal, subject, onSuspended, logger, giveBack } = options;
-  const place = await lineUp(session, line, options);
+  const key = keyOf(line);
+  const bytes = contenderBytes(session, line.directory, options.name ?? line.marker);
+  const request = { key, bytes, isShared: line.waitsFor !== undefined || line.blocker !== undefined };
+  const admission = admissionOf(session);
+  const admitted = waits ? admission.enter(request, signal) : admission.tryEnter(request);
+  if (admitted === undefined) {
+    options.onWait?.();
+    return undefined;
+  }
+  const slot = admitted instanceof Promise ? await admitted : admitted;
+  const place = await enqueue(session, line, options, { key, slot, needsNames: options.onFirst !== undefined });
   const { path, czxid } = place;
   if (isFirst(place)) options.onFirst?.(place.names);
   else {
     // This frees the names, as lines may be long.
     place.names = [];
-    options.onWait?.();
+    options.onWait?.(place);
     if (!waits) {
       await deleteOwn(session, path);
       return undefined;
@@ -117,33 +133,104 @@ export interface LineUpOptions {
  * Lines up. Create and listing leave in one write. The server answers a session's requests in order, so the listing includes the new znode: one round
  * trip. The call repeats over connection loss, and removes the new znode if the listing is refused.
  *
- * @throws SequenceExhaustedError; the server's refusal, or the session's end
+ * @throws SequenceExhaustedError, EphemeralLimitError; the server's refusal, or the session's end
  */
-export async function lineUp(session: Session, line: WaitingLine, options: LineUpOptions = {}): Promise<ListedPlace> {
+export function lineUp(session: Session, line: WaitingLine, options: LineUpOptions = {}): Promise<ListedPlace> {
+  return enqueue(session, line, options, { key: keyOf(line), needsNames: true });
+}
+
+interface EnqueueOptions {
+  readonly key: string;
+  readonly slot?: Slot;
+  /** If false, a contender that joins a long run of own contenders is not listed, and its `names` are empty. */
+  readonly needsNames: boolean;
+}
+
+async function enqueue(
+  session: Session,
+  line: WaitingLine,
+  options: LineUpOptions,
+  { key, slot, needsNames }: EnqueueOptions,
+): Promise<ListedPlace> {
   const { directory, marker } = line;
   const creating = pooled(session).create(joinPath(directory, options.name ?? marker), options.data, {
     mode: "ephemeral-sequential",
     protected: true,
     parents: "container",
   });
-  const early = shareListing(session, directory, options.onListing).catch(() => new Listing([]));
-  const { path, stat } = await creating;
-  const name = nodeName(path);
+  const early =
+    needsNames || !isLongRun(session, line, key)
+      ? shareListing(session, directory, options.onListing).catch(() => new Listing([]))
+      : undefined;
+  let created: Created;
   try {
-    const checking = checkSequence(session, { path, sequence: contenderOf(name, [marker])?.sequence ?? 0 });
+    created = await creating;
+  } catch (error) {
+    slot?.settled();
+    slot?.release();
+    throw error;
+  }
+  const { path, stat } = created;
+  const name = nodeName(path);
+  const sequence = contenderOf(name, [marker])?.sequence ?? 0;
+  const own = OwnContenders.add(session, key, { name, marker, sequence });
+  coreOf(session).ephemerals.track(session.chroot.toServer(path), () => {
+    own.deleted();
+    slot?.release();
+  });
+  slot?.settled();
+  try {
+    const checking = checkSequence(session, { path, sequence });
     if (checking !== undefined) await checking;
     let listing = await early;
-    let standing = listing.standingOf(name, line);
-    if (standing.kind === "missing") {
-      // The create went twice, for missing parents or a lost answer, so the listing came too early.
+    let standing =
+      listing === undefined ? await followOwn(session, line, own) : standingIn(listing, session, line, own);
+    if (standing === undefined || standing.kind === "missing") {
+      // A listing comes too early if the create was sent twice, for missing parents or a lost response.
       listing = await list(session, directory);
-      standing = listing.standingOf(name, line);
+      standing = standingIn(listing, session, line, own);
     }
-    return { session, line, path, name, czxid: stat.czxid, standing, names: listing.names };
+    return { session, line, path, name, czxid: stat.czxid, standing, names: listing?.names ?? [] };
   } catch (error) {
     await deleteOwn(session, path).catch(() => {});
     throw error;
   }
+}
+
+/** Whether the session has many contenders in a wait queue whose order it can follow without listings. */
+function isLongRun(session: Session, line: WaitingLine, key: string): boolean {
+  const isTracked = line.blocker === undefined && (line.handsPlacesOn !== true || line.reportsSharedPlaces === true);
+  return isTracked && OwnContenders.of(session, key)?.isLong === true;
+}
+
+/** The standing of a new contender whose number follows that of an own contender. Undefined if only a listing can tell. */
+async function followOwn(session: Session, line: WaitingLine, own: OwnContender): Promise<Standing | undefined> {
+  const predecessor = OwnContenders.of(session, keyOf(line))?.at(own.sequence - 1);
+  if (predecessor === undefined) return undefined;
+  // The numbers are comparable only if the directory was not recreated in between.
+  if (!(await exists(session, joinPath(line.directory, predecessor.name)))) return undefined;
+  own.follow(predecessor);
+  return standingBehind(own.blocker(line.waitsFor));
+}
+
+function standingBehind(blocker: Predecessor): Standing | undefined {
+  if (blocker === "unknown") return undefined;
+  return blocker === "none" ? { kind: "first" } : { kind: "blocked", blocker: blocker.name, isLast: false };
+}
+
+/** Also links the contender to its predecessor in the listing. */
+function standingIn(listing: Listing, session: Session, line: WaitingLine, own: OwnContender): Standing {
+  const standing = listing.standingOf(own.name, line);
+  if (standing.kind === "missing") return standing;
+  const listed = listing.predecessorOf(own.name, line);
+  const known = listed && OwnContenders.of(session, keyOf(line))?.at(listed.sequence);
+  if (listed === undefined) own.follow("none");
+  else own.follow(known?.name === listed.name ? known : "unknown");
+  return standing;
+}
+
+async function exists(session: Session, path: string): Promise<boolean> {
+  return (await unlessUnreadable(overLoss(() => session.exists(path)))) !== undefined;
 }
 
 /** Whether the contender had nobody to wait for when it lined up. */
@@ -153,79 +240,111 @@ export function isFirst({ standing }: Place): boolean {
 
 /**
  * Waits until nobody blocks `place`. Each waiter watches only its blocker and its own znode. If the listing showed no other blocker, the deletion of
- * this one makes us first: later contenders stand behind us. The same holds if the blocker was first itself, which is known for waiters of the same
- * session. Otherwise another blocker may still be there: list again.
+ * this one makes us first: later contenders stand behind us. Contenders of the same session know each other's state. Otherwise another blocker may
+ * still be there: list again.
  *
  * @throws the session's end, the signal's reason, or the server's refusal
  */
 export async function untilFirst(place: Place, signal: AbortSignal | undefined): Promise<WaitResult> {
-  const { session, path, name, line } = place;
+  const { session, path, line } = place;
+  const core = coreOf(session);
   let { standing } = place;
-  let own: DeletionWatch | undefined;
-  const self = enterLine(session, path, line);
+  let watch: DeletionWatch | undefined;
+  let connection = core.info;
   try {
     for (;;) {
       if (standing.kind === "first") await untilCertain(session);
-      if (standing.kind === "missing" || own?.isGone) break;
-      if (standing.kind === "first") {
-        self.wasFirst = true;
-        return { kind: "first", watch: own };
-      }
+      if (standing.kind === "missing" || watch?.isGone) break;
+      if (standing.kind === "first") return { kind: "first", watch };
       const blocker = joinPath(line.directory, standing.blocker);
-      const before = neighbourAt(session, blocker, line);
       const gone = deletionOf(session, blocker, signal);
-      own ??= new DeletionWatch(session, place, gone.cancel);
-      own.onDeleted = gone.cancel;
+      watch ??= new DeletionWatch(session, place, gone.cancel);
+      watch.onDeleted = gone.cancel;
       await gone.done;
-      if (own.isGone) break;
-      const isNext = standing.isLast || before?.wasFirst === true;
-      standing = isNext ? { kind: "first" } : (await list(session, line.directory)).standingOf(name, line);
+      if (watch.isGone) break;
+      core.ephemerals.deleted(session.chroot.toServer(blocker));
+      const inferred = inferStanding(place, standing.isLast);
+      // The directory may have been deleted during a disconnect, and the event for the own znode may come after the blocker's.
+      if (inferred !== undefined && connection !== core.info && !(await exists(session, path))) break;
+      connection = core.info;
+      standing = inferred ?? (await listStanding(place));
     }
   } catch (error) {
-    own?.abandon();
+    watch?.abandon();
     throw error;
-  } finally {
-    leaveLine(session, path);
   }
-  own?.abandon();
+  watch?.abandon();
+  core.ephemerals.deleted(session.chroot.toServer(path));
   return { kind: "evicted" };
 }
 
-function list(session: Session, directory: string): Promise<Listing> {
-  return overLoss(() => shareListing(session, directory));
+/** The standing after the blocker's deletion. Undefined if it takes a listing. */
+function inferStanding(place: Place, wasLastBlocker: boolean): Standing | undefined {
+  const { session, line } = place;
+  const own = ownContenderAt(session, line, place.name);
+  if (wasLastBlocker) {
+    if (line.blocker === undefined && line.waitsFor === undefined) own?.follow("none");
+    return { kind: "first" };
+  }
+  if (own === undefined || line.blocker !== undefined) return undefined;
+  const standing = standingBehind(own.blocker(line.waitsFor));
+  if (standing?.kind === "first" && line.handsPlacesOn !== true) return standing;
+  return isLongRun(session, line, keyOf(line)) ? standing : undefined;
 }
 
-/** A contender, as the next one behind it knows it. */
-export interface Neighbour {
-  /** The markers of the znodes that it counts as contenders. */
-  readonly markers: string;
-  /** Whether there was a time when nobody was ahead of it. */
-  wasFirst: boolean;
+async function listStanding({ session, line, name }: Place): Promise<Standing> {
+  const listing = await list(session, line.directory);
+  const own = ownContenderAt(session, line, name);
+  return own === undefined ? listing.standingOf(name, line) : standingIn(listing, session, line, own);
 }
 
-/** The contenders that wait in each session, by the paths of their znodes. */
-const waiting = new WeakMap<Session, Map<string, Neighbour>>();
-
-/** Call `leaveLine` once the contender has stopped waiting. */
-function enterLine(session: Session, path: string, line: WaitingLine): Neighbour {
-  const own = { markers: markersOf(line), wasFirst: false };
-  const neighbours = waiting.get(session) ?? new Map<string, Neighbour>();
-  waiting.set(session, neighbours.set(path, own));
-  return own;
-}
-
-function leaveLine(session: Session, path: string): void {
-  waiting.get(session)?.delete(path);
+function ownContenderAt(session: Session, line: WaitingLine, name: string): OwnContender | undefined {
+  const own = OwnContenders.of(session, keyOf(line))?.at(contenderOf(name, [line.marker])?.sequence ?? 0);
+  return own?.name === name ? own : undefined;
 }
 
 /**
- * The contender right ahead, if it waits in the same session and by the same rules. If it was first, its end makes the next one first without another
- * listing: otherwise waiters would list a long line as often as it is long.
+ * Reports a further znode that shares the position of this session's contender with this sequence number. Call it before the create.
+ *
+ * @returns a function to call once, after that znode is deleted
  */
-function neighbourAt(session: Session, path: string, line: WaitingLine): Neighbour | undefined {
-  if (line.blocker !== undefined || line.handsPlacesOn === true) return undefined;
-  const neighbour = waiting.get(session)?.get(path);
-  return neighbour?.markers === markersOf(line) ? neighbour : undefined;
+export function sharePlace(session: Session, line: WaitingLine, sequence: number): () => void {
+  return OwnContenders.of(session, keyOf(line))?.at(sequence)?.share() ?? (() => {});
+}
+
+/**
+ * For recipes that hold a contender in each of these wait queues together.
+ *
+ * @throws EphemeralLimitError if they could never all be admitted
+ */
+export function assertContendersFit(session: Session, lines: readonly WaitingLine[]): void {
+  const { ephemerals } = coreOf(session);
+  const bytes = lines.reduce((sum, line) => sum + contenderBytes(session, line.directory, line.marker), 0);
+  const maxBytes = Math.floor(ephemerals.limitBytes * admissionShares.reserve);
+  if (bytes > maxBytes) throw ephemerals.limitError(bytes, "acquire", lines[0]?.directory, maxBytes);
+}
+
+const protectionBytes = "/_c_00000000-0000-0000-0000-000000000000-".length;
+
+function contenderBytes({ chroot }: Session, directory: string, name: string): number {
+  return ephemeralBytes(chroot.prefix + directory + name, true) + protectionBytes;
+}
+
+const keys = new WeakMap<WaitingLine, string>();
+
+/** The same for all contenders that count the same znodes as contenders. No path contains two slashes in a row. */
+function keyOf(line: WaitingLine): string {
+  let key = keys.get(line);
+  if (key === undefined) {
+    key = `${line.directory}//${[line.marker, ...(line.others ?? [])].sort().join("/")}`;
+    keys.set(line, key);
+  }
+  return key;
+}
+
+/** A deleted directory is an empty wait queue. */
+async function list(session: Session, directory: string): Promise<Listing> {
+  return (await unlessMissing(overLoss(() => shareListing(session, directory)))) ?? new Listing([]);
 }
 
 /** A caller that waits for a listing. */
@@ -286,8 +405,12 @@ export interface WaitingLine {
    * blocker. Default: the contender right ahead.
    */
   readonly blocker?: (ahead: readonly Contender[]) => Contender | undefined;
+  /** The marker of the only contenders to wait for, such as the writers for a reader. Unlike `blocker`, it takes constant time. Default: all. */
+  readonly waitsFor?: string;
   /** Whether a contender may hand its place to another. Waiters then list the line again before they count as first. Default false. */
   readonly handsPlacesOn?: boolean;
+  /** Whether the recipe calls `sharePlace()` whenever it hands a place on, which saves those listings in a long wait queue. Default false. */
+  readonly reportsSharedPlaces?: boolean;
 }
 
 /** A znode in the directory that takes part in the line. */
@@ -322,6 +445,7 @@ export class Listing {
     const { contenders, positions } = this.#inOrder(line);
     const position = positions.get(name);
     if (position === undefined) return { kind: "missing" };
+    if (line.waitsFor !== undefined) return this.#standingBehindMarker(position, line, line.waitsFor);
     if (blocker === undefined) {
       const before = contenders[position - 1];
       if (before === undefined) return { kind: "first" };
@@ -334,26 +458,50 @@ export class Listing {
     return { kind: "blocked", blocker: blocking.name, isLast };
   }
 
+  /** The contender immediately ahead of a listed one. Of several znodes that share a position, the first stands for all. */
+  predecessorOf(name: string, line: WaitingLine): Contender | undefined {
+    if (this.names.length === 1) return undefined;
+    const { contenders, positions } = this.#inOrder(line);
+    let index = (positions.get(name) ?? 0) - 1;
+    while (index > 0 && contenders[index - 1]?.sequence === contenders[index]?.sequence) index--;
+    return contenders[index];
+  }
+
+  #standingBehindMarker(position: number, line: WaitingLine, marker: string): Standing {
+    const { contenders, lastAhead } = this.#inOrder(line);
+    let indexes = lastAhead.get(marker);
+    if (indexes === undefined) {
+      let last = -1;
+      indexes = contenders.map((_, index) => {
+        if (contenders[index - 1]?.marker === marker) last = index - 1;
+        return last;
+      });
+      lastAhead.set(marker, indexes);
+    }
+    const index = indexes[position] ?? -1;
+    const blocking = contenders[index];
+    if (blocking === undefined) return { kind: "first" };
+    return { kind: "blocked", blocker: blocking.name, isLast: line.handsPlacesOn !== true && indexes[index] === -1 };
+  }
+
   #inOrder(line: WaitingLine): Order {
-    const markers = markersOf(line);
-    if (this.#order?.markers !== markers) {
+    const key = keyOf(line);
+    if (this.#order?.key !== key) {
       const contenders = inOrder(this.names, line.marker, ...(line.others ?? []));
-      this.#order = { markers, contenders, positions: new Map(contenders.map(({ name }, index) => [name, index])) };
+      const positions = new Map(contenders.map(({ name }, index) => [name, index]));
+      this.#order = { key, contenders, positions, lastAhead: new Map() };
     }
     return this.#order;
   }
 }
 
 interface Order {
-  readonly markers: string;
+  readonly key: string;
   readonly contenders: readonly Contender[];
   /** The index of each contender, by its name. */
   readonly positions: ReadonlyMap<string, number>;
-}
-
-/** The markers of all contenders in the line. No name contains a slash. */
-function markersOf({ marker, others = [] }: WaitingLine): string {
-  return [marker, ...others].join("/");
+  /** By marker, for each contender: the index of the last contender ahead with that marker, or -1. */
+  readonly lastAhead: Map<string, readonly number[]>;
 }
 
 /** The contenders in line, first come first, without other names. */

@@ -9,6 +9,7 @@ import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
 import type { Logger } from "../logger.ts";
 import type { Route } from "../operations/caller.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
+import { EphemeralLedger } from "./ephemeral-ledger.ts";
 import type { SessionLink } from "./session-link.ts";
 
 export interface SessionHooks {
@@ -29,6 +30,7 @@ export class SessionCore implements Route, SessionLink {
   /** The capabilities that the driver and the session's last server share. */
   capabilities: ReadonlySet<Capability>;
   readonly logger: Logger;
+  readonly ephemerals: EphemeralLedger;
   readonly #driver: Driver;
   readonly #session: DriverSession;
   readonly #marginMs: number | undefined;
@@ -52,6 +54,7 @@ export class SessionCore implements Route, SessionLink {
   ) {
     this.watches = watches;
     this.logger = options.logger;
+    this.ephemerals = new EphemeralLedger(this, options.maxRequestBytes);
     this.#marginMs = marginMs;
     this.#hooks = hooks;
     this.#driver = driver;
@@ -64,7 +67,11 @@ export class SessionCore implements Route, SessionLink {
       attemptFailed: ({ server, cause }) => this.#ended === undefined && hooks.attemptFailed(server, cause),
       expired: () => this.#lose(expiredByServer(), false),
       authFailed: ({ cause }) => this.#lose(cause, true),
-      watch: (event) => this.#ended === undefined && watches.dispatch(event),
+      watch: (event) => {
+        if (this.#ended !== undefined) return;
+        if (event.type === "deleted") this.ephemerals.deleted(event.path);
+        watches.dispatch(event);
+      },
     });
   }
 
@@ -109,7 +116,11 @@ export class SessionCore implements Route, SessionLink {
     const refusal = this.capabilities === allCapabilities ? undefined : this.cannot(operation as Operation);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (this.#ended !== undefined) return Promise.reject(notSent(this.#ended, operation.op));
-    const reply = this.#session.request(operation);
+    const { op } = operation;
+    const reply =
+      op === "create2" || op === "create" || op === "delete" || op === "multi"
+        ? this.ephemerals.send(operation as Operation, () => this.#session.request(operation))
+        : this.#session.request(operation);
     this.#lull?.count(reply);
     return reply;
   }
@@ -253,6 +264,7 @@ export class SessionCore implements Route, SessionLink {
     clearTimeout(this.#timer);
     this.#suspensionListeners.clear();
     this.#closeListeners.clear();
+    this.ephemerals.close();
     void this.#session.close({ ...closing, reason });
     this.#gate.fail(notSent(reason));
     try {

@@ -62,6 +62,8 @@ export class Connection implements SessionConnection, Heart {
   #toldUpTo = 0n;
   #admit: (response: ConnectResponse) => Admission = () => "admitted";
   #xid = 0;
+  /** The error codes of responses that arrived before their turn, by xid. */
+  readonly #earlyErrors = new Map<number, number>();
   #heartbeat: Heartbeat | undefined;
   #rearming: Rearming | undefined;
   #hasReceived = false;
@@ -215,7 +217,7 @@ export class Connection implements SessionConnection, Heart {
     const xid = reader.int();
     const zxid = reader.long();
     const errorCode = reader.int();
-    if (xid > 0) return this.#replied(xid, zxid, errorCode, reader);
+    if (xid > 0) return this.#respondedInAnyOrder(xid, zxid, errorCode, reader);
     if (xid === Xid.notification) return this.#events.watch(WatcherEvent.read(reader), zxid);
     const pending = this.#ownQueue(xid).shift();
     if (pending === undefined) throw new ProtocolError(`an answer with xid ${xid} that nobody asked for`);
@@ -266,6 +268,22 @@ export class Connection implements SessionConnection, Heart {
         return this.#rearms;
       default:
         throw new ProtocolError(`an answer with the unknown xid ${xid}`);
+    }
+  }
+
+  /** With `enableEagerACLCheck`, a server rejects a forbidden write before it responds to earlier requests. Calls still settle in order. */
+  #respondedInAnyOrder(xid: number, zxid: bigint, errorCode: number, reader: Reader): void {
+    if (eagerErrors.has(errorCode) && this.#requests.first?.xid !== xid && this.#requests.has(xid)) {
+      this.#earlyErrors.set(xid, errorCode);
+      return;
+    }
+    this.#replied(xid, zxid, errorCode, reader);
+    while (this.#earlyErrors.size > 0) {
+      const next = this.#requests.first?.xid ?? 0;
+      const earlyError = this.#earlyErrors.get(next);
+      if (earlyError === undefined) return;
+      this.#earlyErrors.delete(next);
+      this.#replied(next, zxid, earlyError, reader);
     }
   }
 
@@ -327,6 +345,8 @@ function isAboutWatches(operation: Operation): boolean {
 }
 
 const watchRequests: ReadonlySet<OperationName> = new Set<OperationName>(["addWatch", "removeWatches", "multiRead"]);
+
+const eagerErrors: ReadonlySet<number> = new Set([ErrorCode.NO_AUTH, ErrorCode.INVALID_ACL, ErrorCode.BAD_ARGUMENTS]);
 
 /** The record of a frame of the driver's own, whose answer nobody waits for. */
 function ownPending(xid: number, batch: Pending["batch"]): Pending {
@@ -519,6 +539,10 @@ export class PendingQueue {
 
   get first(): Pending | undefined {
     return this.#items[this.#head];
+  }
+
+  has(xid: number): boolean {
+    return this.#items.findLastIndex((pending) => pending?.xid === xid) !== -1;
   }
 
   push(pending: Pending): void {

@@ -53,6 +53,22 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
+  it("keep the connection and settle in order if a server rejects a forbidden write early", async () => {
+    const { session, events } = await openConnected(network);
+    server.onRequest = ({ xid, operation }, connection) => {
+      if (operation?.op !== "delete") return true;
+      connection.fail(xid, ErrorCode.NO_AUTH, 0n);
+      connection.fail(xid - 1, ErrorCode.NO_NODE);
+      return true;
+    };
+    const codes: unknown[] = [];
+    const requests = [session.request(get("/a")), session.request({ op: "delete", path: "/b", version: -1 })];
+    await Promise.all(requests.map((request) => request.catch((error: ServerError) => codes.push(error.code))));
+    expect([codes, events.all("disconnected")]).toEqual([["NO_NODE", "NO_AUTH"], []]);
+    server.onRequest = () => false;
+    await session.close();
+  });
+
   it("get the reply of their place in the row", async () => {
     const { session } = await openConnected(network);
     const replies = await Promise.all(["/a", "/b"].map((path) => session.request(get(path))));

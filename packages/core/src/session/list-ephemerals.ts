@@ -1,0 +1,44 @@
+import { NoAuthError, NoNodeError, unlessMissing } from "../errors/server-errors.ts";
+import type { Route } from "../operations/caller.ts";
+import { joinPath, parentPath, prefixesOf } from "../path.ts";
+
+export type EphemeralsLink = Pick<Route, "request" | "capabilities" | "sessionId">;
+
+/**
+ * The server paths of a session's ephemeral znodes. Without `getEphemerals`, it checks only the given paths and those with the given prefixes.
+ *
+ * @param prefixes the requested paths of sequential creates whose responses were lost
+ */
+export async function listEphemerals(
+  link: EphemeralsLink,
+  paths: readonly string[],
+  prefixes: readonly string[],
+): Promise<ReadonlySet<string>> {
+  // This server may not have applied those creates yet.
+  if (prefixes.length > 0) await link.request({ op: "sync", path: "/" });
+  if (link.capabilities.has("ephemerals")) {
+    return new Set((await link.request({ op: "getEphemerals", prefixPath: "/" })).ephemerals);
+  }
+  const candidates = [...paths, ...(await withPrefixes(link, prefixes))];
+  const owned = await Promise.all(candidates.map((path) => mayOwn(link, path)));
+  return new Set(candidates.filter((_, index) => owned[index]));
+}
+
+async function withPrefixes(link: EphemeralsLink, prefixes: readonly string[]): Promise<string[]> {
+  const wanted = new Set(prefixes);
+  const listings = [...new Set(prefixes.map(parentPath))].map(async (parent) => {
+    const listing = await unlessMissing(link.request({ op: "getChildren", path: parent, watch: false }));
+    return (listing?.children ?? []).map((name) => joinPath(parent, name));
+  });
+  return (await Promise.all(listings)).flat().filter((path) => prefixesOf(path).some((prefix) => wanted.has(prefix)));
+}
+
+async function mayOwn(link: EphemeralsLink, path: string): Promise<boolean> {
+  try {
+    return (await link.request({ op: "exists", path, watch: false })).stat.ephemeralOwner === link.sessionId;
+  } catch (error) {
+    if (error instanceof NoNodeError) return false;
+    if (error instanceof NoAuthError) return true;
+    throw error;
+  }
+}
