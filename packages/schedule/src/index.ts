@@ -1,6 +1,7 @@
+export type { Fire } from "./fire.ts";
 export type { Rules } from "./next-step.ts";
 export { type RunCoordinator, runCoordinator } from "./run-coordinator.ts";
-export { type Fire, Schedule, type ScheduleOptions } from "./schedule.ts";
+export { Schedule, type ScheduleOptions } from "./schedule.ts";
 export {
   type FireOutcome,
   type FireRecord,

@@ -1,12 +1,13 @@
+import { notStarted, withStart } from "./started.ts";
 import { isRunning, type ScheduleState, type StoredFire, unlessEnded } from "./state.ts";
-import { type Times, type Timetable, timesOf } from "./timetable.ts";
+import { readableTimes, type Times, type Timetable } from "./timetable.ts";
 import { instant } from "./wall-clock.ts";
 
 /** The rules for fires that do not run on time. */
 export interface Rules {
   /**
-   * The rule for fires that came while no process was there. `none`: they are left out. `latest`: the last of them runs, late. `all`: they run
-   * one after the other, the oldest first. Default `latest`.
+   * The rule for fires that could not start on time. `none`: a fire is skipped if it is more than 60 seconds late, or was due before `run()` was
+   * called. `latest`: the last of them runs, late. `all`: they run one after the other, the oldest first. Default `latest`.
    */
   readonly catchUp: "none" | "latest" | "all";
   /**
@@ -30,9 +31,9 @@ export interface Terms extends Rules {
 
 /** The process whose turn it is. */
 export interface Turn extends Terms {
-  /** The time when the process came, by its clock. */
+  /** The time when the process came, by the servers' clock. */
   readonly since: number;
-  /** The present time, by its clock. */
+  /** The present time, by the servers' clock. */
   readonly now: number;
   /** The name of the process. */
   readonly by: string;
@@ -48,6 +49,9 @@ export type Step =
   /** This fire runs, after the state that records it is written. */
   | { readonly kind: "run"; readonly at: Date; readonly state: ScheduleState };
 
+/** With `catchUp: "none"`, the greatest delay with which a run still starts. It covers a leader election or a session timeout. Milliseconds. */
+const graceMs = 60_000;
+
 /** The next step of the process whose turn it is. The process that had the turn before is gone. */
 export function nextStep(found: ScheduleState, turn: Turn): Step {
   const last = found.fires.findLast(({ outcome }) => outcome !== "skipped");
@@ -58,7 +62,7 @@ export function nextStep(found: ScheduleState, turn: Turn): Step {
   const isOwn = JSON.stringify(found.timetable) === JSON.stringify(turn.timetable);
   // If the stored timetable is another one, it counts up to the moment when a process with the new one came.
   const end = isOwn ? turn.now : Math.min(turn.now, turn.since);
-  const times = timesIn(found);
+  const times = pendingTimes(found);
   const first = times?.after(settled);
   if (times === undefined || first === undefined || first > end) {
     if (isOwn) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
@@ -69,7 +73,8 @@ export function nextStep(found: ScheduleState, turn: Turn): Step {
   const at = chosen({ times, first, end, fires: found.fires }, turn);
   const missed = leftOut(times, { after: settled, before: at ?? end + 1 }, turn);
   const next = { ...state, settledUntil: instant(at ?? end), fires: kept([...state.fires, ...missed], turn) };
-  return at === undefined ? { kind: "note", state: next } : run(instant(at), next, turn);
+  if (at === undefined) return { kind: "note", state: next };
+  return run(instant(at), { ...next, started: withStart(found.started ?? [], times.all, at) }, turn);
 }
 
 function run(at: Date, state: ScheduleState, turn: Turn): Step {
@@ -81,8 +86,10 @@ function kept(fires: readonly StoredFire[], { historyLimit }: Turn): StoredFire[
   return fires.slice(-historyLimit);
 }
 
-function timesIn({ timetable }: ScheduleState): Times | undefined {
-  return timetable && timesOf(timetable, { op: "run" });
+/** The times of the stored timetable that have not started, and `all` of them. Undefined without a readable timetable. */
+export function pendingTimes({ timetable, started = [] }: ScheduleState): (Times & { all: Times }) | undefined {
+  const all = timetable && readableTimes(timetable);
+  return all && { ...notStarted(all, started), all };
 }
 
 interface Due {
@@ -94,7 +101,7 @@ interface Due {
 }
 
 /** Picks the due fire that runs now, if any. */
-function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since }: Turn): number | undefined {
+function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since, now }: Turn): number | undefined {
   const endOfOther = (at: number): number | undefined =>
     fires
       .find(({ startedAt, endedAt }) => startedAt && endedAt && startedAt.getTime() < at && at <= endedAt.getTime())
@@ -103,7 +110,7 @@ function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since }
     const latest = times.upTo(end) ?? first;
     const isOverlap = endOfOther(latest) !== undefined;
     if (catchUp === "latest") return isOverlap && onOverlap === "skip" ? undefined : latest;
-    return isOverlap || latest < since ? undefined : latest;
+    return isOverlap || latest < since || now - latest > graceMs ? undefined : latest;
   }
   let at: number | undefined = first;
   while (onOverlap === "skip" && at !== undefined) {

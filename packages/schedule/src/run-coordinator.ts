@@ -5,12 +5,13 @@ import {
   joinPath,
   keep,
   readNewest,
+  ServerClock,
   shown,
   unlessMissing,
   validatePath,
-  wallClockMs,
 } from "@quorate/core/recipe";
-import { recordEnd, runWrite, type ScheduleState, type StateValue, type StoredFire, stateAt } from "./state.ts";
+import { isClaimed, isEarly, isOnTime, noClaims, recordOf, rewound, wasClaimedEarly, withClaim } from "./claims.ts";
+import { isRunning, runWrite, type ScheduleState, type StateValue, type StoredFire, stateAt } from "./state.ts";
 import { instant, instantIn } from "./wall-clock.ts";
 
 /** The interface that `distributed` tasks of node-cron ask before they run: the `RunCoordinator` of its version 4.6. */
@@ -19,6 +20,8 @@ export interface RunCoordinator {
    * Whether this process runs the fire with this key, `<name of the task>:<scheduled time>`. Only one process ever gets `true`, however early or
    * late others ask: a claim does not expire.
    *
+   * A process whose clock is more than 60 seconds ahead of the servers' logs a warning, and leaves the task to processes whose clocks are right.
+   *
    * @throws InvalidArgumentError for another key; as any write. node-cron leaves the fire out then
    */
   shouldRun(key: string, ttlMs?: number): Promise<boolean>;
@@ -26,8 +29,36 @@ export interface RunCoordinator {
   onComplete(key: string): Promise<void>;
 }
 
-/** The number of fires that a task's history keeps. */
-const historyLimit = 50;
+/** The number of claims that a process remembers for each task. */
+const knownLimit = 1000;
+
+/** How often a process whose clock is ahead yields after another process's last claim. One miss may be a race with that process. */
+const maxYields = 2;
+
+/** A process's memory of one task. */
+class Task {
+  /** The scheduled times that are known to be claimed. They outlast a deleted or restored state. */
+  readonly #claimed = new Set<number>();
+  #lastOnTime: number | undefined;
+  #yields = 0;
+
+  isClaimed(at: Date): boolean {
+    return this.#claimed.has(at.getTime());
+  }
+
+  remember(at: Date): void {
+    this.#claimed.add(at.getTime());
+    if (this.#claimed.size > knownLimit) this.#claimed.delete(this.#claimed.values().next().value as number);
+  }
+
+  /** Whether a process with a correct clock still runs the task. If none does, an early run is better than no run. */
+  shouldYield({ fires }: ScheduleState): boolean {
+    const last = fires.findLast(isOnTime)?.at.getTime();
+    if (last !== this.#lastOnTime) this.#yields = 0;
+    this.#lastOnTime = last;
+    return last !== undefined && this.#yields++ < maxYields;
+  }
+}
 
 /**
  * Lets each fire of a `distributed` task of node-cron run on one process.
@@ -38,41 +69,64 @@ const historyLimit = 50;
 export function runCoordinator(client: Client, path: string): RunCoordinator {
   validatePath(path, "runCoordinator");
   const by = `${hostname()}:${process.pid}`;
-  const standIn: ScheduleState = { settledUntil: instant(0), fires: [] };
+  const clock = new ServerClock();
   const runs = new Map<string, { readonly state: StateValue; readonly node: EphemeralNode }>();
+  const tasks = new Map<string, Task>();
 
   const claim = (state: StateValue, at: Date, run: string): Promise<boolean> =>
     state.change("shouldRun", {}, async (write, bounds) => {
       const base = await readNewest(client, state.path, bounds);
-      const { value } = await state.valueIn(base, "shouldRun");
+      const reading = await state.read(base, "shouldRun");
+      const now = clock.earliestMs;
+      const found = reading.kind === "value" ? reading.value : noClaims;
+      const value = rewound(found, now);
       if (isClaimed(value, at)) return false;
-      const fire: StoredFire = { at, by, startedAt: instant(wallClockMs()), outcome: "running", run };
-      const { data } = await state.written(remembering(value, fire), "shouldRun");
-      const transaction = runWrite(client, state, { base, run, bounds }, (bytes, version) =>
-        client.set(state.path, bytes, { ...bounds, version }),
+      const fire: StoredFire = { at, by, startedAt: instant(now), outcome: "running", run };
+      const { data } = await state.written(withClaim(value, fire, now), "shouldRun");
+      const transaction = runWrite(client, state, { base, run, bounds }, (bytes, version, writing) =>
+        client.set(state.path, bytes, { ...writing, version }),
       );
-      return (await write(base, data, { transaction })) && true;
+      if (!(await write(base, data, { transaction }))) return undefined;
+      if (reading.kind === "invalid") client.logger.warn(`replaced ${state.path}, which cannot be read`);
+      if (value !== found) client.logger.warn(`${state.path} was ahead of the servers' time: a clock is or was wrong`);
+      return true;
     });
 
   return {
     async shouldRun(key) {
       const { name, at } = partsOf(key);
       const directory = joinPath(path, name);
-      const state = stateAt(client, directory, standIn);
+      const state = stateAt(client, directory);
+      const task = tasks.get(name) ?? new Task();
+      tasks.set(name, task);
+      const subject = `schedule ${directory}: the run of ${at.toISOString()}`;
       // Most processes ask too late, and need not write.
-      const seen = await state.valueIn(await unlessMissing(client.get(state.path)), "shouldRun");
-      if (isClaimed(seen.value, at)) return false;
+      const reading = await state.read(await unlessMissing(client.get(state.path)), "shouldRun");
+      const seen = reading.kind === "value" ? reading.value : noClaims;
+      if (wasClaimedEarly(seen, at))
+        client.logger.warn(`${subject} has already started, early, on a machine with a wrong clock`);
+      if (recordOf(seen, at) !== undefined) task.remember(at);
+      if (task.isClaimed(at)) return false;
       const run = `run-${systemRandom.uuid()}`;
       // This znode comes before the claim: a reader that finds a run without its znode takes the process for dead.
       const node = await keep(client, joinPath(directory, run), by);
       let isOurs = false;
       try {
+        await clock.refresh(() => client.set(node.path, by));
+        if (isEarly(at, clock.earliestMs)) {
+          const aheadS = Math.round((at.getTime() - clock.earliestMs) / 1000);
+          client.logger.warn(
+            `${subject} is ${aheadS} s ahead of the servers' time: this machine's clock or theirs is wrong`,
+          );
+          if (task.shouldYield(seen)) return false;
+        }
         isOurs = await claim(state, at, run);
+        task.remember(at);
+        return isOurs;
       } finally {
         if (isOurs) runs.set(key, { state, node });
         else await node.close();
       }
-      return isOurs;
     },
 
     async onComplete(key) {
@@ -81,12 +135,25 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       runs.delete(key);
       const { state, node } = own;
       try {
-        await recordEnd(client, state, node.name, { outcome: "ended", endedAt: instant(wallClockMs()) });
+        await recordEnd(client, state, node.name, instant(clock.earliestMs));
       } finally {
         await node.close();
       }
     },
   };
+}
+
+/** Records the end of a run, if the state still has its record. */
+function recordEnd(client: Client, state: StateValue, run: string, endedAt: Date): Promise<boolean> {
+  const isOurs = (fire: StoredFire): boolean => fire.run === run && isRunning(fire);
+  return state.change("record", {}, async (write, bounds) => {
+    const base = await readNewest(client, state.path, bounds);
+    const reading = await state.read(base, "record");
+    if (reading.kind !== "value" || !reading.value.fires.some(isOurs)) return false;
+    const fires = reading.value.fires.map((fire) => (isOurs(fire) ? { ...fire, outcome: "ended", endedAt } : fire));
+    const { data } = await state.written({ ...reading.value, fires }, "record");
+    return (await write(base, data, { isIdempotent: true })) && true;
+  });
 }
 
 /** @throws InvalidArgumentError */
@@ -95,17 +162,4 @@ function partsOf(key: string): { readonly name: string; readonly at: Date } {
   const at = instantIn(time);
   if (name !== undefined && at !== undefined) return { name: encodeURIComponent(name), at };
   throw new InvalidArgumentError(`key ${shown(key)} is not <name of the task>:<scheduled time>`, { op: "shouldRun" });
-}
-
-/** Tasks may overlap, and clocks differ: a fire may be claimed after a later one. */
-function isClaimed({ settledUntil, fires }: ScheduleState, at: Date): boolean {
-  return at <= settledUntil || fires.some((fire) => fire.at.getTime() === at.getTime());
-}
-
-/** Adds this fire. After that, nobody can claim a fire up to the last forgotten one. */
-function remembering(state: ScheduleState, fire: StoredFire): ScheduleState {
-  const fires = [...state.fires, fire];
-  const forgotten = fires.splice(0, fires.length - historyLimit);
-  const settledUntil = Math.max(state.settledUntil.getTime(), ...forgotten.map(({ at }) => at.getTime()));
-  return { ...state, settledUntil: instant(settledUntil), fires };
 }

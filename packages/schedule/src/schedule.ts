@@ -1,49 +1,22 @@
 import { hostname } from "node:os";
-import {
-  type Client,
-  ClosedError,
-  type Data,
-  InvalidArgumentError,
-  type Lease,
-  type Stat,
-  type TransactionResult,
-} from "@quorate/core";
+import { type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
 import {
   type Bounds,
   checkOptions,
-  firstInLine,
   followNames,
   isFinalRefusal,
-  type NodeLease,
-  nodeName,
   type OptionNames,
-  onceAborted,
-  overLoss,
   pause,
-  readNewest,
   requireCapability,
   settings,
   shown,
-  throughSessions,
-  tidyTime,
   validatePath,
-  wallClockMs,
-  within,
 } from "@quorate/core/recipe";
-import { nextStep, type Rules, type Step, type Terms } from "./next-step.ts";
-import { ServerClock } from "./server-clock.ts";
-import {
-  type FireOutcome,
-  type FireRecord,
-  readSchedule,
-  recordEnd,
-  runWrite,
-  ScheduleInvalidError,
-  type StateValue,
-  stateAt,
-} from "./state.ts";
+import type { Fire } from "./fire.ts";
+import type { Rules, Terms } from "./next-step.ts";
+import { Participant, retryDelayMs } from "./participant.ts";
+import { type FireRecord, readSchedule, ScheduleInvalidError } from "./state.ts";
 import { checkedTimetable, nextFires, type Timetable } from "./timetable.ts";
-import { instant } from "./wall-clock.ts";
 
 export interface ScheduleOptions extends Timetable, Partial<Rules> {
   /** The name of this process in the history. Default `<host name>:<process id>`. */
@@ -62,12 +35,6 @@ const scheduleOptions: OptionNames<ScheduleOptions> = settings({
   id: true,
   historyLimit: true,
 });
-
-/** One run of the job. It proves that this process may do the run, and tells for how long. */
-export interface Fire extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
-  /** The scheduled time. A late run and a repeated run keep it. */
-  readonly at: Date;
-}
 
 /**
  * A job that runs at its times once across all processes. They take turns: the first in line waits for the next fire, claims it by writing it
@@ -99,7 +66,7 @@ export class Schedule {
     this.#terms = { timetable: checkedTimetable(options, subject), historyLimit, ...checkedRules(options, subject) };
   }
 
-  /** The next fires by this timetable, from now on. */
+  /** The next fires by this timetable, from now on by the local clock. */
   next(count = 1): Date[] {
     return nextFires(this.#terms.timetable, count);
   }
@@ -110,9 +77,9 @@ export class Schedule {
    *
    * Resolves after `signal` has aborted. It takes no more fires then, but waits for a running body and records its end. If the body throws then,
    * the fire counts as interrupted, and another process runs it again with `onInterrupted: "rerun"`. `fire.signal` only tells the body that this
-   * process may have lost its hold; work after that is not recorded.
+   * process may have lost its hold.
    *
-   * @throws UnsupportedError without transactions, as with the native driver; ScheduleInvalidError; a refusal that will not pass, such as
+   * @throws UnsupportedError without transactions, as with the native driver; a refusal that will not pass, such as
    *   NoAuthError; ClosedError if the client is closed
    */
   async run(body: (fire: Fire) => unknown, options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
@@ -121,13 +88,12 @@ export class Schedule {
     if (typeof body !== "function") throw new InvalidArgumentError("run needs a function to run", subject);
     requireCapability(this.#client, "transactions", subject);
     const { signal } = options;
-    const job: Job = { body, signal, since: wallClockMs(), clock: new ServerClock() };
+    const { path, id } = this;
+    const participant = new Participant({ client: this.#client, path, id, terms: this.#terms, callback: body, signal });
     const isOver = (): boolean => signal?.aborted === true;
     while (!isOver()) {
       try {
-        await using turn = await this.#takeTurn(job);
-        const at = await this.#claimFire(turn, job);
-        if (at !== undefined) await this.#runFire(turn, at, job);
+        await participant.takeTurn();
       } catch (error) {
         if (isOver()) return;
         if (this.#client.state === "closed") {
@@ -144,154 +110,9 @@ export class Schedule {
   async history(bounds: Bounds = {}): Promise<FireRecord[]> {
     return (await readSchedule(this.#client, this.path, bounds))?.history ?? [];
   }
-
-  #takeTurn(job: Job): Promise<NodeLease> {
-    const { logger } = this.#client;
-    const line = { directory: this.path, marker: "turn-" };
-    const subject = `schedule ${this.path}`;
-    const onSuspended = "hold-until-deadline";
-    return within(
-      { signal: job.signal },
-      { op: "run", path: this.path },
-      ({ signal }) =>
-        throughSessions(this.#client, signal, (session) => {
-          job.linedUpAt = job.linedUpAt === undefined ? job.since : wallClockMs();
-          return firstInLine(session, line, {
-            data: this.id,
-            subject,
-            resource: { kind: "schedule", path: this.path },
-            onSuspended,
-            logger,
-            signal,
-            isLong: true,
-          });
-        }),
-      (turn) => turn[Symbol.asyncDispose](),
-      tidyTime(this.#client),
-    );
-  }
-
-  /** Waits for the next fire and claims it. Undefined if the caller's signal aborts before. */
-  async #claimFire(turn: NodeLease, job: Job): Promise<Date | undefined> {
-    const { signal, clock } = job;
-    const run = nodeName(turn.path);
-    while (signal?.aborted !== true) {
-      await clock.compare(() => overLoss(() => fencedSet(turn, turn.path, this.id)));
-      const since = clock.of(job.since);
-      const state = this.#state(job);
-      // The caller's signal does not end this: a claim without an answer would lose its fire.
-      const step = await state.change<Step>("run", { signal: turn.signal }, async (write, inner) => {
-        const base = await readNewest(this.#client, state.path, inner);
-        const { value: found, isStored } = await state.valueIn(base, "run");
-        const next = nextStep(found, { ...this.#terms, since, now: clock.now(), by: this.id, run });
-        if (next.kind === "wait" && isStored) return next;
-        const { data } = await state.written(next.kind === "wait" ? found : next.state, "run");
-        const transaction = runWrite(this.#client, state, { base, run, bounds: inner }, (bytes, version) =>
-          fencedSet(turn, state.path, bytes, version),
-        );
-        return (await write(base, data, { transaction })) && next;
-      });
-      if (step.kind === "run") return step.at;
-      if (step.kind === "wait") await untilTime(clock.alarmFor(step.until), [signal, turn.signal]);
-      turn.assertHeld();
-    }
-    return undefined;
-  }
-
-  /**
-   * The stored state, or a first one if the schedule is new or somebody has deleted it. The first fire is then the next one after this process
-   * came.
-   */
-  #state({ clock, since, linedUpAt = since }: Job): StateValue {
-    const { timetable } = this.#terms;
-    return stateAt(this.#client, this.path, { timetable, settledUntil: instant(clock.of(linedUpAt)), fires: [] });
-  }
-
-  async #runFire(turn: NodeLease, at: Date, job: Job): Promise<void> {
-    const { logger } = this.#client;
-    let outcome: FireOutcome = "done";
-    turn.assertHeld();
-    try {
-      await job.body(fireOf(turn, at));
-    } catch (error) {
-      // The shutdown of this process cut the body short. As after a death, the process with the next turn decides about the fire.
-      if (job.signal?.aborted === true) return;
-      outcome = "failed";
-      logger.error(`schedule ${this.path}: the fire of ${at.toISOString()} failed`, { error });
-    }
-    // The loss of the hold may have cut the body short. The process with the next turn decides about the fire.
-    turn.assertHeld();
-    const endedAt = instant(job.clock.now());
-    const state = this.#state(job);
-    for (;;) {
-      try {
-        await recordEnd(this.#client, state, nodeName(turn.path), { outcome, endedAt });
-        return;
-      } catch (error) {
-        const isGivenUp = job.signal?.aborted === true && turn.signal.aborted;
-        if (isGivenUp || this.#client.state === "closed" || isFinalRefusal(error)) throw error;
-        await pause(retryDelayMs);
-      }
-    }
-  }
-}
-
-/** One call of `run()`. */
-interface Job {
-  readonly body: (fire: Fire) => unknown;
-  readonly signal: AbortSignal | undefined;
-  /** The time when it began, by this process's clock. */
-  readonly since: number;
-  readonly clock: ServerClock;
-  /** The time when it last took a place in the line, by the same clock. The first time counts as `since`. */
-  linedUpAt?: number;
 }
 
 const maxIdLength = 100;
-
-/** The wait after a failure that may pass, milliseconds. */
-const retryDelayMs = 500;
-
-/**
- * The longest wait between looks at the wall clock, milliseconds. People may set the clock, and timers do not count the time for which a machine
- * sleeps.
- */
-const lookAgainMs = 60_000;
-
-/** The servers apply this write only while the turn lasts, whatever this process believes. */
-async function fencedSet(turn: NodeLease, path: string, data: Data, version?: number): Promise<Stat> {
-  const [result] = await turn.transaction().set(path, data, { version }).commit();
-  return (result as TransactionResult & { readonly op: "set" }).stat;
-}
-
-/** Waits until this process's clock shows this time, or until one of the signals aborts. */
-async function untilTime(time: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
-  const stop = new AbortController();
-  const unfollow = signals.map((signal) => onceAborted(signal, () => stop.abort()));
-  try {
-    while (!stop.signal.aborted) {
-      const leftMs = time - wallClockMs();
-      if (leftMs <= 0) return;
-      await pause(Math.min(leftMs, lookAgainMs), stop.signal);
-    }
-  } finally {
-    for (const stopFollowing of unfollow) stopFollowing();
-  }
-}
-
-function fireOf(turn: NodeLease, at: Date): Fire {
-  const { fencingToken, signal } = turn;
-  return {
-    at,
-    fencingToken,
-    signal,
-    get validUntil() {
-      return turn.validUntil;
-    },
-    assertHeld: () => turn.assertHeld(),
-    transaction: () => turn.transaction(),
-  };
-}
 
 /** @throws InvalidArgumentError */
 function checkedRules(

@@ -5,8 +5,10 @@ import {
   codecOf,
   Format,
   InvalidValueError,
+  isSameWrite,
   joinPath,
   type OverTransaction,
+  parseJson,
   readNewest,
   type Schema,
   TypedValue,
@@ -14,13 +16,15 @@ import {
   validatePath,
   within,
 } from "@quorate/core/recipe";
+import { type Started, startedIn } from "./started.ts";
 import type { Timetable } from "./timetable.ts";
 import { instantIn } from "./wall-clock.ts";
 
 /**
  * - `running`: it has not ended yet.
  * - `done`, `failed`: the body returned, or threw an error.
- * - `ended`: it has ended with an unknown result, because node-cron does not report one.
+ * - `ended`: it has ended with an unknown result, because node-cron does not report one, or because the callback returned after
+ *   it had lost its lease for the second time by blocking the event loop.
  * - `interrupted`: the process died or lost its hold before the body had ended. It may have done everything, or nothing.
  * - `skipped`: the rules of the schedule left it out.
  */
@@ -32,9 +36,9 @@ export interface FireRecord {
   readonly at: Date;
   /** The process that ran it, or that left it out. */
   readonly by: string;
-  /** The time by that process's clock; undefined if the fire was left out. */
+  /** The time by the servers' clock; undefined if the fire was left out. */
   readonly startedAt?: Date | undefined;
-  /** The time by that process's clock; undefined unless the body has ended and the process could record it. */
+  /** The time by the servers' clock; undefined unless the body has ended and the process could record it. */
   readonly endedAt?: Date | undefined;
   readonly outcome: FireOutcome;
 }
@@ -53,6 +57,10 @@ export interface ScheduleState {
   readonly settledUntil: Date;
   /** The last fires, the oldest first. */
   readonly fires: readonly StoredFire[];
+  /** Missing in a state that an earlier release wrote. */
+  readonly started?: Started | undefined;
+  /** The czxid and version that the znode has with this data. A copy of the data, such as an imported one, has others. */
+  readonly revision?: string | undefined;
 }
 
 const outcomes: ReadonlySet<unknown> = new Set<FireOutcome>([
@@ -75,28 +83,37 @@ const schema: Schema<ScheduleState> = {
 
 type Stored<T> = { readonly [Key in keyof T]?: unknown };
 
+/** With these limits a state fits into a znode. */
+const maxFires = 1000;
+const maxNameLength = 300;
+
 function stateIn(value: unknown): ScheduleState | undefined {
-  const { timetable, settledUntil, fires } = (value ?? {}) as Stored<ScheduleState>;
-  const until = instantIn(settledUntil);
-  if (until === undefined || !Array.isArray(fires) || !(timetable === undefined || isTimetable(timetable))) {
-    return undefined;
-  }
-  const read = fires.map(fireIn);
-  if (!read.every((fire) => fire !== undefined)) return undefined;
-  return { timetable, settledUntil: until, fires: read };
+  const stored = (value ?? {}) as Stored<ScheduleState>;
+  const settledUntil = instantIn(stored.settledUntil);
+  const timetable = timetableIn(stored.timetable);
+  if (settledUntil === undefined || (stored.timetable !== undefined && timetable === undefined)) return undefined;
+  if (!Array.isArray(stored.fires) || stored.fires.length > maxFires) return undefined;
+  const fires = stored.fires.map(fireIn);
+  if (!fires.every((fire) => fire !== undefined)) return undefined;
+  const revision = typeof stored.revision === "string" ? stored.revision : undefined;
+  return { timetable, settledUntil, fires, started: startedIn(stored.started), revision };
 }
 
-function isTimetable(value: unknown): value is Timetable {
+function timetableIn(value: unknown): Timetable | undefined {
   const { cron, timeZone, every } = (value ?? {}) as Stored<Timetable>;
-  if (cron === undefined) return typeof every === "string";
-  return typeof cron === "string" && typeof timeZone === "string";
+  if (cron === undefined) return typeof every === "string" ? { every } : undefined;
+  return typeof cron === "string" && typeof timeZone === "string" ? { cron, timeZone } : undefined;
+}
+
+function isName(value: unknown): value is string {
+  return typeof value === "string" && value.length <= maxNameLength;
 }
 
 function fireIn(value: unknown): StoredFire | undefined {
   const { at, by, startedAt, endedAt, outcome, run } = (value ?? {}) as Stored<StoredFire>;
   const time = instantIn(at);
-  if (time === undefined || typeof by !== "string" || !outcomes.has(outcome)) return undefined;
-  if (run !== undefined && typeof run !== "string") return undefined;
+  if (time === undefined || !isName(by) || !outcomes.has(outcome)) return undefined;
+  if (run !== undefined && !isName(run)) return undefined;
   const [start, end] = [startedAt, endedAt].map(instantIn);
   return { at: time, by, startedAt: start, endedAt: end, outcome: outcome as FireOutcome, run };
 }
@@ -112,12 +129,10 @@ export type StateValue = TypedValue<ScheduleState, ScheduleInvalidError>;
 /**
  * The state of the schedule at this path. It has a znode of its own below the path, because the servers remove an empty directory together with
  * its data.
- *
- * @param standIn the state while the znode does not exist
  */
-export function stateAt(client: Client, path: string, standIn?: ScheduleState): StateValue {
+export function stateAt(client: Client, path: string): StateValue {
   const format = new Format(codecOf("json", { op: "schedule", path }), schema);
-  return new TypedValue(client, joinPath(path, "state"), { format, standIn, InvalidError: ScheduleInvalidError });
+  return new TypedValue(client, joinPath(path, "state"), { format, InvalidError: ScheduleInvalidError });
 }
 
 /**
@@ -149,49 +164,35 @@ export function unlessEnded(fire: StoredFire): StoredFire {
   return isRunning(fire) ? { ...fire, outcome: "interrupted" } : fire;
 }
 
+/** Writes over this version of the znode and over no other. */
+export type StateWrite = (data: Uint8Array, version: number, bounds: Bounds) => Promise<Stat>;
+
 /**
  * A write that records this run. The run's name in the state proves whether a write without an answer was applied.
- *
- * @param set writes over this version of the znode and over no other
+ * A record that was lost
+ * together with the znode counts as a conflict: its callback has not started, so the run may be claimed again.
  */
 export function runWrite(
   client: Client,
   state: StateValue,
   { base, run, bounds }: { readonly base: Znode | undefined; readonly run: string; readonly bounds: Bounds },
-  set: (data: Uint8Array, version: number) => Promise<Stat>,
+  set: StateWrite,
 ): OverTransaction {
   const { path } = state;
   return {
-    commit: async (data) => {
-      if (base !== undefined) return set(data, base.stat.version);
+    commit: async (data, writing) => {
+      if (base !== undefined) return set(data, base.stat.version, writing);
       return (await client.create(path, data, { ...bounds, parents: "container" })).stat;
     },
     fate: async () => {
       const node = await unlessMissing(client.get(path, bounds));
-      const isWritten = node && (await state.valueIn(node, "run")).value.fires.some((fire) => fire.run === run);
-      if (isWritten) return { kind: "written", stat: node.stat };
-      const isUnchanged = node?.stat.czxid === base?.stat.czxid && node?.stat.version === base?.stat.version;
+      const reading = await state.read(node, "run");
+      const isWritten = reading.kind === "value" && reading.value.fires.some((fire) => fire.run === run);
+      if (node !== undefined && isWritten) return { kind: "written", stat: node.stat };
+      const isUnchanged = isSameWrite(node?.stat, base?.stat);
       return { kind: isUnchanged ? "not-applied" : "overtaken" };
     },
   };
-}
-
-/** Records the end of a fire, unless its outcome is recorded already. */
-export function recordEnd(
-  client: Client,
-  state: StateValue,
-  run: string,
-  end: Required<Pick<FireRecord, "endedAt" | "outcome">>,
-): Promise<boolean> {
-  const isOurs = (fire: StoredFire): boolean => fire.run === run && isRunning(fire);
-  return state.change("record", {}, async (write, inner) => {
-    const node = await readNewest(client, state.path, inner);
-    const { value } = await state.valueIn(node, "record");
-    if (!value.fires.some(isOurs)) return false;
-    const fires = value.fires.map((fire) => (isOurs(fire) ? { ...fire, ...end } : fire));
-    const { data } = await state.written({ ...value, fires }, "record");
-    return (await write(node, data, { isIdempotent: true })) && true;
-  });
 }
 
 /**
@@ -209,7 +210,7 @@ export function scheduleIn(data: Uint8Array | null, names: readonly string[]): S
 
 function parsed(data: Uint8Array | null): unknown {
   try {
-    return JSON.parse(Buffer.from(data ?? []).toString());
+    return parseJson(Buffer.from(data ?? []).toString());
   } catch {
     return undefined;
   }

@@ -52,7 +52,8 @@ interface Subject {
 /**
  * The same timetable in its only form for storage and comparison.
  *
- * @throws InvalidArgumentError, also if no time is left in it
+ * @throws InvalidArgumentError, also if it matches no date. One whose times have all passed is valid: a program must not fail to
+ *   start on a later day
  */
 export function checkedTimetable({ cron, timeZone, every }: Timetable, subject: Subject): Timetable {
   if ((cron === undefined) === (every === undefined)) {
@@ -62,8 +63,8 @@ export function checkedTimetable({ cron, timeZone, every }: Timetable, subject: 
     throw new InvalidArgumentError("timeZone belongs to cron, not to every", subject);
   }
   const timetable = every === undefined ? { cron: oneLine(cron), timeZone: timeZone ?? "UTC" } : { every };
-  if (timesOf(timetable, subject).after(wallClockMs()) === undefined) {
-    throw new InvalidArgumentError(`cron ${shown(cron)} names no time that is still to come`, subject);
+  if (timesOf(timetable, subject).after(-1) === undefined) {
+    throw new InvalidArgumentError(`cron ${shown(cron)} matches no date since 1970`, subject);
   }
   return timetable;
 }
@@ -75,6 +76,18 @@ function oneLine(cron: unknown): string {
 /** @throws InvalidArgumentError */
 export function timesOf({ cron, timeZone = "UTC", every }: Timetable, subject: Subject): Times {
   return cron === undefined ? timesOfInterval(every, subject) : timesOfCron(cron, timeZone, subject);
+}
+
+/** Longer than a list of all values of every field. The parser is slow on long strings. */
+const maxCronLength = 10_000;
+
+/** The times of a stored timetable. Undefined if this runtime cannot read it, such as a time zone that its ICU data lacks. */
+export function readableTimes(timetable: Timetable): Times | undefined {
+  try {
+    return timesOf(timetable, { op: "run" });
+  } catch {
+    return undefined;
+  }
 }
 
 const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -92,6 +105,10 @@ function timesOfInterval(every: unknown, subject: Subject): Times {
 }
 
 function timesOfCron(expression: string, timezone: string, subject: Subject): Times {
+  if (expression.length > maxCronLength) {
+    const message = `cron must have at most ${maxCronLength} characters, got ${expression.length}`;
+    throw new InvalidArgumentError(message, subject);
+  }
   const message = `cron ${shown(expression)} in time zone ${shown(timezone)}`;
   // The library also takes a date, for a single time.
   if (!/^(@\w+|\S+( \S+){4,6})$/.test(expression)) {

@@ -276,12 +276,13 @@ describe("run()", () => {
     expect(error).toMatchObject({ code: "CLOSED", path });
   });
 
-  withClient("rejects if the znode holds something else", async (client) => {
+  withClient("replaces a state that history() rejects as invalid", async (client) => {
     await client.create(`${path}/state`, '{"settledUntil":"yesterday"}', { parents: true });
-    const schedule = new Schedule(client, path, { every: "1h" });
-    const invalid = { code: "SCHEDULE_INVALID", path: `${path}/state` };
-    expect(await failureOf(schedule.run(() => {}))).toMatchObject(invalid);
-    expect(await failureOf(schedule.history())).toMatchObject(invalid);
+    const schedule = new Schedule(client, path, { every: "1m" });
+    expect(await failureOf(schedule.history())).toMatchObject({ code: "SCHEDULE_INVALID", path: `${path}/state` });
+    const stop = new AbortController();
+    await schedule.run(() => stop.abort(), { signal: stop.signal });
+    expect(await schedule.history()).toMatchObject([{ outcome: "done" }]);
     expect(await client.children(path)).toEqual(["state"]);
   });
 

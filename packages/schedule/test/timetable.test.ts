@@ -45,6 +45,12 @@ describe("a cron expression", () => {
     expect(after(hourly, "2026-10-24T23:30Z", 3)).toEqual(autumn);
   });
 
+  it("with a step has no run in the hour that spring skips, and runs in both hours in autumn", () => {
+    const stepped = { cron: "*/20 2 * * *", timeZone: "Europe/Berlin" };
+    expect(after(stepped, "2026-03-28T12:00Z", 1)).toEqual(["2026-03-30T00:00Z"]);
+    expect(after(stepped, "2026-10-24T12:00Z", 7).filter((time) => time.startsWith("2026-10-25"))).toHaveLength(6);
+  });
+
   it.each([
     ["30 2 * * *", "Europe/Berlin"],
     ["30 2,14 * * *", "Europe/Berlin"],
@@ -89,11 +95,15 @@ describe("a timetable", () => {
     [{ cron: "@reboot" }, "@reboot"],
     [{ cron: "0 3 * * *", timeZone: "Europe/Bärlin" }, "Europe/Bärlin"],
     [{ cron: "0 3 * * *", timeZone: "" }, "time zone"],
-    [{ cron: "0 0 30 2 *" }, "names no time that is still to come"],
+    [{ cron: "0 0 30 2 *" }, "matches no date"],
   ])("%o is refused", (timetable, message) => {
     expect(() => checkedTimetable(timetable, subject)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/s", message: expect.stringContaining(message) }),
     );
+  });
+
+  it("whose year has passed is valid, and has no next time", () => {
+    expect(nextFires(checkedTimetable({ cron: "0 0 3 1 1 * 2020" }, subject), 1)).toEqual([]);
   });
 
   it("has one form, however it was written", () => {

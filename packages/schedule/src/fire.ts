@@ -1,0 +1,74 @@
+import type { Lease } from "@quorate/core";
+import { type NodeLease, onAbort } from "@quorate/core/recipe";
+
+/** One run of the job. It proves that this process may do the run, and tells for how long. */
+export interface Fire extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
+  /** The scheduled time. A late run and a repeated run keep it. */
+  readonly at: Date;
+}
+
+/** A lease whose loss is reported this long after its deadline was lost to a blocked event loop. Milliseconds. */
+const blockedMs = 100;
+
+/** The end of a callback. */
+export interface CallbackResult {
+  /** Undefined if the callback returned. */
+  readonly failure: { readonly error: unknown } | undefined;
+  /** Undefined if the turn was still held. */
+  readonly loss:
+    | {
+        /** Whether the callback could learn of the loss, and so may have stopped early. */
+        readonly isVisible: boolean;
+        /** Whether the event loop was blocked when the deadline passed. */
+        readonly isBlocked: boolean;
+      }
+    | undefined;
+}
+
+/** Calls the callback for one scheduled time. Never rejects. */
+export async function invoke(callback: (fire: Fire) => unknown, turn: NodeLease, at: Date): Promise<CallbackResult> {
+  const overdueMs = (): number => performance.now() - turn.validUntil;
+  let reportedAfterMs: number | undefined;
+  let isFollowed = false;
+  let isChecked = false;
+  const check = (): void => {
+    isChecked ||= overdueMs() >= 0;
+  };
+  const follow = (): void => {
+    isFollowed = true;
+    check();
+  };
+  const fire: Fire = {
+    at,
+    fencingToken: turn.fencingToken,
+    get signal() {
+      isFollowed = true;
+      return turn.signal;
+    },
+    get validUntil() {
+      follow();
+      return turn.validUntil;
+    },
+    assertHeld() {
+      check();
+      turn.assertHeld();
+    },
+    transaction() {
+      follow();
+      return turn.transaction();
+    },
+  };
+  const unfollow = onAbort(turn.signal, () => {
+    reportedAfterMs = overdueMs();
+  });
+  let failure: CallbackResult["failure"];
+  try {
+    await callback(fire);
+  } catch (error) {
+    failure = { error };
+  }
+  unfollow();
+  if (!turn.signal.aborted && overdueMs() < 0) return { failure, loss: undefined };
+  const isVisible = isChecked || (isFollowed && turn.signal.aborted);
+  return { failure, loss: { isVisible, isBlocked: (reportedAfterMs ?? overdueMs()) >= blockedMs } };
+}

@@ -1,0 +1,186 @@
+import type { Client, Data, Session, Stat, TransactionResult } from "@quorate/core";
+import {
+  type Bounds,
+  elapsedSince,
+  firstInLine,
+  isFinalRefusal,
+  type NodeLease,
+  nodeName,
+  overLoss,
+  pause,
+  ServerClock,
+  throughSessions,
+  tidyTime,
+  within,
+} from "@quorate/core/recipe";
+import { type CallbackResult, type Fire, invoke } from "./fire.ts";
+import { nextStep, type Terms } from "./next-step.ts";
+import type { FireOutcome } from "./state.ts";
+import { StateStore } from "./state-store.ts";
+import { recheckMs, superviseTurn } from "./takeover.ts";
+import { timesOf } from "./timetable.ts";
+import { instant } from "./wall-clock.ts";
+
+/** The wait after a transient failure, milliseconds. */
+export const retryDelayMs = 500;
+
+interface Job {
+  readonly client: Client;
+  readonly path: string;
+  readonly id: string;
+  readonly terms: Terms;
+  readonly callback: (fire: Fire) => unknown;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** One call of `run()`. It uses the servers' time and monotonic time, never the local wall clock. */
+export class Participant {
+  readonly #job: Job;
+  readonly #store: StateStore;
+  readonly #clock = new ServerClock();
+  readonly #startedAt = performance.now();
+  /** The scheduled time of the last callback that blocked the event loop until the turn was lost. */
+  #blockedAt: number | undefined;
+  #isExhausted = false;
+
+  constructor(job: Job) {
+    this.#job = job;
+    this.#store = new StateStore(job.client, job.path, job.terms.timetable);
+  }
+
+  /** Waits for the turn and for the next scheduled time, and runs the callback. Returns early if the caller's signal aborts. */
+  async takeTurn(): Promise<void> {
+    const { client, path, signal } = this.#job;
+    await using turn = await within(
+      { signal },
+      { op: "run", path },
+      (inner) => throughSessions(client, inner.signal, (session) => this.#acquire(session, inner.signal)),
+      (lease) => lease[Symbol.asyncDispose](),
+      tidyTime(client),
+    );
+    const at = await this.#claim(turn);
+    if (at !== undefined) await this.#run(turn, at);
+  }
+
+  async #acquire(session: Session, signal: AbortSignal | undefined): Promise<NodeLease | undefined> {
+    const { client, path, id, terms } = this.#job;
+    const { logger } = client;
+    const waiting = new AbortController();
+    try {
+      return await firstInLine(
+        session,
+        { directory: path, marker: "turn-" },
+        {
+          data: id,
+          subject: `schedule ${path}`,
+          resource: { kind: "schedule", path },
+          onSuspended: "hold-until-deadline",
+          logger,
+          signal,
+          isLong: true,
+          onWait: (place) => {
+            if (place === undefined) return;
+            const times = timesOf(terms.timetable, { op: "run", path });
+            void superviseTurn(place, { store: this.#store, times, logger }, waiting.signal);
+          },
+        },
+      );
+    } finally {
+      waiting.abort();
+    }
+  }
+
+  /** Waits for the next scheduled time and claims it. Undefined if the caller's signal aborts first. */
+  async #claim(turn: NodeLease): Promise<Date | undefined> {
+    const { id, terms, signal } = this.#job;
+    const clock = this.#clock;
+    const acquiredAt = performance.now();
+    // No local clock shows a pause of the virtual machine since the last turn.
+    await overLoss(() => clock.sample(() => this.#touch(turn)));
+    const run = nodeName(turn.path);
+    while (signal?.aborted !== true) {
+      const holder = {
+        run,
+        // The caller's signal does not end a claim: with its response lost, the run would be lost too.
+        signal: turn.signal,
+        since: clock.latestMs - elapsedSince(acquiredAt),
+        now: () => clock.earliestMs,
+        set: (data: Data, version: number, bounds: Bounds) =>
+          statOf(turn.transaction().set(this.#store.path, data, { version }).set(turn.path, id).commit(bounds)),
+      };
+      const step = await this.#store.update(holder, (state) => {
+        const now = clock.earliestMs;
+        return nextStep(state, { ...terms, since: Math.floor(now - elapsedSince(this.#startedAt)), now, by: id, run });
+      });
+      if (step?.kind === "run") return step.at;
+      if (step?.kind === "wait") await this.#waitUntil(step.until, turn);
+      turn.assertHeld();
+    }
+    return undefined;
+  }
+
+  /** Waits for this time of the servers' clock, but at most `recheckMs`: that clock may be corrected meanwhile. */
+  async #waitUntil(time: number, turn: NodeLease): Promise<void> {
+    const { client, path, signal } = this.#job;
+    if (time === Number.POSITIVE_INFINITY && !this.#isExhausted) {
+      this.#isExhausted = true;
+      client.logger.warn(`schedule ${path}: the cron expression has no future time, so nothing will run`);
+    }
+    const endsAt = performance.now() + recheckMs;
+    for (;;) {
+      const leftMs = Math.min(time - this.#clock.earliestMs, endsAt - performance.now());
+      if (leftMs <= 0) return;
+      await pause(Math.ceil(leftMs), signal, turn.signal);
+      if (signal?.aborted === true || turn.signal.aborted) return;
+      await overLoss(() => this.#clock.refresh(() => this.#touch(turn)));
+    }
+  }
+
+  #touch(turn: NodeLease): Promise<Stat> {
+    return statOf(turn.transaction().set(turn.path, this.#job.id).commit());
+  }
+
+  async #run(turn: NodeLease, at: Date): Promise<void> {
+    const { client, path, callback, signal } = this.#job;
+    turn.assertHeld();
+    const result = await invoke(callback, turn, at);
+    const subject = `schedule ${path}: the fire of ${at.toISOString()}`;
+    if (result.failure !== undefined) {
+      // The shutdown of this process cut the callback short. As after a crash, the next holder of the turn decides about the run.
+      if (signal?.aborted === true) return;
+      client.logger.error(`${subject} failed`, result.failure);
+    }
+    const outcome = this.#outcomeOf(result, at);
+    if (outcome === "interrupted") return turn.assertHeld();
+    if (result.loss !== undefined) {
+      client.logger.warn(`${subject} finished after its lease was lost; another run may have overlapped it`);
+    }
+    const now = (): number => this.#clock.earliestMs;
+    const end = { run: nodeName(turn.path), at, outcome, endedAt: instant(now()) };
+    for (;;) {
+      try {
+        return await this.#store.recordEnd(end, now);
+      } catch (error) {
+        const isGivenUp = signal?.aborted === true && turn.signal.aborted;
+        if (isGivenUp || client.state === "closed" || isFinalRefusal(error)) throw error;
+        await pause(retryDelayMs);
+      }
+    }
+  }
+
+  #outcomeOf({ failure, loss }: CallbackResult, at: Date): FireOutcome {
+    if (loss === undefined) return failure === undefined ? "done" : "failed";
+    if (failure === undefined && !loss.isVisible) return "done";
+    if (!loss.isBlocked || (failure !== undefined && loss.isVisible)) return "interrupted";
+    // The callback may have stopped early. But if it loses the turn by blocking each time, no further attempt will do better.
+    if (this.#blockedAt === at.getTime()) return failure === undefined ? "ended" : "failed";
+    this.#blockedAt = at.getTime();
+    return "interrupted";
+  }
+}
+
+/** The stat of a transaction's first operation, a `set`. */
+async function statOf(commit: Promise<TransactionResult[]>): Promise<Stat> {
+  const [result] = await commit;
+  return (result as TransactionResult & { readonly op: "set" }).stat;
+}

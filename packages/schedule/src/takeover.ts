@@ -1,0 +1,81 @@
+import type { Logger } from "@quorate/core";
+import { elapsedSince, inOrder, joinPath, type Place, pause, ServerClock, unlessMissing } from "@quorate/core/recipe";
+import { pendingTimes } from "./next-step.ts";
+import { isRunning } from "./state.ts";
+import { isInFuture, type StateStore } from "./state-store.ts";
+import type { Times } from "./timetable.ts";
+
+/** The time that the holder of the turn has to claim a due run, before and again after a waiter's check. Milliseconds. */
+const claimMs = 250;
+
+/** The number of predecessors that one transaction evicts. */
+const maxEvicted = 100;
+
+/** The longest time between two checks of the state and the servers' clock, milliseconds. */
+export const recheckMs = 60_000;
+
+export interface Waiter {
+  readonly store: StateStore;
+  /** The times of this process's schedule. */
+  readonly times: Times;
+  readonly logger: Logger;
+}
+
+/**
+ * Checks after each scheduled time that the holder of the turn has claimed the run, until `signal` aborts. Never rejects.
+ *
+ * The znode of a dead process stays in the wait queue until its session expires. A crash loop adds such znodes as fast as they expire, and each of
+ * them would hold the turn. So a waiter evicts predecessors that leave a run unclaimed. That is safe: a claim is fenced by the turn's znode.
+ */
+export async function superviseTurn(place: Place, waiter: Waiter, signal: AbortSignal): Promise<void> {
+  const { session, path } = place;
+  let clock: ServerClock | undefined;
+  for (let delayMs = 0; ; ) {
+    await pause(Math.min(delayMs, recheckMs) + claimMs, signal);
+    if (signal.aborted) return;
+    try {
+      // A write would count as a sign of life. The creation of the znode gives a lower bound, which is enough here.
+      clock ??= await clockSince(place);
+      const checkedAt = clock.earliestMs;
+      await evictIdle(place, waiter, checkedAt, signal);
+      delayMs = (waiter.times.after(checkedAt - claimMs) ?? Number.POSITIVE_INFINITY) - clock.earliestMs;
+    } catch (error) {
+      if (session.signal.aborted) return;
+      waiter.logger.debug(`could not check the predecessors of ${path}`, { error });
+      delayMs = claimMs;
+    }
+  }
+}
+
+async function clockSince({ session, path }: Place): Promise<ServerClock> {
+  const clock = new ServerClock();
+  await clock.sample(async () => (await session.get(path)).stat);
+  return clock;
+}
+
+async function evictIdle(place: Place, { store, logger }: Waiter, now: number, signal: AbortSignal): Promise<void> {
+  const { session, line, name } = place;
+  const startedAt = performance.now();
+  const node = await unlessMissing(session.get(store.path));
+  const state = await store.observe(node);
+  if (node === undefined || state === undefined) return;
+  const dueAt = pendingTimes(state)?.after(state.settledUntil.getTime()) ?? Number.POSITIVE_INFINITY;
+  if (dueAt > now && !isInFuture(state, now)) return;
+
+  const names = inOrder(await session.children(line.directory), line.marker).map((contender) => contender.name);
+  const [holder, ...others] = names.slice(0, Math.min(Math.max(0, names.indexOf(name)), maxEvicted));
+  if (holder === undefined || state.fires.some((fire) => fire.run === holder && isRunning(fire))) return;
+  const holderPath = joinPath(line.directory, holder);
+  const stat = await session.exists(holderPath);
+  // A claim also writes the holder's znode, so a restored state cannot hide a running callback.
+  if (stat === undefined || (stat.version > 0 && Number(stat.mtime) >= dueAt)) return;
+
+  // Slow servers delay the holder's claim as they delayed these reads.
+  await pause(Math.max(claimMs, 4 * elapsedSince(startedAt)), signal);
+  if (signal.aborted) return;
+  const eviction = session.transaction().check(place.path).check(store.path, node.stat.version);
+  eviction.delete(holderPath, { version: stat.version });
+  for (const other of others) eviction.delete(joinPath(line.directory, other), { version: 0 });
+  await eviction.commit();
+  logger.warn(`schedule ${line.directory}: took the turn from a process that did not claim a due run`);
+}
