@@ -11,6 +11,7 @@ import {
   within,
 } from "@quorate/core/recipe";
 import { outlast } from "./outlast.ts";
+import { SharedWait } from "./shared-wait.ts";
 
 /**
  * Holds up all clients that wait for it, from `set()` to `remove()`. The layout is that of Curator's `DistributedBarrier` and kazoo's `Barrier`:
@@ -19,6 +20,7 @@ import { outlast } from "./outlast.ts";
 export class Barrier {
   readonly path: string;
   readonly #client: Client;
+  readonly #removal = new SharedWait((bounds) => this.#untilRemoved(bounds));
 
   /** @throws InvalidArgumentError on a bad path */
   constructor(client: Client, path: string) {
@@ -88,15 +90,16 @@ export class Barrier {
    */
   async wait(bounds: Bounds = {}): Promise<void> {
     const subject = { op: "wait", path: this.path, options: boundNames };
-    await within(bounds, subject, (inner) =>
-      throughSessions(this.#client, inner.signal, async (session) => {
-        // A server that lags behind must not let anyone through. Neither must a leader that has not yet applied a write that another server has
-        // answered.
-        await overLoss(() => session.sync(this.path, { ...inner, quorum: true }));
-        await deletionOf(session, this.path, inner.signal).done;
-        return true;
-      }),
-    );
+    await within(bounds, subject, ({ signal }) => this.#removal.join(signal));
+  }
+
+  #untilRemoved(inner: Bounds): Promise<boolean> {
+    return throughSessions(this.#client, inner.signal, async (session) => {
+      // A lagging server must not release a waiter. Neither must a leader that has not yet applied a write that another server has acknowledged.
+      await overLoss(() => session.sync(this.path, { ...inner, quorum: true }));
+      await deletionOf(session, this.path, inner.signal).done;
+      return true;
+    });
   }
 
   /** Retries the write only when the previous attempt can no longer be applied. */

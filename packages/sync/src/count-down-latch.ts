@@ -28,6 +28,7 @@ import {
 } from "@quorate/core/recipe";
 import { CountMismatchError, checkCount } from "./counts.ts";
 import { outlast } from "./outlast.ts";
+import { SharedWait } from "./shared-wait.ts";
 
 export interface CountDownLatchOptions {
   /** The number of count-downs that open the latch, 1 to 10 000. All parties must give the same number. */
@@ -80,6 +81,7 @@ export class CountDownLatch {
   readonly #client: Client;
   readonly #initial: number;
   readonly #acl: readonly Acl[] | undefined;
+  readonly #opening = new SharedWait((bounds) => this.#untilOpen(bounds));
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: CountDownLatchOptions) {
@@ -133,13 +135,8 @@ export class CountDownLatch {
    * @throws CountMismatchError; TimeoutError, AbortedError by the bounds; ServerError; ClosedError
    */
   async wait(bounds: Bounds = {}): Promise<void> {
-    const { path } = this;
-    await within(bounds, { op: "wait", path, options: boundNames }, (inner) =>
-      untilSeen(this.#client, { path, mode: "children", signal: inner.signal }, async () => {
-        if ((await this.#state(inner)).count > 0) return undefined;
-        // The connected server may not know of a reset.
-        return (await this.#newestState(inner)).count === 0 || undefined;
-      }),
+    await within(bounds, { op: "wait", path: this.path, options: boundNames }, ({ signal }) =>
+      this.#opening.join(signal),
     );
   }
 
@@ -153,6 +150,14 @@ export class CountDownLatch {
     const subject = { op: "reset", path: this.path, options: boundNames };
     requireCapability(this.#client, "transactions", subject);
     await within(bounds, subject, (inner) => this.#reset(inner));
+  }
+
+  #untilOpen(inner: Bounds): Promise<boolean> {
+    return untilSeen(this.#client, { path: this.path, mode: "children", signal: inner.signal }, async () => {
+      if ((await this.#state(inner)).count > 0) return undefined;
+      // The connected server may not know of a reset.
+      return (await this.#newestState(inner)).count === 0 || undefined;
+    });
   }
 
   /** @returns whether it had been counted before */

@@ -183,7 +183,8 @@ export class SharedValue<Value = unknown, Input = Value> {
   ): AsyncGenerator<SharedState<Value>, void, undefined> {
     const subject = { op: "watch", path: this.path, outcome: notApplied };
     const nodes = newerNodes(this.#client, this.path, bounds.signal);
-    const first = await within(bounds, subject, () => nodes.next());
+    // The signal ends `nodes` by itself.
+    const first = await within({ timeoutMs: bounds.timeoutMs }, subject, () => nodes.next());
     if (first.done === true) return;
     yield await this.#stateOf(first.value, "watch");
     for await (const node of nodes) yield await this.#stateOf(node, "watch");

@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { simulate } from "@quorate/testing/simulation";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { expect, vi } from "vitest";
-import { AtomicCounter, SharedValue } from "../src/index.ts";
+import { AtomicCounter, Barrier, CountDownLatch, SharedValue } from "../src/index.ts";
 
 const test = zookeeperTest({ listen: false });
 
@@ -62,3 +62,47 @@ test("waiting set() calls all reject within a few operation timeouts if no serve
     expect(results.filter(({ status }) => status === "fulfilled")).toEqual([]);
     expect(world.now).toBeLessThan(20_000);
   }));
+
+test("wait() calls of a Barrier that start together share their requests and abort separately", async ({
+  zookeeper,
+}) => {
+  await using client = await zookeeper.connect();
+  const barrier = new Barrier(client, "/shared-barrier");
+  await barrier.set();
+  const syncs = vi.spyOn(client.session, "sync");
+  const controller = new AbortController();
+  const aborted = barrier.wait({ signal: controller.signal });
+  const others = Array.from({ length: 1_000 }, () => barrier.wait({ timeoutMs: 60_000 }));
+  await client.sync("/");
+  controller.abort();
+  await expect(aborted).rejects.toMatchObject({ code: "ABORTED" });
+  await client.delete(barrier.path);
+  await Promise.all(others);
+  expect(syncs).toHaveBeenCalledTimes(1);
+});
+
+test("wait() calls of a CountDownLatch that start together share their reads", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const latch = new CountDownLatch(client, "/shared-latch", { count: 2 });
+  const reads = vi.spyOn(client, "get");
+  const calls = Array.from({ length: 1_000 }, () => latch.wait());
+  await latch.countDown();
+  await latch.countDown();
+  await Promise.all(calls);
+  expect(reads.mock.calls.length).toBeLessThan(20);
+});
+
+test("wait() that starts after all earlier calls of the tick have aborted is released by remove()", async ({
+  zookeeper,
+}) => {
+  await using client = await zookeeper.connect();
+  const barrier = new Barrier(client, "/abandoned-barrier");
+  await barrier.set();
+  const controller = new AbortController();
+  const aborted = barrier.wait({ signal: controller.signal });
+  controller.abort();
+  const later = barrier.wait();
+  await expect(aborted).rejects.toMatchObject({ code: "ABORTED" });
+  await barrier.remove();
+  await later;
+});

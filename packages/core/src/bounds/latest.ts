@@ -84,7 +84,8 @@ export function stoppable<T>(
   };
   const end = async (): Promise<IteratorResult<T, void>> => {
     unfollow?.();
-    controller.abort();
+    // Even for an aborted signal, abort() creates a DOMException, which is slow.
+    if (!controller.signal.aborted) controller.abort();
     await generator.return();
     return { done: true, value: undefined };
   };

@@ -181,7 +181,8 @@ async function act(
     case "open": {
       const [found, acl] = await Promise.all([
         rosterOf(barrier, session, seen.names),
-        sharedAcl(session, barrier.path),
+        // If the directory was deleted, the transaction fails its checks and the member enters again.
+        unlessMissing(sharedAcl(session, barrier.path)),
       ]);
       if (found === undefined) return undefined;
       const transaction = session.transaction();

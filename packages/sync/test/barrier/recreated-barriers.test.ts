@@ -1,6 +1,6 @@
 import type { Client } from "@quorate/core";
 import { zookeeperTest } from "@quorate/testing/vitest";
-import { beforeEach, describe, expect } from "vitest";
+import { beforeEach, describe, expect, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { Barrier, CountDownLatch, DoubleBarrier } from "../../src/index.ts";
@@ -97,6 +97,17 @@ describe("a DoubleBarrier", () => {
     await memberOf(client, "a").enter();
     expect(await roundAt(other)).toBe("new");
     await Promise.all([other.close(), client.close()]);
+  });
+
+  test("enter() starts again if the directory is deleted while the round opens", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    const getAcl = client.session.getAcl.bind(client.session);
+    vi.spyOn(client.session, "getAcl").mockImplementationOnce(async (directory) => {
+      await client.delete(path, { recursive: true });
+      return getAcl(directory);
+    });
+    await using stay = await memberOf(client, "a").enter();
+    expect(await client.exists(stay.path)).toBeDefined();
   });
 
   test("leave() rejects with LEASE_LOST if the directory was deleted a moment before", async ({ zookeeper }) => {
