@@ -21,14 +21,12 @@ import {
   Format,
   followNames,
   type OptionNames,
-  RetryTurns,
   readBase,
   requireCapability,
   settings,
   shown,
   TypedValue,
   validatePath,
-  type Write,
   type Written,
 } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
@@ -123,8 +121,6 @@ interface Parts<Value> {
 export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDisposable {
   readonly path: string;
   readonly #parts: Parts<Value>;
-  /** First attempts take turns too: each parses and edits the document, and of concurrent ones only one can succeed. */
-  readonly #firstAttempts = new RetryTurns();
   /** The number of unfinished calls of `set()` and `update()`. */
   #writers = 0;
   /** The write that the caller probably means by a version number. */
@@ -383,8 +379,11 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     ) => Promise<Changed<Value> | undefined>,
   ): Promise<ConfigVersion<Value>> {
     this.#assertOpen(op);
-    const { client, typed, history } = this.#parts;
-    const run = async (write: Write, inner: Bounds, mayBeCached: boolean): Promise<Changed<Value> | undefined> => {
+    const { typed, history } = this.#parts;
+    // The cache does not have the writes of concurrent calls yet.
+    const isAlone = this.#writers++ === 0;
+    const changing = typed.change<Changed<Value>>(op, bounds, async (write, inner, overtaken) => {
+      const mayBeCached = overtaken === 0 && isAlone;
       const base = await history?.load(inner);
       const node = base === undefined ? await this.#znode(mayBeCached, inner) : base.node;
       return attempt(
@@ -401,16 +400,9 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
         },
         inner,
       );
-    };
-    // The cache does not have the writes of the other calls yet.
-    const isAlone = this.#writers++ === 0;
+    });
     try {
-      const changed = await typed.change<Changed<Value>>(op, bounds, (write, inner, conflicts) => {
-        // Calls that wait for a server do so concurrently.
-        if (conflicts > 0 || client.state !== "connected") return run(write, inner, false);
-        return this.#firstAttempts.run(inner.signal, () => run(write, inner, isAlone));
-      });
-      return await this.#finished(changed, bounds);
+      return await this.#finished(await changing, bounds);
     } finally {
       this.#writers--;
     }
