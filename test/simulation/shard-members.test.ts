@@ -80,6 +80,17 @@ scenario("of two living members with one explicit id, the newer one has all shar
   expect(members.sizes).toEqual([0, 4]);
 });
 
+scenario("a member warns of shards beyond its session's limit on ephemeral paths", async ({ zookeeper }, world) => {
+  const warnings: string[] = [];
+  const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
+  world.process("member", async () => {
+    const client = await connect(zookeeper.connectString, { logger, maxRequestBytes: 4_096 });
+    await new Shards(client, path, { count: 100 }).run(() => {});
+  });
+  await world.run("90s");
+  expect(warnings).toContainEqual(expect.stringContaining("limit on ephemeral paths; add members"));
+});
+
 describe("during a change of count, the new count waits for the old shards", () => {
   const faults: Record<string, (operator: Client, members: Members, oldMember: string) => unknown> = {
     "the old member's znode is deleted": (operator, _, oldMember) => operator.delete(oldMember),

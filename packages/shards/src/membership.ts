@@ -61,7 +61,12 @@ class Membership {
 
   constructor(job: LastingJob, introduction: Introduction, place: ListedPlace) {
     const { session, path, czxid: fencingToken } = place;
-    this.#job = { ...job, onFailure: (error) => this.#fail(error), confirmMember: () => this.#confirm() };
+    this.#job = {
+      ...job,
+      onFailure: (error) => this.#fail(error),
+      confirmMember: () => this.#confirm(),
+      unqueued: new Set(),
+    };
     this.#introduction = introduction;
     this.#place = place;
     this.#lease = new NodeLease({
@@ -87,7 +92,9 @@ class Membership {
         (error: unknown) => gone.signal.aborted || this.#fail(error),
       ),
     ];
+    const stopReporting = this.#reportUnqueued();
     await aborted(this.#over.signal);
+    stopReporting();
     await this.#leave();
     gone.abort();
     await Promise.all(tasks);
@@ -95,6 +102,20 @@ class Membership {
     await this.#lease[Symbol.asyncDispose]();
     if (this.#failure !== undefined) return { failure: this.#failure };
     return signal?.aborted === true ? {} : undefined;
+  }
+
+  /** Near the session's limit on ephemeral paths, shards wait locally and do not run. Warns of those that wait from one check to the next. */
+  #reportUnqueued(): () => void {
+    const { client, path, unqueued } = this.#job;
+    let before = new Set<number>();
+    return lookAgain(this.#place.session, () => {
+      const stalled = [...unqueued].filter((id) => before.has(id)).length;
+      before = new Set(unqueued);
+      if (stalled === 0) return;
+      client.logger.warn(
+        `shards ${path}: ${stalled} shards do not run, because the session is at its limit on ephemeral paths; add members or shorten the path`,
+      );
+    });
   }
 
   /** Watches only the data, so members that come and go wake nobody but the planner. */

@@ -35,10 +35,12 @@ export interface Job {
   readonly onFailure: (error: unknown) => void;
   /** Asks the servers whether the member's znode still exists. If it does not, the membership ends. */
   readonly confirmMember: () => Promise<boolean>;
+  /** The shards for which this member has no znode yet. */
+  readonly unqueued: Set<number>;
 }
 
 /** The part of a job that outlasts a membership. */
-export type LastingJob = Omit<Job, "onFailure" | "confirmMember">;
+export type LastingJob = Omit<Job, "onFailure" | "confirmMember" | "unqueued">;
 
 /** The line of members for a shard. The first in line has the shard. */
 export function lineOf(path: string, shard: number | string): WaitingLine {
@@ -72,6 +74,7 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
   const subject = `shard ${id} of ${path}`;
   const logger = client.logger;
   const contend = async (): Promise<NodeLease | undefined> => {
+    job.unqueued.add(id);
     const lease = await firstInLine(session, lineOf(path, id), {
       data: job.id,
       subject,
@@ -80,7 +83,8 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
       logger,
       isLong: true,
       signal: stop,
-    });
+      onWait: () => job.unqueued.delete(id),
+    }).finally(() => job.unqueued.delete(id));
     let isMember = false;
     try {
       // Before it changes the count, the planner waits for the shards of members that are gone. It cannot see one that is acquired after that.
