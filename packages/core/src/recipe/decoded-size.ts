@@ -66,7 +66,7 @@ export class DecodedSize {
   }
 }
 
-function isPlainData(value: object): boolean {
+export function isPlainData(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === Object.prototype || prototype === null || Array.isArray(value);
 }

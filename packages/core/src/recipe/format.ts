@@ -4,6 +4,7 @@ import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { chain, isPromise, type MaybePromise } from "../maybe-promise.ts";
 import { DecodedSize, valueLimits } from "./decoded-size.ts";
 import { parseBoundedJson } from "./parse-json.ts";
+import { isLarge, maxSchemaIssues, sampleOf, sampleStrides } from "./schema-sample.ts";
 import { LimitError, TextError } from "./text-error.ts";
 
 export { TextError };
@@ -189,10 +190,35 @@ export function validate<Value>(
       ? { kind: "value", value: result.value }
       : { kind: "invalid", reason: "schema", issues: safeIssues(result.issues, decoded) };
   try {
-    const result = schema["~standard"].validate(decoded);
-    return isPromise(result) ? result.then(conclude).then(undefined, threw) : conclude(result);
+    const verdict = chain(tooManyIssues(schema, decoded, isLarge(decoded) ? sampleStrides : []), (invalid) =>
+      invalid === undefined ? chain(schema["~standard"].validate(decoded), conclude) : invalid,
+    );
+    return isPromise(verdict) ? verdict.then(undefined, threw) : verdict;
   } catch {
     return threw();
+  }
+}
+
+/** Validates samples of the value. A sample may fail where the whole value would not, so only the number of its issues counts. */
+function tooManyIssues(
+  schema: Schema,
+  decoded: unknown,
+  strides: readonly number[],
+): MaybePromise<Invalid | undefined> {
+  const stride = strides[0];
+  if (stride === undefined) return undefined;
+  const next = (): MaybePromise<Invalid | undefined> => tooManyIssues(schema, decoded, strides.slice(1));
+  const judge = ({ issues }: SchemaResult<unknown>): MaybePromise<Invalid | undefined> => {
+    const max = maxSchemaIssues();
+    if ((issues?.length ?? 0) * stride <= max) return next();
+    const message = `exceeds the limit of ${max} schema issues, judged by a sample`;
+    return { kind: "invalid", reason: "schema", issues: [{ message, path: [] }] };
+  };
+  try {
+    const result = schema["~standard"].validate(sampleOf(decoded, stride));
+    return isPromise(result) ? result.then(judge, next) : judge(result);
+  } catch {
+    return next();
   }
 }
 

@@ -71,6 +71,29 @@ describe("Format", () => {
   });
 });
 
+describe("Format with a schema and a large value", () => {
+  const data = Buffer.from(list("{}", 300_000));
+  const withSchema = (validate: (items: readonly unknown[]) => unknown): Format<unknown> =>
+    new Format(builtInCodecs.json, { "~standard": { validate: validate as never } });
+
+  it("rejects a value with millions of issues after a small sample", () => {
+    const validate = vi.fn((items: readonly unknown[]) => ({ issues: { length: items.length * 1_000 } }));
+    expect(withSchema(validate).read(data)).toMatchObject({
+      reason: "schema",
+      issues: [{ message: expect.stringMatching(/^exceeds the limit of \d+ schema issues/) }],
+    });
+    expect(validate.mock.calls.map(([items]) => items.length)).toEqual([1_172]);
+  });
+
+  it.each([
+    ["has an issue", () => ({ issues: [{ message: "too short" }] })],
+    ["rejects", () => Promise.reject(new Error("too short"))],
+  ])("accepts a valid value although the schema %s for a sample", async (_, fail) => {
+    const format = withSchema((items) => (items.length < 300_000 ? fail() : { value: items.length }));
+    expect(await format.read(data)).toEqual({ kind: "value", value: 300_000 });
+  });
+});
+
 it("parseJson() applies a lower size limit", () => {
   expect(() => parseJson(list("[]", 100), 1_000)).toThrow("exceeds the decoded size limit of 1000 bytes");
 });
