@@ -51,6 +51,7 @@ export class Arming {
   readonly path: string;
   readonly #context: ArmingContext;
   readonly #members = new Set<Subscription>();
+  readonly #memberCounts: Record<WatchMode, number> = { node: 0, children: 0, recursive: 0 };
   readonly #sources = new Map<WatchMode, RunningSource>();
   /** The reach that the server has confirmed in this session. */
   #held: Reach = nothing;
@@ -79,12 +80,13 @@ export class Arming {
 
   join(member: Subscription): void {
     this.#members.add(member);
+    this.#memberCounts[member.mode]++;
     this.#require(member);
   }
 
   leave(member: Subscription): void {
-    this.#members.delete(member);
-    if (this.#sources.has(member.mode) && this.#membersOf(member.mode).length === 0) this.#closeSource(member.mode);
+    if (this.#members.delete(member)) this.#memberCounts[member.mode]--;
+    if (this.#sources.has(member.mode) && this.#memberCounts[member.mode] === 0) this.#closeSource(member.mode);
     if (!this.isUsed) this.#context.abandoned(this);
   }
 
