@@ -153,15 +153,15 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
 describe("format 2", () => {
   beforeEach(() => open(formats[2]));
 
-  test("a schedule keeps its history and continues after the last stored run", async () => {
+  test("a schedule reads the stored history and catches up from the last stored run", async () => {
     const schedule = new Schedule(client, "/schedules/report", { every: "1s", id: "new" });
     const stored = await schedule.history();
     expect(stored.map(({ by, outcome }) => `${by} ${outcome}`)).toEqual(["old done", "old failed", "old done"]);
     const stop = new AbortController();
     await schedule.run(() => stop.abort(), { signal: stop.signal });
-    const history = await schedule.history();
-    expect(history).toEqual(expect.arrayContaining(stored));
-    expect(history.filter(({ by }) => by === "new")).toMatchObject([{ outcome: "done" }]);
+    // The runs that were missed since then have replaced the stored history.
+    const [newest, missed] = await schedule.history();
+    expect([newest, missed]).toMatchObject([{ by: "new", outcome: "done" }, { outcome: "skipped" }]);
   });
 
   test("a member takes over the shards of a stored plan when the old member's znodes are gone", async () => {
