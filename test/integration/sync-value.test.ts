@@ -108,3 +108,15 @@ test("what does not fit is left as it is", async () => {
   expect(await failureOf(value.update((same) => same))).toMatchObject({ code: "SHARED_VALUE_INVALID", path });
   expect(await seenBy(observer, path)).toMatchObject({ data: "{", version: 0 });
 });
+
+test("update() builds on a znode that a client of another server recreated during the callback", async () => {
+  const [client, operator] = clients as [Client, Client];
+  const recreated = `${await ownPath(client)}/recreated`;
+  const value = new SharedValue<number>(client, recreated);
+  await value.set(1);
+  await value.update(async (number) => {
+    if (number === 1) await operator.transaction().delete(recreated).create(recreated, "100").commit();
+    return number + 1;
+  });
+  expect((await value.get()).value).toBe(101);
+});
