@@ -1,5 +1,14 @@
 import { type Client, ClosedError, type Session, type Watch, type ZnodeChange } from "@quorate/core";
-import { nodeName, onAbort, overLoss, parentPath, pause, throughSessions, unlessMissing } from "@quorate/core/recipe";
+import {
+  LinkedQueue,
+  nodeName,
+  onAbort,
+  overLoss,
+  parentPath,
+  pause,
+  throughSessions,
+  unlessMissing,
+} from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
 import { ItemIndex } from "./item-index.ts";
 import type { ItemName } from "./item-name.ts";
@@ -30,7 +39,7 @@ export class ItemsView {
   readonly #clock: QueueClock;
   readonly #index = new ItemIndex();
   /** In order of arrival. An item wakes only the waiter that gets it. */
-  readonly #waiters = new Set<Waiter>();
+  readonly #waiters = new LinkedQueue<Waiter>();
   #users = 0;
   #running: AbortController | undefined;
   /** Events that arrived while a listing was in flight. */
@@ -121,7 +130,7 @@ export class ItemsView {
       if (!this.#clock.isFresh) return void this.#readClock();
       this.#index.advanceTo(this.#clock.earliestMs);
     }
-    for (const waiter of this.#waiters) {
+    for (let waiter = this.#waiters.first; waiter !== undefined; waiter = this.#waiters.first) {
       const item = waiter.choose((limit) => this.#index.first(limit));
       if (item === undefined) return this.#dispatchWhenDue();
       this.#index.reserve(item.name);
