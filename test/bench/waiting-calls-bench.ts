@@ -18,7 +18,7 @@ const { values } = parseArgs({
   },
 });
 const sizes = values.sizes.split(",");
-const limitMs = 120_000;
+const limitMs = 300_000;
 
 /** Undefined if the process ends first. */
 function firstMessage<Message>(child: ChildProcess): Promise<Message | undefined> {
@@ -36,11 +36,11 @@ async function figureOf(...measured: readonly string[]): Promise<string> {
   for (const child of [client, server]) child.kill("SIGKILL");
   if (result === undefined) return "crashed or timed out";
   if (result.measurement === null) return "";
-  const { cpuMs, failures, isLockHeld } = result.measurement;
-  return `${cpuMs.toFixed(0)}${failures > 0 ? `, ${failures} failed` : ""}${isLockHeld ? "" : ", lock lost"}`;
+  const { cpuMs, longestTurnMs, failures, isLockHeld } = result.measurement;
+  return `${cpuMs.toFixed(0)} (${longestTurnMs.toFixed(0)})${failures > 0 ? `, ${failures} failed` : ""}${isLockHeld ? "" : ", lock lost"}`;
 }
 
-const rows = [["CPU time, ms", "ending", ...sizes]];
+const rows = [["CPU time (longest turn), ms", "ending", ...sizes]];
 for (const file of await readdir(new URL("waiting-calls/cases", import.meta.url))) {
   const { cases } = (await import(`./waiting-calls/cases/${file}`)) as { cases: object };
   for (const title of Object.keys(cases).filter((one) => one.includes(values.only))) {

@@ -34,7 +34,7 @@ test("a mass abort of increments does constant work for each call and writes not
 
 test("concurrent update() calls of one SharedValue take a linear number of attempts", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
-  const value = new SharedValue(client, "/many-updates", { initial: 0 });
+  const value = new SharedValue<number>(client, "/many-updates", { initial: 0 });
   const increment = vi.fn((number: number) => number + 1);
   await Promise.all(Array.from({ length: 500 }, () => value.update(increment)));
   expect((await value.get()).value).toBe(500);
@@ -43,7 +43,7 @@ test("concurrent update() calls of one SharedValue take a linear number of attem
 
 test("a retry of update() that waits for another retry of the same SharedValue finishes", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
-  const value = new SharedValue(client, "/nested-updates", { initial: 0 });
+  const value = new SharedValue<number>(client, "/nested-updates", { initial: 0 });
   let attempts = 0;
   await value.update(async (number) => {
     if (++attempts <= 2) await Promise.all([1, 2].map(() => value.update((inner) => inner + 1)));

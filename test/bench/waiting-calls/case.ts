@@ -27,6 +27,8 @@ export type Ending = (typeof endings)[number];
 export interface Measurement {
   /** CPU time of the client's process from the first call until all calls have settled. */
   readonly cpuMs: number;
+  /** CPU time of the longest turn of the event loop. A turn that takes most of the session timeout loses the session. */
+  readonly longestTurnMs: number;
   /** The number of calls that rejected with another error than AbortedError. */
   readonly failures: number;
   readonly isLockHeld: boolean;

@@ -5,7 +5,7 @@ import { Mutex } from "@quorate/lock";
 import { cpuMsSince } from "../measure.ts";
 import { type Case, completesByItself, type Ending, type Measurement } from "./case.ts";
 
-const [connectString = "", file = "", title = "", size = "", ending = ""] = process.argv.slice(2);
+const [connectString = "", file = "", title = "", sizeText = "", endingText = ""] = process.argv.slice(2);
 
 /** Resolves when this process has been nearly idle for a moment: all calls are waiting then. */
 async function untilIdle(): Promise<void> {
@@ -27,6 +27,12 @@ async function measure(setUp: Case, size: number, ending: Ending): Promise<Measu
     if (!(error instanceof AbortedError)) failures++;
   };
   const before = process.cpuUsage();
+  let longestTurnMs = 0;
+  let turn = before;
+  const sampler = setInterval(() => {
+    longestTurnMs = Math.max(longestTurnMs, cpuMsSince(turn));
+    turn = process.cpuUsage();
+  }, 50);
   const calls: Promise<unknown>[] = [];
   for (let index = 0; index < size; index++) {
     const { signal } = controllers[index % controllers.length] as AbortController;
@@ -39,9 +45,10 @@ async function measure(setUp: Case, size: number, ending: Ending): Promise<Measu
   await Promise.all(calls);
   await untilIdle();
   const cpuMs = cpuMsSince(before);
+  clearInterval(sampler);
   await client.sync("/");
-  return { cpuMs, failures, isLockHeld: !lease.signal.aborted };
+  return { cpuMs, longestTurnMs, failures, isLockHeld: !lease.signal.aborted };
 }
 
 const { cases } = (await import(`./cases/${file}`)) as { cases: Readonly<Record<string, Case>> };
-process.send?.({ measurement: await measure(cases[title] as Case, Number(size), ending as Ending) });
+process.send?.({ measurement: await measure(cases[title] as Case, Number(sizeText), endingText as Ending) });

@@ -114,7 +114,7 @@ export class Caller {
     const run = (): Promise<Reply<Name>> => {
       const { signal, timeoutMs } = bounds;
       const needsTimer = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
-      if (!this.#route.connected || needsTimer || (signal !== undefined && signal?.aborted !== false)) {
+      if (!this.#route.connected || needsTimer || (signal !== undefined && !isLive(signal))) {
         return this.#persist(operation, intent, bounds);
       }
       const { sessionId, seenZxid } = this.#route;
@@ -232,6 +232,11 @@ export class Caller {
   #named<Name extends OperationName>(error: unknown, operation: Operation<Name>, bounds: CallBounds): unknown {
     return withCallerNames(error, operation as Operation, this.chroot, bounds[subject]);
   }
+}
+
+/** False for a value that is not a signal too: `bounded()` reports that. */
+function isLive(signal: unknown): boolean {
+  return (signal as { readonly aborted?: unknown } | null)?.aborted === false;
 }
 
 /** Temporary refusals, before anything was applied: the session has just moved to another server, or this one is overloaded. */

@@ -107,14 +107,16 @@ describe("a DoubleBarrier", () => {
       return getAcl(directory);
     });
     await using stay = await memberOf(client, "a").enter();
-    expect(await client.exists(stay.path)).toBeDefined();
+    expect([stay.members, (await client.children(path)).length]).toEqual([["a"], 2]);
   });
 
   test("leave() rejects with LEASE_LOST if the directory was deleted a moment before", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const member = memberOf(client, "a");
-    const stay = await member.enter();
-    const deleting = client.transaction().delete(stay.path).delete(`${path}/ready`).delete(path).commit();
+    await member.enter();
+    const transaction = client.transaction();
+    for (const name of await client.children(path)) transaction.delete(`${path}/${name}`);
+    const deleting = transaction.delete(path).commit();
     expect(await failureOf(member.leave())).toMatchObject({ code: "LEASE_LOST" });
     await deleting;
   });

@@ -11,11 +11,11 @@ export const cases: Readonly<Record<string, Case>> = {
     return { call: (signal, index) => value.set(index, { signal }), unblock: completesByItself };
   },
   "value.update()": ({ client, path }) => {
-    const value = new SharedValue(client, path, { initial: 0 });
+    const value = new SharedValue<number>(client, path, { initial: 0 });
     return { call: (signal) => value.update((number) => number + 1, { signal }), unblock: completesByItself };
   },
   "value.watch()": ({ client, path }) => {
-    const value = new SharedValue(client, path, { initial: 0 });
+    const value = new SharedValue<number>(client, path, { initial: 0 });
     const call = async (signal: AbortSignal): Promise<void> => {
       for await (const state of value.watch({ signal })) if (state.value === 1) return;
     };
