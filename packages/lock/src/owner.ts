@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { type Bounds, isPromise, onAbort } from "@quorate/core/recipe";
+import { type Bounds, isPromise, LinkedQueue, onAbort } from "@quorate/core/recipe";
 
 /** A call of `run()` whose callback is the owner of one lock. */
 interface Run {
@@ -61,7 +61,10 @@ export function withOwner<Options extends Bounds>(options: Options, owner: unkno
 /** The holds of one lock by owner. Each owner has one hold, however often it acquires the lock. */
 export class Holds {
   readonly #holds = new Map<unknown, SharedHold>();
-  readonly #acquiring = new Map<unknown, Acquiring>();
+  /** For each owner with an acquisition in flight, whether that waits for other holders. */
+  readonly #acquiring = new Map<unknown, boolean>();
+  /** The calls that wait for that acquisition. */
+  readonly #followers = new Map<unknown, LinkedQueue<() => void>>();
 
   /**
    * Enters the hold of this owner, or acquires it. Of several calls at once one acquires, and the others wait for its result.
@@ -91,17 +94,21 @@ export class Holds {
     waits: boolean,
     acquire: () => Promise<Got>,
   ): Promise<Lease | Got> {
-    for (let others = this.#acquiring.get(owner); others !== undefined; others = this.#acquiring.get(owner)) {
+    while (this.#acquiring.has(owner)) {
       // A call that does not wait may get nothing here.
-      if (others.waits && !waits) return undefined as Got;
-      await settled(others.done, signal);
+      if (this.#acquiring.get(owner) === true && !waits) return undefined as Got;
+      await this.#follow(owner, signal);
     }
     const entered = this.#holds.get(owner);
-    if (entered?.isHeld === true) return entered.enter();
-    const acquiring = acquire();
-    this.#acquiring.set(owner, { done: acquiring, waits });
+    if (entered?.isHeld === true) {
+      this.#wakeAll(owner);
+      return entered.enter();
+    }
+    this.#acquiring.set(owner, waits);
+    let wakesAll = !waits;
     try {
-      const lease = await acquiring;
+      const lease = await acquire();
+      wakesAll = true;
       if (lease === undefined) return lease;
       const hold = new SharedHold(lease, () => {
         if (this.#holds.get(owner) === hold) this.#holds.delete(owner);
@@ -110,27 +117,38 @@ export class Holds {
       return hold.enter();
     } finally {
       this.#acquiring.delete(owner);
+      // After a failed wait the next call takes over. Waking all of them each time would cost quadratic time.
+      if (wakesAll) this.#wakeAll(owner);
+      else this.#followers.get(owner)?.first?.();
     }
   }
-}
 
-interface Acquiring {
-  readonly done: Promise<unknown>;
-  /** Whether this acquisition waits for other holders. */
-  readonly waits: boolean;
-}
+  #wakeAll(owner: unknown): void {
+    for (const wake of [...(this.#followers.get(owner) ?? [])]) wake();
+  }
 
-/** Resolves when the promise has settled, with a value or an error; rejects with the signal's reason. */
-function settled(promise: Promise<unknown>, signal: AbortSignal | undefined): Promise<void> {
-  signal?.throwIfAborted();
-  return new Promise((resolve, reject) => {
-    const off = onAbort(signal, () => reject(signal?.reason));
-    const finish = (): void => {
-      off();
-      resolve();
-    };
-    promise.then(finish, finish);
-  });
+  /** Resolves when the call has to check the owner's hold again; rejects with the signal's reason. */
+  #follow(owner: unknown, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted();
+    const followers = this.#followers.get(owner) ?? new LinkedQueue();
+    this.#followers.set(owner, followers);
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        offAbort();
+        followers.delete(wake);
+        if (followers.size === 0) this.#followers.delete(owner);
+      };
+      const wake = (): void => {
+        leave();
+        resolve();
+      };
+      const offAbort = onAbort(signal, () => {
+        leave();
+        reject(signal?.reason);
+      });
+      followers.add(wake);
+    });
+  }
 }
 
 /** A hold that is given back after every entrant has left. */

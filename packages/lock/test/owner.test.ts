@@ -94,6 +94,22 @@ describe("the holds of owners", () => {
     expect(acquisitions).toBe(1);
   });
 
+  it("keep the order of waiting calls, with constant work for each acquisition that fails", async () => {
+    const count = 200;
+    const order: number[] = [];
+    let checks = 0;
+    const signal = Object.assign(new AbortController().signal, { throwIfAborted: () => void checks++ });
+    const calls = Array.from({ length: count }, (_, index) =>
+      holds.enter("a", signal, async () => {
+        order.push(index);
+        throw new Error("timed out");
+      }),
+    );
+    await Promise.allSettled(calls);
+    expect(order).toEqual(calls.map((_, index) => index));
+    expect(checks).toBeLessThan(2 * count);
+  });
+
   it("let go of who gives up waiting for another's acquisition", async () => {
     const controller = new AbortController();
     void holds.enter("a", undefined, () => new Promise<Lease>(() => {}));
