@@ -1,5 +1,6 @@
 import { EmbeddedServerError } from "../errors.ts";
-import type { ServerState } from "../server-state.ts";
+import type { DataTree } from "../tree/data-tree.ts";
+import type { Rules } from "../version.ts";
 
 /** The header of the transaction, its digest and the length of its list of paths. */
 const overheadBytes = 48;
@@ -11,7 +12,11 @@ const overheadBytes = 48;
  * @returns the error to report if the end of this session would have that effect
  */
 export function ephemeralOverflow(
-  { rules, tree, maxRequestBytes }: ServerState,
+  {
+    rules,
+    tree,
+    maxRequestBytes,
+  }: { readonly rules: Rules; readonly tree: DataTree; readonly maxRequestBytes: number },
   sessionId: bigint,
 ): EmbeddedServerError | undefined {
   const bytes = overheadBytes + tree.lifetimes.pathBytesOf(sessionId);

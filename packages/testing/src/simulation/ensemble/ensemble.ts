@@ -186,9 +186,13 @@ export class SimulatedEnsemble {
     this.member(id).setClockOffset(offsetMs);
   }
 
-  /** Calls `listener` after each change of the data, before any client learns of it. If it throws, the run fails. It must be synchronous. */
-  onCommit(listener: (commit: Commit) => void): void {
-    this.#history.listen(listener);
+  /**
+   * Calls `listener` after each change of the data, before any client learns of it. If it throws, the run fails. It must be synchronous.
+   *
+   * @returns a function that removes the listener
+   */
+  onCommit(listener: (commit: Commit) => void): () => void {
+    return this.#history.listen(listener);
   }
 
   #atLeader(act: (leading: Leader) => void): void {

@@ -38,7 +38,7 @@ interface Dated {
 /** The committed changes of an ensemble, each once. */
 export class History {
   readonly #now: () => number;
-  readonly #listeners: ((commit: Commit) => void)[] = [];
+  readonly #listeners = new Set<(commit: Commit) => void>();
   readonly #snapshots = new WeakMap<EnsembleSnapshot, readonly Dated[]>();
   #changes: Dated[] = [];
   #isRestoring = false;
@@ -47,8 +47,9 @@ export class History {
     this.#now = now;
   }
 
-  listen(listener: (commit: Commit) => void): void {
-    this.#listeners.push(listener);
+  listen(listener: (commit: Commit) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** @returns false if the change is known already: every member applies it, and again when it replays its log */

@@ -14,6 +14,9 @@ const oldestBackupMs = 10_000;
 /** Time for an election and a few writes, milliseconds. */
 const failoverMs = 1_000;
 
+/** About the time that a write takes, milliseconds. */
+const roundTripMs = 3;
+
 /** Gives a fault as many numbers as it needs, without changing those of later faults. */
 function randomOf({ chance }: Scene): SeededRandom {
   return new SeededRandom(chance * 2 ** 32);
@@ -26,10 +29,25 @@ export const eagerReaping: Kind = ({ ensemble }) => {
   return () => ensemble.setEagerReaping(false);
 };
 
-/** Walks down from one of `paths` and stops at random, so that a directory is hit about as often as all its descendants together. */
+/** Every second deletion follows a client's transaction closely: races last for a round trip, and a random moment rarely falls into one. */
 export const deletion: Kind = (scene) => {
-  const { ensemble, member, paths } = scene;
   const random = randomOf(scene);
+  const strike = (): void => deleteSomething(scene, random);
+  if (random.float() < 0.5) {
+    strike();
+    return undefined;
+  }
+  let commitsLeft = 1 + Math.floor(4 * random.float());
+  const stop = scene.ensemble.onCommit(() => {
+    if (--commitsLeft > 0) return;
+    stop();
+    scene.ground.later(roundTripMs * random.float(), strike);
+  });
+  return stop;
+};
+
+/** Walks down from one of `paths` and stops at random, so that a directory is hit about as often as all its descendants together. */
+function deleteSomething({ ensemble, member, paths }: Scene, random: SeededRandom): void {
   const { tree } = (ensemble.leader ?? member).state;
   let path = random.pick(paths);
   while (path === "/" || random.float() < 0.65) {
@@ -39,8 +57,7 @@ export const deletion: Kind = (scene) => {
     path = random.pick(candidates);
   }
   if (path !== "/" && tree.get(path) !== undefined) ensemble.delete(path);
-  return undefined;
-};
+}
 
 export const restore: Kind = (scene) => {
   const { ground, ensemble, ms } = scene;
