@@ -8,7 +8,7 @@ export const quick = { tickTimeMs: 250 } as const;
  * For leases that never overlap: the margin is a quarter of the timeout, and the time for which a member answers its clients that has lost the
  * leader, five ticks (docs/production.md).
  */
-const exclusive: ConnectOptions = { sessionTimeoutMs: 3_000, sessionMarginMs: 2_000 };
+export const exclusive: ConnectOptions = { sessionTimeoutMs: 3_000, sessionMarginMs: 2_000 };
 
 /** A client of the simulated servers, however long none of them can be reached. */
 export function connected(ensemble: SimulatedEnsemble, options: ConnectOptions = exclusive): Promise<Client> {

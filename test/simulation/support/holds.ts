@@ -8,8 +8,16 @@ export interface Hold {
   readonly name: string;
   readonly token: bigint;
   readonly permits: number;
+  /** The holder's session, if the scenario names it. */
+  readonly sessionId: bigint | undefined;
   readonly from: number;
   to: number;
+}
+
+interface ActOptions {
+  readonly ms?: number;
+  readonly permits?: number;
+  readonly sessionId?: bigint | undefined;
 }
 
 /** What holders did while their leases told them that they might. */
@@ -25,7 +33,7 @@ export class Holds {
   async act(
     name: string,
     lease: Pick<Lease, "assertHeld" | "fencingToken">,
-    { ms = drawnMs(this.#world), permits = 1 } = {},
+    { ms = drawnMs(this.#world), permits = 1, sessionId }: ActOptions = {},
   ): Promise<void> {
     const { now } = this.#world;
     let hold: Hold | undefined;
@@ -34,7 +42,7 @@ export class Holds {
       for (;;) {
         lease.assertHeld();
         if (hold === undefined) {
-          hold = { name, token: lease.fencingToken, permits, from: now, to: now };
+          hold = { name, token: lease.fencingToken, permits, sessionId, from: now, to: now };
           this.all.push(hold);
         }
         hold.to = this.#world.now;
