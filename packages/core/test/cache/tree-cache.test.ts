@@ -242,6 +242,21 @@ describe("after a gap", () => {
     expect(cache.stale).toBe(false);
   });
 
+  it("the cache takes restored data at its next poll if the sync has failed", async () => {
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const restored = { "/r": stat({ czxid: 1, mzxid: 2 }) };
+    await open({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    await reconnect();
+    await link.answer(new ConnectionLossError("lost"));
+    await answerAll(restored);
+    expect(seen).toEqual([]);
+    vi.advanceTimersByTime(5_000);
+    await settle();
+    await answerAll(restored);
+    expect(seen).toEqual(["updated /r 2"]);
+  });
+
   it("it is stale until everything was compared", async () => {
     const cache = await open({ "/r": root, "/r/a": a });
     await reconnect();
