@@ -168,9 +168,8 @@ test("what is exported can be imported elsewhere, and over itself", async () => 
 test("what the first release exported can be imported, with the history of its configuration", async () => {
   const file = join(import.meta.dirname, "../released/data/config.export");
   expect(await calledJson(["import", file, "/config"], options)).toMatchObject({ created: 11 });
-  // The first is the import itself: a write by somebody who keeps no history.
+  // The import has restored the version, so no number occurs twice.
   expect(await calledJson(["config", "history", "/config/app"], options)).toMatchObject([
-    { version: 0, text: '{"poolSize":4}' },
     { version: 3, text: '{"poolSize":4}', author: "deploy" },
     { version: 2, text: '{"poolSize":8,"name":"größer"}' },
     { version: 1, text: '{"poolSize":8}' },
