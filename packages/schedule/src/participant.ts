@@ -15,6 +15,7 @@ import {
 } from "@quorate/core/recipe";
 import { type CallbackResult, type Fire, invoke } from "./fire.ts";
 import { nextStep, type Terms } from "./next-step.ts";
+import { marker, Seniority } from "./seniority.ts";
 import type { FireOutcome } from "./state.ts";
 import { StateStore } from "./state-store.ts";
 import { recheckMs, superviseTurn } from "./takeover.ts";
@@ -38,7 +39,7 @@ export class Participant {
   readonly #job: Job;
   readonly #store: StateStore;
   readonly #clock = new ServerClock();
-  readonly #startedAt = performance.now();
+  readonly #seniority = new Seniority();
   /** The scheduled time of the last callback that blocked the event loop until the turn was lost. */
   #blockedAt: number | undefined;
   #isExhausted = false;
@@ -69,8 +70,9 @@ export class Participant {
     try {
       return await firstInLine(
         session,
-        { directory: path, marker: "turn-" },
+        { directory: path, marker },
         {
+          name: this.#seniority.nameIn(session),
           data: id,
           subject: `schedule ${path}`,
           resource: { kind: "schedule", path },
@@ -81,7 +83,11 @@ export class Participant {
           onWait: (place) => {
             if (place === undefined) return;
             const times = timesOf(terms.timetable, { op: "run", path });
-            void superviseTurn(place, { store: this.#store, times, logger }, waiting.signal);
+            void superviseTurn(
+              place,
+              { store: this.#store, times, logger, isNew: () => this.#seniority.isNew(session) },
+              waiting.signal,
+            );
           },
         },
       );
@@ -90,11 +96,13 @@ export class Participant {
     }
   }
 
-  /** Waits for the next scheduled time and claims it. Undefined if the caller's signal aborts first. */
+  /** Waits for the next scheduled time and claims it. Undefined if the caller's signal aborts first, or an older process is to run it. */
   async #claim(turn: NodeLease): Promise<Date | undefined> {
-    const { id, terms, signal } = this.#job;
+    const { client, path, id, terms, signal } = this.#job;
     const clock = this.#clock;
     const acquiredAt = performance.now();
+    const shouldPass = (): Promise<boolean> => this.#seniority.shouldPass(client.session, path);
+    if (await shouldPass()) return undefined;
     // No local clock shows a pause of the virtual machine since the last turn.
     await overLoss(() => clock.sample(() => this.#touch(turn)));
     const run = nodeName(turn.path);
@@ -110,11 +118,12 @@ export class Participant {
       };
       const step = await this.#store.update(holder, (state) => {
         const now = clock.earliestMs;
-        return nextStep(state, { ...terms, since: Math.floor(now - elapsedSince(this.#startedAt)), now, by: id, run });
+        return nextStep(state, { ...terms, since: Math.floor(now - this.#seniority.ageMs), now, by: id, run });
       });
       if (step?.kind === "run") return step.at;
       if (step?.kind === "wait") await this.#waitUntil(step.until, turn);
       turn.assertHeld();
+      if (step?.kind === "wait" && (await shouldPass())) break;
     }
     return undefined;
   }

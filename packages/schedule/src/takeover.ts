@@ -19,6 +19,8 @@ export interface Waiter {
   /** The times of this process's schedule. */
   readonly times: Times;
   readonly logger: Logger;
+  /** Whether this process leaves the runs to older ones. */
+  readonly isNew: () => boolean;
 }
 
 /**
@@ -53,7 +55,12 @@ async function clockSince({ session, path }: Place): Promise<ServerClock> {
   return clock;
 }
 
-async function evictIdle(place: Place, { store, logger }: Waiter, now: number, signal: AbortSignal): Promise<void> {
+async function evictIdle(
+  place: Place,
+  { store, logger, isNew }: Waiter,
+  now: number,
+  signal: AbortSignal,
+): Promise<void> {
   const { session, line, name } = place;
   const startedAt = performance.now();
   const node = await unlessMissing(session.get(store.path));
@@ -70,8 +77,8 @@ async function evictIdle(place: Place, { store, logger }: Waiter, now: number, s
   // A claim also writes the holder's znode, so a restored state cannot hide a running callback.
   if (stat === undefined || (stat.version > 0 && Number(stat.mtime) >= dueAt)) return;
 
-  // Slow servers delay the holder's claim as they delayed these reads.
-  await pause(Math.max(claimMs, 4 * elapsedSince(startedAt)), signal);
+  // Slow servers delay the holder's claim as they delayed these reads. Older waiters evict first.
+  await pause(Math.max(claimMs, 4 * elapsedSince(startedAt)) + (isNew() ? claimMs : 0), signal);
   if (signal.aborted) return;
   const eviction = session.transaction().check(place.path).check(store.path, node.stat.version);
   eviction.delete(holderPath, { version: stat.version });

@@ -251,6 +251,18 @@ describe("a waiting process", () => {
     });
   }
 
+  scenario("gets all runs while a process whose callback crashes it keeps restarting", async (cluster, world) => {
+    cluster.start("healthy", { every: "2s" });
+    await world.run("6s");
+    const looping: SimulatedProcess = cluster.start("looping", { every: "2s" }, () => {
+      world.at(world.now + 1, () => looping.restart());
+      return sleep(1_000);
+    });
+    for (const ms of range(9_300, 39_300, 5_000)) world.at(ms, () => looping.restart());
+    await world.run("34.5s");
+    expect(cluster.times).toEqual(range(2, 40, 2));
+  });
+
   scenario("does not evict a running callback whose record a restore removed", async (cluster, world) => {
     const aborted: boolean[] = [];
     for (const name of ["a", "b"]) {

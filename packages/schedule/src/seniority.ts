@@ -1,0 +1,36 @@
+import type { Session } from "@quorate/core";
+import { elapsedSince, inOrder, overLoss } from "@quorate/core/recipe";
+
+export const marker = "turn-";
+
+/** Processes that start within this time of each other count as equally old. Milliseconds. */
+const marginMs = 1_000;
+
+/**
+ * The age of one call of `run()`. A process that dies in its callback blocks the schedule until its session expires, and one in a crash loop would do
+ * so again and again. For its first session timeout a process therefore leaves the runs to older ones, and its znode's name states its age.
+ */
+export class Seniority {
+  readonly #startedAt = performance.now();
+
+  get ageMs(): number {
+    return elapsedSince(this.#startedAt);
+  }
+
+  isNew(session: Session): boolean {
+    return this.ageMs < session.negotiatedTimeoutMs;
+  }
+
+  /** The name of the next znode, before its sequence number. */
+  nameIn(session: Session): string {
+    return this.isNew(session) ? `age${Math.floor(this.ageMs)}-${marker}` : marker;
+  }
+
+  /** Whether this process is new and an older one waits in the directory. The order is strict, so the turn is never passed in a circle. */
+  async shouldPass(session: Session, directory: string): Promise<boolean> {
+    if (!this.isNew(session)) return false;
+    const contenders = inOrder(await overLoss(() => session.children(directory)), marker);
+    const thresholdMs = this.ageMs + marginMs;
+    return contenders.some(({ name }) => Number(/-age(\d+)-turn-/.exec(name)?.[1] ?? Infinity) > thresholdMs);
+  }
+}
