@@ -156,7 +156,7 @@ export class Lives {
   readonly #lives = new Map<string, Life>();
   /** The processes that may have news, in the order in which it came. */
   readonly #dirty = new Set<string>();
-  /** The processes that are gone but not reported dead yet. */
+  /** The processes that are gone but not reported dead yet, the earliest death first. */
   readonly #dying = new Set<string>();
   #suspectedSince: number | undefined;
 
@@ -178,7 +178,8 @@ export class Lives {
     const life = this.#lives.get(path);
     const graceMs = life === undefined ? 0 : this.#graceMs;
     this.#lives.set(path, { stat: life?.stat, since: now, deadAt: now + graceMs, told: life?.told });
-    this.#dying.add(path);
+    this.#dying.delete(path);
+    if (graceMs > 0) this.#dying.add(path);
     this.#dirty.add(path);
   }
 
@@ -191,18 +192,14 @@ export class Lives {
 
   /** The time when the next missing process counts as dead. */
   get nextDeathAt(): number | undefined {
-    let next: number | undefined;
-    for (const path of this.#dying) {
-      const deadAt = this.#lives.get(path)?.deadAt;
-      if (deadAt !== undefined) next = Math.min(next ?? deadAt, deadAt);
-    }
-    return next;
+    const [first] = this.#dying;
+    return first === undefined ? undefined : this.#lives.get(first)?.deadAt;
   }
 
   /** The oldest news that was not reported yet. */
   next(now: number): Liveness | undefined {
     for (const path of this.#dying) {
-      if ((this.#lives.get(path)?.deadAt ?? now) > now) continue;
+      if ((this.#lives.get(path)?.deadAt ?? now) > now) break;
       this.#dying.delete(path);
       this.#dirty.add(path);
     }
@@ -221,6 +218,7 @@ export class Lives {
   /** Drops a path: nothing more is reported about it. */
   forget(path: string): void {
     this.#lives.delete(path);
+    this.#dying.delete(path);
   }
 
   #livenessOf(path: string, { stat, since, deadAt }: Life, now: number): Liveness {

@@ -79,6 +79,10 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   readonly #picker: Picker<Payload>;
   readonly #stop = new AbortController();
   #view: View<Payload> | undefined;
+  /** The calls of `waitFor()`, each with a function that checks the view. */
+  readonly #waiters = new Set<() => void>();
+  /** Set once the service is no longer followed. */
+  #end: { readonly error?: unknown } | undefined;
 
   /** Use `ServiceRegistry.discover()`. */
   constructor(options: ServiceOptions<Payload>) {
@@ -187,13 +191,10 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     if (!Number.isInteger(atLeast) || atLeast < 0) {
       throw new InvalidArgumentError(`atLeast ${String(atLeast)} is not a whole number from 0 up`, subject);
     }
-    return within({ signal, timeoutMs }, subject, async (inner) => {
-      for await (const _ of stoppable(inner.signal, (stopped) => this.#watch(stopped))) {
-        const { instances } = this.#current.enabled;
-        if (instances.length >= atLeast) return instances;
-      }
-      throw new ClosedError(`waitFor ${subject.path}: the service or the client was closed`, subject);
-    });
+    const instances = await within({ signal, timeoutMs }, subject, (inner) => this.#whenEnough(atLeast, inner.signal));
+    if (instances !== undefined) return instances;
+    if (this.#end?.error !== undefined) throw this.#end.error;
+    throw new ClosedError(`waitFor ${subject.path}: the service or the client was closed`, subject);
   }
 
   /** Stops following the service. The known instances can still be read. Idempotent. */
@@ -205,6 +206,26 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Resolves with undefined if the signal aborts or the service is no longer followed. */
+  #whenEnough(
+    atLeast: number,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly ServiceInstance<Payload>[] | undefined> {
+    return new Promise((resolve) => {
+      const check = (): void => {
+        const { instances } = this.#current.enabled;
+        const isEnough = instances.length >= atLeast;
+        if (!isEnough && this.#end === undefined && signal?.aborted !== true) return;
+        this.#waiters.delete(check);
+        unfollow();
+        resolve(isEnough ? instances : undefined);
+      };
+      const unfollow = onAbort(signal, check);
+      this.#waiters.add(check);
+      check();
+    });
   }
 
   async *#watch(signal: AbortSignal): AsyncGenerator<ServiceChange<Payload>, void, undefined> {
@@ -229,10 +250,14 @@ export class Service<Payload = unknown> implements AsyncDisposable {
         entries.of(change.node);
         const isGone = change.type === "updated" && change.before.stat.czxid !== change.node.stat.czxid;
         if (isGone || change.type === "removed") this.#records.forget(change.path);
+        for (const check of this.#waiters) check();
       }
+      this.#end = {};
     } catch (error) {
+      this.#end = { error };
       logger.error(`${path} is not followed any more: what is known of it may be out of date`, { error });
     }
+    for (const check of this.#waiters) check();
   }
 
   get #current(): View<Payload> {

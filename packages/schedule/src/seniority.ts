@@ -31,6 +31,15 @@ export class Seniority {
     if (!this.isNew(session)) return false;
     const contenders = inOrder(await overLoss(() => session.children(directory)), marker);
     const thresholdMs = this.ageMs + marginMs;
-    return contenders.some(({ name }) => Number(/-age(\d+)-turn-/.exec(name)?.[1] ?? Infinity) > thresholdMs);
+    return contenders.some(({ name }) => ageIn(name) > thresholdMs);
   }
+}
+
+/** The age of a process when it created this znode. */
+function ageIn(name: string): number {
+  return Number(/-age(\d+)-turn-/.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
+}
+
+export function isOfNewProcess(name: string): boolean {
+  return Number.isFinite(ageIn(name));
 }

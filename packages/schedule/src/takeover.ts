@@ -1,6 +1,17 @@
 import type { Logger } from "@quorate/core";
-import { elapsedSince, inOrder, joinPath, type Place, pause, ServerClock, unlessMissing } from "@quorate/core/recipe";
+import {
+  elapsedSince,
+  inOrder,
+  isOvertaken,
+  joinPath,
+  overLoss,
+  type Place,
+  pause,
+  ServerClock,
+  unlessMissing,
+} from "@quorate/core/recipe";
 import { pendingTimes } from "./next-step.ts";
+import { isOfNewProcess } from "./seniority.ts";
 import { isRunning } from "./state.ts";
 import { isInFuture, type StateStore } from "./state-store.ts";
 import type { Times } from "./timetable.ts";
@@ -31,28 +42,28 @@ export interface Waiter {
  */
 export async function superviseTurn(place: Place, waiter: Waiter, signal: AbortSignal): Promise<void> {
   const { session, path } = place;
-  let clock: ServerClock | undefined;
-  for (let delayMs = 0; ; ) {
-    await pause(Math.min(delayMs, recheckMs) + claimMs, signal);
+  // A write would count as a sign of life. The creation of the znode gives a lower bound, which is enough here.
+  const clock = new ServerClock();
+  try {
+    await overLoss(() => clock.sample(async () => (await session.get(path)).stat));
+  } catch (error) {
+    return waiter.logger.debug(`could not read ${path}`, { error });
+  }
+  for (let delayMs = claimMs; ; ) {
+    await pause(Math.min(delayMs, recheckMs), signal);
     if (signal.aborted) return;
     try {
-      // A write would count as a sign of life. The creation of the znode gives a lower bound, which is enough here.
-      clock ??= await clockSince(place);
       const checkedAt = clock.earliestMs;
       await evictIdle(place, waiter, checkedAt, signal);
-      delayMs = (waiter.times.after(checkedAt - claimMs) ?? Number.POSITIVE_INFINITY) - clock.earliestMs;
+      const nextAt = waiter.times.after(checkedAt - claimMs) ?? Number.POSITIVE_INFINITY;
+      delayMs = Math.max(nextAt + claimMs - clock.earliestMs, claimMs);
     } catch (error) {
       if (session.signal.aborted) return;
       waiter.logger.debug(`could not check the predecessors of ${path}`, { error });
-      delayMs = claimMs;
+      // A predecessor has expired or made its claim since the check.
+      delayMs = isOvertaken(error) ? 0 : 2 * claimMs;
     }
   }
-}
-
-async function clockSince({ session, path }: Place): Promise<ServerClock> {
-  const clock = new ServerClock();
-  await clock.sample(async () => (await session.get(path)).stat);
-  return clock;
 }
 
 async function evictIdle(
@@ -82,7 +93,9 @@ async function evictIdle(
   if (signal.aborted) return;
   const eviction = session.transaction().check(place.path).check(store.path, node.stat.version);
   eviction.delete(holderPath, { version: stat.version });
-  for (const other of others) eviction.delete(joinPath(line.directory, other), { version: 0 });
+  // A new process must not overtake older ones, which may be alive.
+  for (const other of isNew() ? others.filter(isOfNewProcess) : others)
+    eviction.delete(joinPath(line.directory, other), { version: 0 });
   await eviction.commit();
   logger.warn(`schedule ${line.directory}: took the turn from a process that did not claim a due run`);
 }

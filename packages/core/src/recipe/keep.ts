@@ -99,17 +99,12 @@ export class EphemeralNode implements AsyncDisposable {
     const subject = { op: "set", path: this.path };
     checkBounds(bounds, { ...subject, options: boundNames });
     bytesOf(data, subject);
-    const closed = new ClosedError(`set ${this.path}: the node is not kept any more`, subject);
-    if (this.state.kind === "closed") throw closed;
+    const closed = (): Error => new ClosedError(`set ${this.path}: the node is not kept any more`, subject);
+    if (this.state.kind === "closed") throw closed();
     const wanted = this.#keeper.want(data);
-    await within(bounds, subject, async ({ signal }) => {
-      for await (const { revision, error } of this.#keeper.written.follow(signal)) {
-        if (revision < wanted) continue;
-        if (revision === wanted && error !== undefined) throw error;
-        return;
-      }
-      throw closed;
-    });
+    const written = await within(bounds, subject, ({ signal }) => this.#keeper.whenWritten(wanted, signal));
+    if (written === undefined) throw closed();
+    if (written.revision === wanted && written.error !== undefined) throw written.error;
   }
 
   /**

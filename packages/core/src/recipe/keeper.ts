@@ -40,7 +40,9 @@ interface WriteOutcome {
  */
 export class Keeper {
   readonly state: Latest<NodeState> = new Latest<NodeState>({ kind: "absent", reason: "starting" });
-  readonly written: Latest<WriteOutcome> = new Latest<WriteOutcome>({ revision: 0 });
+  #written: WriteOutcome = { revision: 0 };
+  /** The callers that wait for a write, and their revisions in ascending order. */
+  readonly #writers = new Map<(outcome: WriteOutcome | undefined) => void, number>();
   readonly #client: Client;
   readonly #creation: Creation;
   readonly #gate: HealthGate | undefined;
@@ -82,12 +84,25 @@ export class Keeper {
     return !isSessionBound(this.#creation) || performance.now() < (this.#node?.session.validUntil ?? 0);
   }
 
-  /** @returns the revision to wait for in `written` */
+  /** @returns the revision for `whenWritten()` */
   want(data: Data): number {
     const revision = this.#wanted.revision + 1;
     this.#wanted = { data, revision };
     this.#bell.ring();
     return revision;
+  }
+
+  /** Call it right after `want()`. Resolves when this revision or a later one is written; with undefined at the keeper's end or the signal's abort. */
+  whenWritten(revision: number, signal: AbortSignal | undefined): Promise<WriteOutcome | undefined> {
+    return new Promise((resolve) => {
+      const settle = (outcome?: WriteOutcome): void => {
+        this.#writers.delete(settle);
+        unfollow();
+        resolve(outcome);
+      };
+      const unfollow = onAbort(signal, settle);
+      this.#writers.set(settle, revision);
+    });
   }
 
   /** @param isLeft whether the node stays */
@@ -111,7 +126,7 @@ export class Keeper {
     this.#gate?.stop();
     this.#enter({ kind: "closed" });
     this.state.end();
-    this.written.end();
+    for (const settle of this.#writers.keys()) settle(undefined);
   }
 
   /** Resolves when the keeper was closed. Throws the session's end, or the server's refusal. */
@@ -226,7 +241,7 @@ export class Keeper {
 
   /** Does the work that is due for an existing node, or waits until there is some. */
   async #stay(node: OwnNode): Promise<void> {
-    const isStale = this.#wanted.revision > this.written.value.revision;
+    const isStale = this.#wanted.revision > this.#written.revision;
     const isThere =
       isStale || this.#isTouchDue
         ? await this.#write(node)
@@ -286,7 +301,12 @@ export class Keeper {
   }
 
   #wrote(written: WriteOutcome): void {
-    if (written.revision > this.written.value.revision) this.written.set(written);
+    if (written.revision <= this.#written.revision) return;
+    this.#written = written;
+    for (const [settle, revision] of this.#writers) {
+      if (revision > written.revision) break;
+      settle(written);
+    }
   }
 
   #touchLater(): void {
