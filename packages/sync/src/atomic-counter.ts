@@ -15,6 +15,7 @@ import {
   readNewest,
   settings,
   validatePath,
+  withCallerSignal,
   within,
   writeOver,
 } from "@quorate/core/recipe";
@@ -257,7 +258,7 @@ export class Combiner {
     let pending: PendingChange | undefined;
     const { path } = this.#options;
     const outcome = (): "unknown" | "not-applied" => (pending?.isSent === true ? "unknown" : "not-applied");
-    return within(
+    return withCallerSignal(
       bounds,
       { op, path, options: boundNames, outcome },
       (inner) =>

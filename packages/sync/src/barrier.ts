@@ -8,6 +8,7 @@ import {
   uninterrupted,
   unlessUnreadable,
   validatePath,
+  withCallerSignal,
   within,
 } from "@quorate/core/recipe";
 import { outlast } from "./outlast.ts";
@@ -90,7 +91,7 @@ export class Barrier {
    */
   async wait(bounds: Bounds = {}): Promise<void> {
     const subject = { op: "wait", path: this.path, options: boundNames };
-    await within(bounds, subject, ({ signal }) => this.#removal.join(signal));
+    await withCallerSignal(bounds, subject, ({ signal }) => this.#removal.join(signal));
   }
 
   #untilRemoved(inner: Bounds): Promise<boolean> {

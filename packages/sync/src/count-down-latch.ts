@@ -24,6 +24,7 @@ import {
   settings,
   unlessUnreadable,
   validatePath,
+  withCallerSignal,
   within,
 } from "@quorate/core/recipe";
 import { CountMismatchError, checkCount } from "./counts.ts";
@@ -122,7 +123,7 @@ export class CountDownLatch {
     }
     const child = joinPath(this.path, id);
     validatePath(child, "countDown");
-    return within(options, subject, async (inner) => {
+    return withCallerSignal(options, subject, async (inner) => {
       const repeated = await this.#countOnce(child, inner);
       return { count: (await inAnySession(() => this.#state(inner))).count, repeated };
     });
@@ -135,7 +136,7 @@ export class CountDownLatch {
    * @throws CountMismatchError; TimeoutError, AbortedError by the bounds; ServerError; ClosedError
    */
   async wait(bounds: Bounds = {}): Promise<void> {
-    await within(bounds, { op: "wait", path: this.path, options: boundNames }, ({ signal }) =>
+    await withCallerSignal(bounds, { op: "wait", path: this.path, options: boundNames }, ({ signal }) =>
       this.#opening.join(signal),
     );
   }

@@ -1,8 +1,10 @@
 import { type Bounds, onAbort } from "@quorate/core/recipe";
 
 interface Caller {
-  resolve(): void;
-  reject(error: unknown): void;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+  /** Stops listening to its signal. */
+  readonly off: () => void;
 }
 
 interface Group {
@@ -25,7 +27,7 @@ export class SharedWait {
   }
 
   /**
-   * @param signal the inner signal of one call, which has not aborted
+   * @param signal must not have aborted yet
    * @throws the errors of the wait; the signal's reason
    */
   join(signal: AbortSignal | undefined): Promise<void> {
@@ -35,13 +37,13 @@ export class SharedWait {
     }
     const { controller, callers } = this.#next;
     return new Promise((resolve, reject) => {
-      const caller = { resolve, reject };
-      callers.add(caller);
-      onAbort(signal, () => {
+      const off = onAbort(signal, () => {
         callers.delete(caller);
         if (callers.size === 0) controller.abort(signal?.reason);
         reject(signal?.reason);
       });
+      const caller = { resolve, reject, off };
+      callers.add(caller);
     });
   }
 
@@ -56,5 +58,6 @@ export class SharedWait {
     } catch (error) {
       for (const { reject } of callers) reject(error);
     }
+    for (const { off } of callers) off();
   }
 }

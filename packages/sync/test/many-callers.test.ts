@@ -1,3 +1,4 @@
+import { getEventListeners } from "node:events";
 import { connect } from "@quorate/core";
 import { simulate } from "@quorate/testing/simulation";
 import { zookeeperTest } from "@quorate/testing/vitest";
@@ -105,4 +106,19 @@ test("wait() that starts after all earlier calls of the tick have aborted is rel
   await expect(aborted).rejects.toMatchObject({ code: "ABORTED" });
   await barrier.remove();
   await later;
+});
+
+test("finished calls leave no listener on their signal", async ({ zookeeper }) => {
+  await using client = await zookeeper.connect();
+  const { signal } = new AbortController();
+  const value = new SharedValue<number>(client, "/listeners/value");
+  const latch = new CountDownLatch(client, "/listeners/latch", { count: 1 });
+  await Promise.all([
+    new AtomicCounter(client, "/listeners/counter").increment({ signal }),
+    new Barrier(client, "/listeners/barrier").wait({ signal }),
+    latch.wait({ signal }),
+    latch.countDown({ signal }),
+    ...[1, 2, 3].map((number) => value.set(number, { signal })),
+  ]);
+  expect(getEventListeners(signal, "abort")).toEqual([]);
 });

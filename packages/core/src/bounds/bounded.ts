@@ -112,6 +112,31 @@ export function within<T>(
   return bounded(bounds, subject, (signal) => run({ signal, timeoutMs }), discard, tidyMs);
 }
 
+/**
+ * Like {@link within}, but without a timeout `run` gets the caller's own signal. An inner AbortController would be most of the cost of a waiting call.
+ * That signal outlives the call and has the caller's reason, so `run` must remove its listeners when it ends.
+ */
+export function withCallerSignal<T>(bounds: Bounds, subject: Subject, run: (inner: Bounds) => Promise<T>): Promise<T> {
+  const signal = bounds?.signal;
+  if (signal === undefined || bounds.timeoutMs !== undefined) return within(bounds, subject, run);
+  return new Promise((resolve, reject) => {
+    checkBounds(bounds, subject);
+    if (signal.aborted) throw aborted(signal, { ...subject, outcome: () => "not-applied" });
+    const off = onAbort(signal, () => reject(aborted(signal, subject)));
+    // After an abort, neither of these has an effect.
+    started(() => run({ signal }), signal).then(
+      (value) => {
+        off();
+        resolve(value);
+      },
+      (error: unknown) => {
+        off();
+        reject(error);
+      },
+    );
+  });
+}
+
 /** Runs at once, and turns an error before the first await into a rejection too. */
 async function started<T>(run: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
   return run(signal);

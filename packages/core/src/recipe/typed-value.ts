@@ -1,6 +1,6 @@
 import { QuorateError, type QuorateErrorDetails, type Stat } from "@quorate/protocol";
 import { boundNames } from "../arguments.ts";
-import { type Bounds, pause, within } from "../bounds/bounded.ts";
+import { type Bounds, pause, withCallerSignal } from "../bounds/bounded.ts";
 import type { Client } from "../client/client.ts";
 import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
@@ -94,7 +94,7 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
     let outcome: Outcome = "not-applied";
     const { path, format } = this;
     const { acl, parents } = this.#options;
-    return within(bounds, { op, path, options: boundNames, outcome: () => outcome }, async (inner) => {
+    return withCallerSignal(bounds, { op, path, options: boundNames, outcome: () => outcome }, async (inner) => {
       const write: Write = async (base, data, together) => {
         outcome = "unknown";
         const bytes = format.packedLike(base?.data, data);

@@ -1,1 +1,2 @@
+export { withCallerSignal } from "../../bounds/bounded.ts";
 export { isFresh, isSameWrite, readBase } from "../write-base.ts";
