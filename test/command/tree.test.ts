@@ -118,13 +118,13 @@ test("tree draws every branch", async () => {
 
 test("ls lists by name, in whatever order the servers tell", async () => {
   await using client = await connect(options.connect);
-  for (const name of ["b", "c", "a"]) await client.create(`/${name}`, name);
+  for (const name of ["b", "p", "a"]) await client.create(`/${name}`, name);
   // Else nothing would show who sorted.
-  expect(await client.children("/")).not.toEqual(["a", "b", "c"]);
-  expect(await called(["ls"], options)).toMatchObject({ stdout: "a\nb\nc\n" });
-  expect(await calledJson(["ls"], options)).toEqual(["a", "b", "c"]);
+  expect(await client.children("/")).not.toEqual(["a", "b", "p"]);
+  expect(await called(["ls"], options)).toMatchObject({ stdout: "a\nb\np\n" });
+  expect(await calledJson(["ls"], options)).toEqual(["a", "b", "p"]);
   const long = await calledJson<{ name: string }[]>(["ls", "-l"], options);
-  expect(long.map(({ name }) => name)).toEqual(["a", "b", "c"]);
+  expect(long.map(({ name }) => name)).toEqual(["a", "b", "p"]);
   await client.set("/a", "four");
   await client.create("/a/below", null, { mode: "ephemeral" });
   const { stdout } = await called(["ls", "-l"], options);

@@ -328,7 +328,7 @@ class TreeSource<Value> {
       const reading = await this.#merge(layers);
       if (reading.kind !== "value") return reading;
       // A schema may change its input, which shares objects with the decoded znodes.
-      return this.#format.validate(this.#hasSchema ? copyOf(reading.value) : reading.value);
+      return await this.#format.validate(this.#hasSchema ? copyOf(reading.value) : reading.value);
     } catch (error) {
       const message = error instanceof LimitError ? error.message : "cannot be merged";
       return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };

@@ -109,14 +109,14 @@ describe.each([undefined, 5])("with history %s", (history) => {
     expect([config.value, config.invalid]).toEqual([{ n: 7 }, undefined]);
   });
 
-  test("set() with ifVersion writes over that version alone", async () => {
+  test("set() with version writes over that version alone", async () => {
     await using config = await openIt();
     await other.set(path, '{"n": 1}');
-    await expect(config.set({ n: 5 }, { ifVersion: 0 })).rejects.toMatchObject({ code: "BAD_VERSION", path });
-    expect((await config.set({ n: 5 }, { ifVersion: 1 })).version).toBe(2);
+    await expect(config.set({ n: 5 }, { version: 0 })).rejects.toMatchObject({ code: "BAD_VERSION", path });
+    expect((await config.set({ n: 5 }, { version: 1 })).version).toBe(2);
     await other.delete(path);
-    await expect(config.set({ n: 6 }, { ifVersion: 2 })).rejects.toMatchObject({ code: "NO_NODE", path });
-    await expect(config.set({ n: 6 }, { ifVersion: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path });
+    await expect(config.set({ n: 6 }, { version: 2 })).rejects.toMatchObject({ code: "NO_NODE", path });
+    await expect(config.set({ n: 6 }, { version: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path });
   });
 
   test("bounds and closing are kept to", async () => {
@@ -172,7 +172,7 @@ test("where nobody can tell what became of a write the caller is told so", async
     server.dropConnections();
     server.expireSession(client.session.id);
   });
-  await expect(config.set({ n: 5 }, { ifVersion: 0 })).rejects.toMatchObject({ outcome: "unknown" });
+  await expect(config.set({ n: 5 }, { version: 0 })).rejects.toMatchObject({ outcome: "unknown" });
 });
 
 test("with history the same is found out", async () => {

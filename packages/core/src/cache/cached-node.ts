@@ -157,7 +157,7 @@ export class NodeStore {
       parentsFirst.push(next);
       for (const name of this.#names.get(next) ?? []) pending.push(joinPath(next, name));
     }
-    for (const one of parentsFirst.reverse()) this.#removeOne(one);
+    for (const one of parentsFirst.toReversed()) this.#removeOne(one);
   }
 
   #removeOne(path: string): void {

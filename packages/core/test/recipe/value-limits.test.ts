@@ -35,7 +35,10 @@ describe("Format", () => {
     ["1 MiB of empty objects", list("{}", 349_000)],
     ["100,000 records", list('{"id":123456,"name":"Ada Lovelace","active":true,"score":0.5}', 100_000)],
     ["a string of nearly 16 MiB, full of brackets and quotes", JSON.stringify('[{"\\'.repeat(2_700_000))],
-    ["an object with 50,000 integer keys", JSON.stringify({ ...Array.from({ length: 50_000 }, () => 1) })],
+    [
+      "an object with 50,000 integer keys",
+      JSON.stringify(Object.fromEntries(Array.from({ length: 50_000 }, (_, i) => [i, 1]))),
+    ],
   ])("reads %s", async (_, text) => {
     expect((await json.read(gzipSync(text))).kind).toBe("value");
   });
