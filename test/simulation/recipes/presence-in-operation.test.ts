@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { EphemeralNode, Group } from "@quorate/liveness";
+import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
 import { ServiceRegistry } from "@quorate/registry";
 import { textOf } from "../support/data-losses.ts";
 import { destructive, operationsScenario } from "../support/deployment.ts";
@@ -49,11 +49,19 @@ for (const [faults, kinds] of [...destructive, ["crash loops", ["crash-loops", "
           }
         }
       });
+      const statuses = new Map<string, string>();
+      deployment.process("monitor", async (client) => {
+        statuses.clear();
+        for await (const { path, status } of watchAlive(client, "/alive", { mode: "children", graceMs: 1_000 })) {
+          statuses.set(path, status);
+        }
+      });
       await deployment.storm(kinds);
       await world.run("5s");
       await eventually(world, () => {
         assert.deepEqual(stored, newest);
         assert.deepEqual([...view].sort(), names);
+        for (const name of names) assert.equal(statuses.get(`/alive/${name}`), "alive");
       });
       isOver = true;
       await eventually(world, () => assert.deepEqual([...view], []));

@@ -13,7 +13,8 @@ const path = "/values/total";
 
 /** A recipe as a number in one znode, stored as decimal digits. */
 interface Total {
-  add(delta: number): Promise<unknown>;
+  /** @param change adds `delta`, for recipes that take a callback */
+  add(delta: number, change: (total: unknown) => Promise<number> | number): Promise<unknown>;
   /** The newest number that the process knows of. */
   read(): Promise<number> | number;
 }
@@ -30,17 +31,18 @@ const recipes: Readonly<Record<string, (client: Client) => Promise<Total> | Tota
       for await (const state of shared.watch()) watched = state.kind === "value" ? state.value : 0;
     };
     void watch();
-    return { add: (delta) => shared.update((total) => total + delta), read: () => watched };
+    return { add: (_, change) => shared.update(change), read: () => watched };
   },
   async ConfigWatcher(client) {
     const history = Math.random() < 0.5 ? { history: 3 } : {};
     const config = await ConfigWatcher.open(client, path, { default: 0, ...history });
-    return { add: (delta) => config.update((total) => Number(total) + delta), read: () => Number(config.value) };
+    return { add: (_, change) => config.update(change), read: () => Number(config.value) };
   },
 };
 
 interface Addition {
-  readonly calledAt: number;
+  /** When the call began, or its slow callback last returned. */
+  calledAt: number;
   /** When the servers last applied it. */
   appliedAt?: number;
   /** It was computed from a znode that had been replaced. */
@@ -68,8 +70,14 @@ class Additions {
     const delta = 1 + Math.floor(2 ** 32 * Math.random()) * 1024 + this.#byDelta.size;
     const addition: Addition = { calledAt: this.#deployment.world.now };
     this.#byDelta.set(delta, addition);
+    const change = (stored: unknown): number => Number(stored) + delta;
+    const slowChange = async (stored: unknown): Promise<number> => {
+      await pause(600);
+      addition.calledAt = this.#deployment.world.now;
+      return change(stored);
+    };
     return unlessUnknown(async () => {
-      await total.add(delta);
+      await total.add(delta, Math.random() < 0.4 ? slowChange : change);
       assert.ok(addition.hasOverwritten !== true, "a call that overwrote a recreated znode resolved");
       assert.notEqual(addition.appliedAt, undefined, "a call resolved although the servers never applied it");
     });
@@ -92,7 +100,7 @@ class Additions {
     assert.ok(stale !== undefined, `no call explains the change from ${this.stored} to ${total}`);
     assert.ok(
       losses.all.some(({ at }) => at >= stale.calledAt),
-      "a call overwrote a znode that was recreated before the call began",
+      "a call overwrote a znode that was recreated before its write began",
     );
     stale.hasOverwritten = true;
   }
