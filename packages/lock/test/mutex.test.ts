@@ -121,18 +121,18 @@ describe("acquire()", () => {
 
   it("stands behind whoever came before, across the wrap-around of the server's counter", async () => {
     // Later servers do not wrap.
-    const tree = new ZnodeTree("3.5.10");
-    const [a, b] = [await Contender.connect(tree), await Contender.connect(tree)];
-    tree.create("/l");
-    tree.setNextSequence("/l", 2 ** 31 - 1);
-    const lease = await acquired(a);
-    const waiting = watched(mutexOf(b).acquire());
-    await serveAll(b);
-    expect(tree.children("/l").some((name) => name.endsWith("lock--2147483648"))).toBe(true);
+    const wrapping = new ZnodeTree("3.5.10");
+    const [first, second] = [await Contender.connect(wrapping), await Contender.connect(wrapping)];
+    wrapping.create("/l");
+    wrapping.setNextSequence("/l", 2 ** 31 - 1);
+    const lease = await acquired(first);
+    const waiting = watched(mutexOf(second).acquire());
+    await serveAll(second);
+    expect(wrapping.children("/l").some((name) => name.endsWith("lock--2147483648"))).toBe(true);
     expect(waiting.state).toBe("pending");
-    await released(a, lease);
-    await released(b, await waiting.promise);
-    for (const { client } of [a, b]) await client.close();
+    await released(first, lease);
+    await released(second, await waiting.promise);
+    for (const { client } of [first, second]) await client.close();
   });
 
   it("minds no foreign znode in the directory", async () => {

@@ -209,7 +209,7 @@ class Admission {
   }
 
   #openReserve(): void {
-    const newest = [...this.#arrivals].reverse();
+    const newest = [...this.#arrivals].toReversed();
     this.#arrivals.clear();
     this.#lowestBytes = this.#usedBytes;
     const reserveBytes = this.#bytesFor("reserve");

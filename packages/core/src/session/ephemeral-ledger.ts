@@ -164,13 +164,15 @@ export class EphemeralLedger {
     if (this.#isClosed) return;
     clearTimeout(this.#timer);
     this.#pollMs = delayMs;
-    this.#timer = setTimeout(async () => {
-      this.#timer = undefined;
-      await this.#reconcile();
-      const isHigh = this.#settledBytes + this.#inFlightBytes > this.limitBytes / 4;
-      if (isHigh && this.#timer === undefined) this.#pollIn(Math.min(2 * delayMs, lastPollMs));
-    }, delayMs);
+    this.#timer = setTimeout(() => void this.#pollNow(), delayMs);
     this.#timer.unref();
+  }
+
+  async #pollNow(): Promise<void> {
+    this.#timer = undefined;
+    await this.#reconcile();
+    const isHigh = this.#settledBytes + this.#inFlightBytes > this.limitBytes / 4;
+    if (isHigh && this.#timer === undefined) this.#pollIn(Math.min(2 * this.#pollMs, lastPollMs));
   }
 
   async #reconcile(): Promise<void> {
