@@ -82,7 +82,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   /** The calls of `waitFor()`, each with a function that checks the view. */
   readonly #waiters = new Set<() => void>();
   /** Set once the service is no longer followed. */
-  #end: { readonly error?: unknown } | undefined;
+  #end: { readonly error?: Error } | undefined;
 
   /** Use `ServiceRegistry.discover()`. */
   constructor(options: ServiceOptions<Payload>) {
@@ -213,14 +213,14 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     atLeast: number,
     signal: AbortSignal | undefined,
   ): Promise<readonly ServiceInstance<Payload>[] | undefined> {
-    return new Promise((resolve) => {
+    return new Promise((settle) => {
       const check = (): void => {
         const { instances } = this.#current.enabled;
         const isEnough = instances.length >= atLeast;
         if (!isEnough && this.#end === undefined && signal?.aborted !== true) return;
         this.#waiters.delete(check);
         unfollow();
-        resolve(isEnough ? instances : undefined);
+        settle(isEnough ? instances : undefined);
       };
       const unfollow = onAbort(signal, check);
       this.#waiters.add(check);
@@ -254,7 +254,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       }
       this.#end = {};
     } catch (error) {
-      this.#end = { error };
+      this.#end = { error: error as Error };
       logger.error(`${path} is not followed any more: what is known of it may be out of date`, { error });
     }
     for (const check of this.#waiters) check();
