@@ -47,6 +47,10 @@ export class Ownership {
     this.#sessions.add(session.id);
   }
 
+  isOfOwnSession({ ephemeralOwner }: Stat): boolean {
+    return this.#sessions.has(ephemeralOwner);
+  }
+
   /** Records the znode at the path, if any, as that of an earlier process. From now on, an unknown znode belongs to a later one. */
   follow(predecessor: Stat | undefined): void {
     this.#isStarting = false;
@@ -55,7 +59,7 @@ export class Ownership {
 
   /** Records the ephemeral znode that this keeper replaces. Its session may create another while this keeper is unhealthy or has no session. */
   replaced(stat: Stat): void {
-    if (!this.#sessions.has(stat.ephemeralOwner)) this.#predecessor = stat;
+    if (!this.isOfOwnSession(stat)) this.#predecessor = stat;
   }
 
   /** Records a write whose response was lost. */
@@ -102,7 +106,7 @@ export class Ownership {
     if (this.#isStarting) return "predecessor";
     if (!this.#hasYielded && isProvisional(stat)) return "predecessor";
     if (ephemeralOwner !== 0n) {
-      const isEarlier = this.#sessions.has(ephemeralOwner) || ephemeralOwner === this.#predecessor?.ephemeralOwner;
+      const isEarlier = this.isOfOwnSession(stat) || ephemeralOwner === this.#predecessor?.ephemeralOwner;
       return isEarlier ? "predecessor" : "other";
     }
     if (await this.isOwn(session, stat)) return "self";

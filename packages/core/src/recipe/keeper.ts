@@ -409,7 +409,7 @@ async function appear(session: Session, creation: Creation, data: Data, ownershi
       if (owner === "self") return { kind: "present", path, stat, isAdopted: !isReplaced };
       if (owner === "other") return { kind: "occupied", stat, error };
       if (isSessionBound(creation)) {
-        isReplaced = await replace(session, creation, data, stat);
+        isReplaced = await replace(session, creation, data, stat, ownership);
         ownership.replaced(stat);
         // Another try finds our own znode, or that of a faster client.
         continue;
@@ -437,7 +437,13 @@ function isConflict(error: unknown): boolean {
  *
  * @returns whether the replacement is known to be done
  */
-async function replace(session: Session, { path, options }: Creation, data: Data, stat: Stat): Promise<boolean> {
+async function replace(
+  session: Session,
+  { path, options }: Creation,
+  data: Data,
+  stat: Stat,
+  ownership: Ownership,
+): Promise<boolean> {
   const { parents: _, ...nodeOptions } = options;
   try {
     if (!session.capabilities.has("transactions")) {
@@ -446,7 +452,7 @@ async function replace(session: Session, { path, options }: Creation, data: Data
     }
     const swap = session.transaction().delete(path, { version: stat.version }).create(path, data, nodeOptions);
     // Servers check a version but no czxid: a write or delete that the predecessor has in flight must not match the new znode.
-    if (stat.version === 0) swap.set(path, data);
+    if (stat.version === 0 && !ownership.isOfOwnSession(stat)) swap.set(path, data);
     await swap.commit();
     return true;
   } catch (error) {
