@@ -137,23 +137,23 @@ test("set() and update() reject a value beyond the limits before they write", as
   expect((await client.exists(path))?.version).toBe(0);
 });
 
-test.each([ConfigWatcher, ConfigTree])(
-  "$name keeps the last good value if the schema's result cannot be copied",
-  async (Reader) => {
-    await client.create(path, '{"n":1}');
-    const throwing = (): never => {
-      throw new Error("secret");
-    };
-    const schema = z
-      .object({ n: z.number() })
-      .transform((value) => (value.n === 2 ? Object.defineProperty(value, "n", { get: throwing }) : value));
-    await using config = await (Reader as typeof ConfigWatcher).open(client, path, { schema });
-    await client.set(path, '{"n":2}');
-    await eventually(() => expect(config.invalid?.issues).toEqual([{ message: "cannot be copied", path: [] }]));
-    await client.set(path, '{"n":3}');
-    await eventually(() => config.value.n === 3);
-  },
-);
+test.each([
+  ["ConfigWatcher", ConfigWatcher],
+  ["ConfigTree", ConfigTree],
+])("%s keeps the last good value if the schema's result cannot be copied", async (_, Reader) => {
+  await client.create(path, '{"n":1}');
+  const throwing = (): never => {
+    throw new Error("secret");
+  };
+  const schema = z
+    .object({ n: z.number() })
+    .transform((value) => (value.n === 2 ? Object.defineProperty(value, "n", { get: throwing }) : value));
+  await using config = await (Reader as typeof ConfigWatcher).open(client, path, { schema });
+  await client.set(path, '{"n":2}');
+  await eventually(() => expect(config.invalid?.issues).toEqual([{ message: "cannot be copied", path: [] }]));
+  await client.set(path, '{"n":3}');
+  await eventually(() => config.value.n === 3);
+});
 
 test("ConfigTree continues after YAML that contains itself", async () => {
   await client.create(path, "&a { n: 1, self: *a }");
