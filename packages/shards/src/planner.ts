@@ -159,7 +159,8 @@ class Planner {
   /** Writes over the version that was read, and only while the planner's znode exists: a recreated directory has the same versions again. */
   async #write({ text, version }: Stored, plan: Plan): Promise<void> {
     const { session, line, path } = this.#place;
-    const next = encodePlan(plan);
+    // Every member reads the plan, so its size must not grow with members that have no shard.
+    const next = encodePlan({ ...plan, shards: new Map([...plan.shards].filter(([, own]) => own.length > 0)) });
     if (next === text) return;
     if (session.capabilities.has("transactions")) {
       await session.transaction().check(path).set(line.directory, next, { version }).commit();
