@@ -20,6 +20,7 @@ export {
   onceAborted,
   pause,
   type Subject,
+  withCallerSignal,
   within,
 } from "../bounds/bounded.ts";
 export { Latest, stoppable } from "../bounds/latest.ts";
@@ -28,14 +29,18 @@ export { beginAnew, type ClockMemory, elapsedSince, remember, wallClockMs } from
 export { errorFromServer, unlessMissing } from "../errors/server-errors.ts";
 export { guarded, unfailingRandom } from "../guarded.ts";
 export { hex } from "../hex.ts";
+export { LinkedQueue } from "../linked-queue.ts";
 export { isPromise, type MaybePromise } from "../maybe-promise.ts";
 export type { Chroot } from "../operations/caller.ts";
 export { isWithin, joinPath, nodeName, parentPath } from "../path.ts";
 export { type LeasedResource, traced, type WaitTrace, waitChannel } from "../tracing.ts";
 export { replaceDefaultTransport } from "../transport/default-transport.ts";
 export type { OneShot, OneShotKind, OneShotReplies } from "../watch/one-shots.ts";
+export { beforeClose } from "./before-close.ts";
+export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "./decoded-size.ts";
 export { DeletionWatch, deletionOf, lookAgain, watchOnce } from "./deletion-watch.ts";
 export {
+  assertContendersFit,
   type Contender,
   type FirstInLineOptions,
   firstInLine,
@@ -46,6 +51,7 @@ export {
   lineUp,
   type Place,
   type Standing,
+  sharePlace,
   untilFirst,
   type WaitingLine,
   /** Its name in earlier releases. */
@@ -64,6 +70,7 @@ export type {
 export {
   checkedSchema,
   codecOf,
+  exceededLimit,
   Format,
   type InvalidReason,
   issueInWords,
@@ -98,6 +105,10 @@ export {
   suspendedPolicy,
 } from "./lease.ts";
 export { Loss } from "./loss.ts";
+export { parseJson } from "./parse-json.ts";
+export { checkSequence, nextSequence, sequenceLimits } from "./sequence-counter.ts";
+export { ServerClock } from "./server-clock.ts";
+export { LimitError } from "./text-error.ts";
 export {
   type InvalidValueDetails,
   InvalidValueError,
@@ -106,6 +117,7 @@ export {
   type TypedValueOptions,
   type Write,
 } from "./typed-value.ts";
+export { isFresh, isSameWrite, readBase } from "./write-base.ts";
 export {
   asNotApplied,
   backOffMs,
@@ -120,7 +132,3 @@ export {
   type WriteResult,
   writeOver,
 } from "./write-over.ts";
-export * from "./exports/locks.ts";
-export * from "./exports/values.ts";
-export * from "./exports/formats.ts";
-export * from "./exports/time.ts";

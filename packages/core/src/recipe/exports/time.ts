@@ -1,1 +1,0 @@
-export { ServerClock } from "../server-clock.ts";

@@ -1,2 +1,0 @@
-export { withCallerSignal } from "../../bounds/bounded.ts";
-export { isFresh, isSameWrite, readBase } from "../write-base.ts";
