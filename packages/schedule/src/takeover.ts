@@ -91,11 +91,14 @@ async function evictIdle(
   // Slow servers delay the holder's claim as they delayed these reads. Older waiters evict first.
   await pause(Math.max(claimMs, 4 * elapsedSince(startedAt)) + (isNew() ? claimMs : 0), signal);
   if (signal.aborted) return;
+  // In a fast crash loop a predecessor expires during every pause.
+  const present = new Set(await session.children(line.directory));
   const eviction = session.transaction().check(place.path).check(store.path, node.stat.version);
-  eviction.delete(holderPath, { version: stat.version });
+  if (present.has(holder)) eviction.delete(holderPath, { version: stat.version });
   // A new process must not overtake older ones, which may be alive.
-  for (const other of isNew() ? others.filter(isOfNewProcess) : others)
-    eviction.delete(joinPath(line.directory, other), { version: 0 });
+  const idle = others.filter((other) => present.has(other) && (!isNew() || isOfNewProcess(other)));
+  if (!present.has(holder) && idle.length === 0) return;
+  for (const other of idle) eviction.delete(joinPath(line.directory, other), { version: 0 });
   await eviction.commit();
   logger.warn(`schedule ${line.directory}: took the turn from a process that did not claim a due run`);
 }
