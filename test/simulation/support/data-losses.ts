@@ -23,6 +23,7 @@ export class DataLosses {
   /** The owner and czxid of each ephemeral znode, by path. */
   #ephemerals = new Map<string, string>();
   readonly #keys = new WeakMap<CommittedZnode, string>();
+  readonly #createdAt = new Map<string, number>();
   readonly #removals = new Map<string, Removal>();
 
   constructor(world: World, zookeeper: SimulatedEnsemble) {
@@ -37,6 +38,13 @@ export class DataLosses {
     return this.#removals.get(`${sessionId} ${czxid}`);
   }
 
+  /** When an operator or a restore first removed any znode of the session after it had created the one with this czxid. */
+  firstRemovalAfter(sessionId: bigint | undefined, czxid: bigint): number {
+    const since = this.#createdAt.get(`${sessionId} ${czxid}`) ?? Number.POSITIVE_INFINITY;
+    const own = [...this.#removals].filter(([key, { firstAt }]) => key.startsWith(`${sessionId} `) && firstAt >= since);
+    return Math.min(...own.map(([, { firstAt }]) => firstAt));
+  }
+
   /** True if the servers have an ephemeral znode with this `<owner> <czxid>`. */
   exists(key: string): boolean {
     return [...this.#ephemerals.values()].includes(key);
@@ -47,7 +55,9 @@ export class DataLosses {
     this.#ephemerals = new Map();
     for (const [path, znode] of commit.znodes) {
       const key = this.#keyOf(znode);
-      if (key !== "") this.#ephemerals.set(path, key);
+      if (key === "") continue;
+      this.#ephemerals.set(path, key);
+      if (!this.#createdAt.has(key)) this.#createdAt.set(key, at);
     }
     for (const [path, key] of before) {
       if (this.#ephemerals.get(path) === key) continue;

@@ -42,7 +42,9 @@ export class RevocableHolds extends Holds {
     for (const hold of this.all) {
       const { firstAt = Infinity, lastAt = Infinity } = losses.removalOf(hold.sessionId, hold.token) ?? {};
       assert.ok(hold.to <= lastAt + noticeMs, `${hold.name} held until ${hold.to}, without a znode since ${lastAt}`);
-      if (hold.from < firstAt) valid.all.push({ ...hold, to: Math.min(hold.to, firstAt) });
+      // The token of several permits names only one of their znodes.
+      const revokedAt = hold.permits > 1 ? losses.firstRemovalAfter(hold.sessionId, hold.token) : firstAt;
+      if (hold.from < revokedAt) valid.all.push({ ...hold, to: Math.min(hold.to, revokedAt) });
     }
     assert.deepEqual(valid.clashes(mayShare), []);
   }
