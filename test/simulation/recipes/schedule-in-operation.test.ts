@@ -142,7 +142,7 @@ operationsScenario(
   async (deployment) => {
     const { world, zookeeper } = deployment;
     const { runs, processes } = start(deployment, { every: "5m", catchUp: "none" }, { sessionTimeoutMs: 40_000 });
-    await world.run(5 * minuteMs * Math.random());
+    await world.run(5_000 + 5 * minuteMs * Math.random());
     const isOutage = Math.random() < 0.5;
     if (isOutage) zookeeper.kill(1);
     else for (const process of processes) process.pause();

@@ -45,6 +45,8 @@ interface Addition {
   calledAt: number;
   /** When the servers last applied it. */
   appliedAt?: number;
+  /** That write created the znode. */
+  hasCreated?: boolean;
   /** It was computed from a znode that had been replaced. */
   hasOverwritten?: boolean;
 }
@@ -91,8 +93,11 @@ class Additions {
       const wasUndone = losses.restores.some(
         ({ at, restoredTo = 0 }) => restoredTo < (appliedAt ?? 0) && at >= (appliedAt ?? 0),
       );
-      assert.ok(appliedAt === undefined || wasUndone, "one call was applied twice");
+      // After a lost response, a znode that was created and deleted looks like one that never existed (docs/sync-values.md).
+      const wasErased = addition.hasCreated === true && this.stored === 0;
+      assert.ok(appliedAt === undefined || wasUndone || wasErased, "one call was applied twice");
       addition.appliedAt = world.now;
+      addition.hasCreated = this.stored === 0;
       return;
     }
     // The servers compare only versions, so no client can protect a znode that is recreated while its write is in flight.
