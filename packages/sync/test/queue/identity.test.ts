@@ -2,8 +2,9 @@ import type { Client } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
 import { Queue } from "../../src/index.ts";
-import { exported, ownServer, putLegacy } from "./support/servers.ts";
+import { exported, putLegacy } from "./support/stored-items.ts";
 import { drained, expectEmpty, taken } from "./support/taking.ts";
 
 const path = "/jobs";

@@ -1,9 +1,10 @@
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
 import { Queue } from "../../src/index.ts";
 import { ItemIndex } from "../../src/queue/item-index.ts";
-import { ownServer, putLegacy } from "./support/servers.ts";
+import { putLegacy } from "./support/stored-items.ts";
 import { drained, expectEmpty, taken } from "./support/taking.ts";
 
 const path = "/jobs";

@@ -2,8 +2,8 @@ import type { Client } from "@quorate/core";
 import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
+import { ownServer } from "../../../../test/support/own-server.ts";
 import { Queue } from "../../src/index.ts";
-import { ownServer } from "./support/servers.ts";
 import { taken } from "./support/taking.ts";
 
 const path = "/jobs";
