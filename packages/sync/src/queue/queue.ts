@@ -13,6 +13,7 @@ import {
   suspendedPolicy,
   tidyTime,
   validatePath,
+  withCallerSignal,
   within,
 } from "@quorate/core/recipe";
 import { Capacity } from "./capacity.ts";
@@ -190,7 +191,7 @@ export class Queue<Value = unknown, Input = Value> {
     }
     const unit = { items: [] as PutItem[], isSent: false };
     const outcome = (): "unknown" | "not-applied" => (unit.isSent ? "unknown" : "not-applied");
-    await within(options, { ...subject, options: putOptions, outcome }, async ({ signal }) => {
+    await withCallerSignal(options, { ...subject, options: putOptions, outcome }, async ({ signal }) => {
       for (const value of values) unit.items.push({ priority, delayMs, data: await this.#encoded(value, subject) });
       if (unit.items.length > 0) await this.#producer.put(unit, signal);
     });
