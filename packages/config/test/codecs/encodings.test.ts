@@ -14,7 +14,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 test.each<[CodecName, string]>([

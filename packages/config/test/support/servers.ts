@@ -11,7 +11,7 @@ vi.setConfig({ testTimeout: 60_000 });
 /** A server for one test, which must be left without sessions, watches and ephemeral znodes. */
 export async function startServer(): Promise<EmbeddedServer> {
   const server = await EmbeddedServer.start();
-  onTestFinished(() => server.stop());
+  onTestFinished(() => server.close());
   return server;
 }
 

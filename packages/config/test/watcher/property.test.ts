@@ -28,7 +28,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await client.close();
   await other.close();
-  await server.stop();
+  await server.close();
 });
 
 /** Something that may go wrong for the client; the other one has its own connection. */

@@ -29,7 +29,7 @@ export class EmbeddedServer implements AsyncDisposable {
   #listener: Listener | undefined;
   #state: "up" | "down" | "stopped" = "down";
   #restarting: Promise<void> = Promise.resolve();
-  #stopping: Promise<void> | undefined;
+  #closing: Promise<void> | undefined;
   /**
    * Connects within the process, without a socket, to any host and port:
    * `connect("embedded:1", { driver: wireDriver({ transport: server.transport }) })`.
@@ -106,7 +106,7 @@ export class EmbeddedServer implements AsyncDisposable {
    * Stops and starts again with its znodes and sessions, on the same port. Clients lose their connections and connect again; every session
    * gets its whole timeout anew. Ends a freeze.
    *
-   * @throws EmbeddedServerError when it was stopped, or another process has taken the port meanwhile
+   * @throws EmbeddedServerError when it was closed, or another process has taken the port meanwhile
    */
   restart(): Promise<void> {
     const restarting = this.#restarting.then(() => this.#restart());
@@ -185,18 +185,23 @@ export class EmbeddedServer implements AsyncDisposable {
   }
 
   /**
-   * Cuts every connection and closes the port. Idempotent.
+   * Drops every connection and closes the port. Idempotent. A closed server cannot be restarted.
    *
-   * @throws EmbeddedServerError after stopping, if a session has or had more ephemeral znodes than a real ensemble survives: their paths exceed
+   * @throws EmbeddedServerError after closing, if a session has or had more ephemeral znodes than a real ensemble survives: their paths exceed
    * twice `maxRequestBytes`. The server serves no client after the end of such a session.
    */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /** @deprecated Use {@link EmbeddedServer.close}. */
   stop(): Promise<void> {
-    this.#stopping ??= this.#stop();
-    return this.#stopping;
+    return this.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
+    return this.close();
   }
 
   async #restart(): Promise<void> {
@@ -209,7 +214,7 @@ export class EmbeddedServer implements AsyncDisposable {
     await this.#listen(this.port);
   }
 
-  async #stop(): Promise<void> {
+  async #close(): Promise<void> {
     await this.#restarting;
     this.#state = "stopped";
     const { state } = this.#core;
