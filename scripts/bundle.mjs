@@ -1,21 +1,36 @@
 // @ts-check
 /**
- * Writes the JavaScript of the packages into their `dist`, beside the declarations of `tsc`: few files, since a program that loads hundreds
- * starts slowly. What a package imports from others stays an import, so that one copy of each serves all.
+ * Bundles each package into a few files in its `dist`, because loading hundreds of files slows the start of a program. Imports of other
+ * packages stay imports, so that one copy of each is loaded.
+ *
+ * Libraries are built twice. Node.js and bundlers take the ES modules even for `require()`, by the export conditions `module-sync` and
+ * `module`. The CommonJS files are for loaders that cannot `require()` an ES module, such as Jest.
  */
 import { existsSync } from "node:fs";
-import { readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { basename, isAbsolute, join, resolve } from "node:path";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { basename, dirname, isAbsolute, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 
-/** The command exports nothing: it is started, and starts the players of its demo. */
+/** @typedef {[name: string, text: string]} OutputFile */
+
+/** The entry points of the command, which exports nothing: its main program, and the child process of its demo. */
 const programs = ["./src/main.ts", "./src/demo/player.ts"];
 
+/** Jest cannot load these, so the CommonJS files inline them. */
+const esmOnlyDependencies = ["p-retry", "is-network-error"];
+
 /**
- * By its place in `src`, where the declarations of `tsc` are too. Programs have none, and lie beside the files that start them.
+ * Node.js 20 and 22 define the symbols of `using` only in the main context, with these values, and Jest 29 runs modules in another context.
+ * Every chunk starts with this, because a class reads the symbols when it is defined.
+ */
+const disposeSymbols = `Symbol.dispose ??= Symbol.for("nodejs.dispose");
+Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");`;
+
+/**
+ * The output name of an entry point: its path in `src`. Programs go to the top of `dist`, next to the chunks that start them.
  *
  * @param {string} entry
  */
@@ -24,37 +39,100 @@ const nameOf = (entry) => (programs.includes(entry) ? basename(entry, ".ts") : e
 /** @param {string} file */
 const readJson = async (file) => JSON.parse(await readFile(file, "utf8"));
 
-/** @param {string} directory */
+/** The source files of a package's subpaths. @param {string} directory @returns {Promise<string[]>} */
 async function entriesOf(directory) {
   const { exports } = await readJson(join(directory, "package.json"));
-  /** @type {string[]} */
-  const exported = Object.values(exports).flatMap((entry) => entry["@quorate/source"] ?? []);
-  return exported.length === 0 ? programs : exported;
+  return Object.values(exports).flatMap((entry) => entry["@quorate/source"] ?? []);
 }
 
 /** @param {string} directory */
 async function bundle(directory) {
   const entries = await entriesOf(directory);
+  const files =
+    entries.length === 0
+      ? await compile(directory, programs, "esm")
+      : [
+          ...(await compile(directory, entries, "esm")),
+          ...(await compile(directory, entries, "cjs")),
+          ...typeEntries(entries),
+        ];
+  if (existsSync(join(directory, "src/page"))) {
+    const page = JSON.stringify(await pageOf(directory));
+    files.push(["page.js", `export default ${page};\n`], ["page.cjs", `module.exports = ${page};\n`]);
+  }
+  await replaceOutput(join(directory, "dist"), new Map(files));
+}
+
+/**
+ * @param {string} directory
+ * @param {readonly string[]} entries
+ * @param {"esm" | "cjs"} format
+ * @returns {Promise<OutputFile[]>}
+ */
+async function compile(directory, entries, format) {
+  const isCommonJs = format === "cjs";
+  const fileNames = isCommonJs ? "[name].cjs" : "[name].js";
+  /** @param {string} id */
+  const isInlined = (id) =>
+    id.startsWith(".") ||
+    isAbsolute(id) ||
+    // The bundler's helpers for `using`.
+    id.startsWith("@oxc-project/runtime/") ||
+    (isCommonJs && esmOnlyDependencies.includes(id));
   const { output } = await build({
     cwd: directory,
     input: Object.fromEntries(entries.map((entry) => [nameOf(entry), entry])),
     platform: "node",
-    // The bundler has the helpers for `using` in itself.
-    external: (id) => !id.startsWith(".") && !isAbsolute(id) && !id.startsWith("@oxc-project/runtime/"),
+    external: (id) => !isInlined(id),
     transform: { target: "node20.19" },
-    output: { sourcemap: true, chunkFileNames: "[name].js" },
+    output: {
+      format,
+      entryFileNames: fileNames,
+      chunkFileNames: fileNames,
+      sourcemap: true,
+      // Both formats would embed the same sources, and the package has them in `src`.
+      sourcemapExcludeSources: true,
+      // Jest rejects import() unless Node.js runs with --experimental-vm-modules.
+      dynamicImportInCjs: false,
+      strict: isCommonJs,
+      esModule: true,
+      banner: ({ moduleIds }) => licencesOf(moduleIds),
+      intro: disposeSymbols,
+    },
     write: false,
   });
-  const dist = join(directory, "dist");
-  const texts = new Map(output.map((file) => [file.fileName, file.type === "chunk" ? file.code : file.source]));
-  if (existsSync(join(directory, "src/page"))) texts.set("page.js", await pageOf(directory));
+  return output.map((file) => [file.fileName, file.type === "chunk" ? file.code : String(file.source)]);
+}
+
+/**
+ * The declarations exist once, so that a class with private members is the same type under `import` and `require`. They are CommonJS,
+ * because an ES module can re-export CommonJS under every `moduleResolution`, but not the reverse.
+ *
+ * @param {readonly string[]} entries
+ * @returns {OutputFile[]}
+ */
+function typeEntries(entries) {
+  /** @param {string} name @returns {OutputFile} */
+  const reExport = (name) => [
+    `${name}.d.ts`,
+    `export * from "${"../".repeat(name.split("/").length - 1) || "./"}types/${name}.js";\n`,
+  ];
+  return [["types/package.json", '{ "type": "commonjs" }\n'], ...entries.map(nameOf).map(reExport)];
+}
+
+/** Writes the files, and removes the others except the output of `tsc`. @param {string} dist @param {Map<string, string>} files */
+async function replaceOutput(dist, files) {
   for (const name of await readdir(dist, { recursive: true })) {
-    if (/\.js(\.map)?$/.test(name) && !texts.has(name)) await rm(join(dist, name));
+    const path = name.replaceAll(sep, "/");
+    const isStale = /\.(c?js|ts|map)$/.test(path) && !path.startsWith("types/") && !files.has(path);
+    if (isStale) await rm(join(dist, name));
   }
-  for (const [name, text] of texts) {
+  for (const [name, text] of files) {
     const file = join(dist, name);
-    // A program that starts meanwhile reads whole files where nothing has changed.
-    if ((await readFile(file, "utf8").catch(() => undefined)) !== text) await writeFile(file, text);
+    // Unchanged files are not rewritten, so a program that starts during a build reads them whole.
+    if ((await readFile(file, "utf8").catch(() => undefined)) === text) continue;
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, text);
   }
 }
 
@@ -78,18 +156,20 @@ async function pageOf(directory) {
   const [html, style] = await Promise.all(
     ["page.html", "page.css"].map((name) => readFile(join(source, name), "utf8")),
   );
-  const script = `${await licencesOf(moduleIds)}${code}`;
-  return `export default ${JSON.stringify({ html, script, style })};\n`;
+  return { html, script: `${await licencesOf(moduleIds)}${code}`, style };
 }
 
-/** What others wrote is passed on with its licence. @param {readonly string[]} moduleIds */
+/** The licences of the inlined third-party modules, as comments. @param {readonly string[]} moduleIds */
 async function licencesOf(moduleIds) {
   const packages = moduleIds
+    .map((id) => id.replaceAll(sep, "/"))
     .map((id) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(id)?.[0])
     .filter((path) => path !== undefined);
   const texts = [...new Set(packages)].sort().map(async (path) => {
     const { name } = await readJson(join(path, "package.json"));
-    return `/*! ${name}\n\n${(await readFile(join(path, "LICENSE"), "utf8")).trim()}\n*/\n`;
+    const licence = (await readdir(path)).find((file) => /^licen[cs]e/i.test(file));
+    if (licence === undefined) throw new Error(`cannot inline ${name}: it has no licence file`);
+    return `/*! ${name}\n\n${(await readFile(join(path, licence), "utf8")).trim()}\n*/\n`;
   });
   return (await Promise.all(texts)).join("");
 }

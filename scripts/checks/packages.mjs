@@ -9,9 +9,6 @@ import { problemKindInfo } from "@arethetypeswrong/core/problems";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 
-/** Packages are ECMAScript modules alone. */
-const unsupported = ["node10", "node16-cjs"];
-
 const directory = mkdtempSync(join(tmpdir(), "quorate-packages-"));
 try {
   execFileSync(process.execPath, ["scripts/pack-all.mjs", directory], { stdio: ["ignore", "ignore", "inherit"] });
@@ -35,7 +32,7 @@ async function exportProblems(tarball) {
 async function typeProblems(tarball) {
   const result = await checkPackage(createPackageFromTarballData(tarball));
   if (!result.types) return [];
-  return result.problems
-    .filter((problem) => !("resolutionKind" in problem && unsupported.includes(problem.resolutionKind)))
-    .map(({ kind, ...where }) => `${problemKindInfo[kind].shortDescription} ${JSON.stringify(where)}`);
+  return result.problems.map(
+    ({ kind, ...where }) => `${problemKindInfo[kind].shortDescription} ${JSON.stringify(where)}`,
+  );
 }

@@ -1,4 +1,6 @@
-import { type TestAPI, test as vitestTest } from "vitest";
+// biome-ignore syntax/correctness/noTypeOnlyImportAttributes: the declarations are CommonJS, and vitest is an ES module
+import type { TestAPI } from "vitest" with { "resolution-mode": "import" };
+import { test as vitestTest } from "vitest";
 import { TestZooKeeper, type TestZooKeeperOptions } from "./embedded/harness/test-zookeeper.ts";
 
 /** The fixtures of tests made with `zookeeperTest`. */
