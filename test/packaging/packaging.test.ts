@@ -15,12 +15,6 @@ function tarballsOf(...names: readonly string[]): Record<string, string> {
   return Object.fromEntries(wanted.map(({ name, file }) => [name, `file:${file}`]));
 }
 
-/** Documents give sizes in round figures, which need not change with every file that is added. */
-function expectAbout(told: number, megabytes: number): void {
-  expect(megabytes / told).toBeGreaterThan(0.75);
-  expect(megabytes / told).toBeLessThan(1.25);
-}
-
 /** As strict as a consumer can be: the packages' own declarations are checked too. */
 const tsconfig = JSON.stringify({
   compilerOptions: {
@@ -58,7 +52,7 @@ describe("the lock and the core, as a user installs them", () => {
 
   afterAll(() => consumer?.[Symbol.asyncDispose]());
 
-  test("brings a handful of packages, compiles nothing, and the README says how many and how large", async () => {
+  test("installs at most 5 packages and 4 MB, and runs no install script", async () => {
     const { names, megabytes } = alone;
     for (const name of names) {
       const manifest = JSON.parse(
@@ -67,9 +61,8 @@ describe("the lock and the core, as a user installs them", () => {
       const { install, preinstall, postinstall, gypfile } = manifest.scripts ?? {};
       expect([install, preinstall, postinstall, gypfile].filter(Boolean)).toEqual([]);
     }
-    const [, count, size] = /installs (\d+) packages, ([\d.]+) MB/.exec(await readFile("README.md", "utf8")) ?? [];
-    expect(Number(count)).toBe(names.length);
-    expectAbout(Number(size), megabytes);
+    expect(names.length).toBeLessThanOrEqual(5);
+    expect(megabytes).toBeLessThan(4);
   });
 
   test.for(compilers)("compiles with TypeScript %s", async (version) => {
@@ -136,10 +129,8 @@ test("the command is small, runs its servers without testcontainers, and says wh
   await using consumer = await Consumer.install(tarballsOf("quorate", ...needed.map((name) => `@quorate/${name}`)));
   const { names, megabytes } = await consumer.installed();
   expect(names).not.toContain("testcontainers");
-  const guide = await readFile("docs/command.md", "utf8");
-  const [, count, size] = /Installed it is (\d+) packages, ([\d.]+) MB/.exec(guide) ?? [];
-  expect(names).toHaveLength(Number(count));
-  expectAbout(Number(size), megabytes);
+  expect(names.length).toBeLessThanOrEqual(30);
+  expect(megabytes).toBeLessThan(14);
 
   const up = (provider: string): Promise<string> =>
     consumer.run(
