@@ -1,29 +1,48 @@
 // @ts-check
 /**
- * Runs a command on a machine that may have nothing but Node.js: prepares what real ZooKeeper ensembles need, runs the
- * command with it in the environment, and removes what the command left. See test/README.md.
+ * Runs a command on a machine that may have nothing but Node.js: prepares what real ZooKeeper ensembles need, and runs the command with it in
+ * the environment. However the command ends, removes its containers and stops the Docker daemon if this run started it. See test/README.md.
  *
- *   node scripts/in-test-environment.mjs <command> [argument]...
+ *   node scripts/in-test-environment.mjs [--docker-only] <command> [argument]...
  */
 import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
 
-// Ctrl-C reaches the whole process group: the child ends by itself and the tidying up still happens.
-process.on("SIGINT", () => {});
-/** @type {import("node:child_process").ChildProcess | undefined} */
-let current;
-process.on("SIGTERM", () => current?.kill("SIGTERM"));
+const upOptions = process.argv[2] === "--docker-only" ? ["--docker-only"] : [];
+const [command, ...args] = process.argv.slice(2 + upOptions.length);
+if (command === undefined) {
+  console.error("usage: node scripts/in-test-environment.mjs [--docker-only] <command> [argument]...");
+  process.exit(64);
+}
+
+/** The child that signals are forwarded to. @type {import("node:child_process").ChildProcess | undefined} */
+let foreground;
+let signalStatus = 0;
+for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"])) {
+  process.on(signal, () => {
+    signalStatus = 128 + constants.signals[signal];
+    // Ctrl-C reaches the whole process group, so the child has received it already.
+    if (signal !== "SIGINT") foreground?.kill(signal);
+  });
+}
+
+// Set before `up`, so that `down` can clean up after an `up` that failed.
+const runId = randomUUID();
+process.env["QUORATE_TEST_RUN"] ??= runId;
+process.env["QUORATE_DOCKERD_PID_FILE"] ??= join(tmpdir(), `quorate-dockerd-${runId}.pid`);
 
 /**
- * @param {string} command
- * @param {readonly string[]} args
- * @param {NodeJS.ProcessEnv} env
- * @param {"pipe" | "inherit"} stdout
+ * @param {string} program
+ * @param {readonly string[]} programArgs
+ * @param {{ stdout?: "pipe" | "inherit", detached?: boolean }} [options] `detached` shields the program from signals
  * @returns {Promise<{ exitCode: number, output: string }>}
  */
-function run(command, args, env, stdout) {
+function run(program, programArgs, { stdout = "inherit", detached = false } = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { env, stdio: ["ignore", stdout, "inherit"] });
-    current = child;
+    const child = spawn(program, programArgs, { stdio: ["ignore", stdout, "inherit"], detached });
+    foreground = detached ? undefined : child;
     let output = "";
     child.stdout?.on("data", (chunk) => {
       output += chunk;
@@ -34,17 +53,12 @@ function run(command, args, env, stdout) {
 }
 
 const environmentScript = "scripts/test-environment.mjs";
-const [command, ...args] = process.argv.slice(2);
-if (command === undefined) {
-  console.error("usage: node scripts/in-test-environment.mjs <command> [argument]...");
-  process.exit(64);
+let exitCode = 0;
+try {
+  const up = await run(process.execPath, [environmentScript, "up", ...upOptions], { stdout: "pipe" });
+  for (const [, name = "", value] of up.output.matchAll(/^(\w+)=(.*)$/gm)) process.env[name] = value;
+  exitCode = signalStatus || up.exitCode || (await run(command, args)).exitCode;
+} finally {
+  const down = await run(process.execPath, [environmentScript, "down", "--stop-docker"], { detached: true });
+  process.exitCode = signalStatus || exitCode || down.exitCode;
 }
-
-const up = await run(process.execPath, [environmentScript, "up"], process.env, "pipe");
-if (up.exitCode !== 0) process.exit(up.exitCode);
-const variables = [...up.output.matchAll(/^(\w+)=(.*)$/gm)].map(([, name, value]) => [name, value]);
-const env = { ...process.env, ...Object.fromEntries(variables) };
-
-const { exitCode } = await run(command, args, env, "inherit");
-const down = await run(process.execPath, [environmentScript, "down"], env, "inherit");
-process.exitCode = exitCode || down.exitCode;

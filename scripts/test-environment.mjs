@@ -2,7 +2,8 @@
 /**
  * Makes this machine ready for the tests that need a ZooKeeper cluster, and tidies up after them.
  *
- *   node scripts/test-environment.mjs up     prints KEY=VALUE lines (and nothing else) on stdout for the tests' environment
+ *   node scripts/test-environment.mjs up     prints KEY=VALUE lines (and nothing else) on stdout for the tests' environment;
+ *                                            with --docker-only it prepares Docker and the image, but no other releases or clients
  *   node scripts/test-environment.mjs down   removes the containers and networks of the run named by QUORATE_TEST_RUN, of
  *                                            all runs without it; with --stop-docker also the dockerd that `up` started
  */
@@ -15,8 +16,11 @@ import { EnvironmentError, say } from "./environment/shell.mjs";
 
 async function up() {
   await prepareDocker();
-  const environment = { ...(await prepareImage()), ...(await prepareReleases()) };
-  await installPeers();
+  const environment = await prepareImage();
+  if (!process.argv.includes("--docker-only")) {
+    Object.assign(environment, await prepareReleases());
+    await installPeers();
+  }
   const runId = process.env["QUORATE_TEST_RUN"] ?? `${process.pid}-${Math.floor(performance.timeOrigin)}`;
   for (const [name, value] of Object.entries({ ...environment, QUORATE_TEST_RUN: runId }))
     console.log(`${name}=${value}`);
@@ -30,7 +34,7 @@ async function down() {
 const commands = { up, down };
 const command = commands[/** @type {keyof typeof commands} */ (process.argv[2] ?? "")];
 if (command === undefined) {
-  say("usage: node scripts/test-environment.mjs up | down [--stop-docker]");
+  say("usage: node scripts/test-environment.mjs up [--docker-only] | down [--stop-docker]");
   process.exit(64);
 }
 try {

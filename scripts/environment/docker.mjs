@@ -7,16 +7,17 @@ import { installDocker } from "./packages.mjs";
 import { EnvironmentError, run, say, until } from "./shell.mjs";
 
 const logFile = join(tmpdir(), "quorate-dockerd.log");
-const pidFile = join(tmpdir(), "quorate-dockerd.pid");
+/** Records the daemon that `prepareDocker` started. A run with a file of its own cannot stop the daemon of another run. */
+const pidFile = process.env["QUORATE_DOCKERD_PID_FILE"] ?? join(tmpdir(), "quorate-dockerd.pid");
 const startBoundMs = 60_000;
 
 async function dockerAnswers() {
   return (await run("docker", ["info"], { timeoutMs: 20_000 })).ok;
 }
 
-/** @param {string | number} pid */
+/** False for a zombie, which stays forever in a container without an init process. @param {string | number} pid */
 function isDockerd(pid) {
-  return readIfPresent(`/proc/${pid}/comm`).trim() === "dockerd";
+  return /^\d+ \(dockerd\) [^Z]/.test(readIfPresent(`/proc/${pid}/stat`));
 }
 
 /** A second dockerd beside a running one would take the first one's bridge away. */
@@ -50,10 +51,12 @@ function startDockerd() {
 export async function stopDocker() {
   const pid = Number(readIfPresent(pidFile));
   if (!(pid > 0)) return;
-  rmSync(pidFile);
-  if (!isDockerd(pid)) return;
-  process.kill(pid, "SIGTERM");
-  if (!(await until(async () => !isDockerd(pid), 30_000))) say(`dockerd (${pid}) is still shutting down`);
+  if (isDockerd(pid)) {
+    say("stopping dockerd");
+    process.kill(pid, "SIGTERM");
+    if (!(await until(async () => !isDockerd(pid), 30_000))) say(`dockerd (${pid}) is still shutting down`);
+  }
+  rmSync(pidFile, { force: true });
 }
 
 /** @param {string} path */
