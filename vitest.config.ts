@@ -1,7 +1,9 @@
 import { join } from "node:path";
-import { defineConfig, type Plugin, type TestProjectConfiguration } from "vitest/config";
+import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from "vitest/config";
 import { isNativeExpected } from "./test/support/by-driver/expected.ts";
 import { homeOfRelease, type Release } from "./test/support/releases.ts";
+import { UnitFirstSequencer } from "./test/support/sequencer.ts";
+import { selectTiers } from "./test/support/tiers.ts";
 
 /** Tests run from the sources: the packages' `@quorate/source` export condition points there. */
 const conditions = ["@quorate/source", "node", "import", "default"];
@@ -20,7 +22,7 @@ const together = { isolate: false };
 const patient = { poll: { timeout: 45_000 } };
 
 /** Suites by another driver: what it cannot do is skipped, and says so. TLS and SASL it has not at all. */
-const byNative: TestProjectConfiguration = {
+const byNative: TestProjectInlineConfiguration = {
   plugins,
   resolve: {
     conditions,
@@ -52,7 +54,7 @@ const byNative: TestProjectConfiguration = {
 };
 
 /** Suites of the integration project on servers of another release, as processes of this machine. None where the release is not here. */
-function onRelease(release: Release, include: readonly string[]): readonly TestProjectConfiguration[] {
+function onRelease(release: Release, include: readonly string[]): readonly TestProjectInlineConfiguration[] {
   const home = homeOfRelease(release);
   if (home === undefined) return [];
   return [
@@ -80,9 +82,12 @@ const inVirtualTime = [
   "test/integration/{lock-held-by,lock-reaping}.test.ts",
 ];
 
+/** These need NestJS and Jest, and so the full install. */
+const nestjs = "{packages/nestjs/test,test/nestjs}/**/*.test.ts";
+
 const sharedMembers = ["zk1:2181", "zk2:2181", "zk3:2181"];
 
-function simulated(name: string, release?: string): TestProjectConfiguration {
+function simulated(name: string, release?: string): TestProjectInlineConfiguration {
   return {
     ...shared,
     test: {
@@ -103,189 +108,205 @@ function simulated(name: string, release?: string): TestProjectConfiguration {
   };
 }
 
-export default defineConfig({
+/** Each project has a tier in test/support/tiers.ts. */
+const projects: readonly TestProjectInlineConfiguration[] = [
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "unit",
+      include: [
+        "packages/*/test/**/*.test.ts",
+        "test/{docs,tooling}/*.test.ts",
+        "test/chaos/*/**/*.test.ts",
+        "examples/*/test/**/*.embedded.test.ts",
+      ],
+      exclude: [nestjs],
+      expect: patient,
+      // Of a machine with much else to do: a bound of what hangs, not of what is slow.
+      testTimeout: 180_000,
+      hookTimeout: 60_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
+      // Thousands of runs in virtual time: no servers.
+      name: "simulation",
+      include: ["test/simulation/**/*.test.ts"],
+      // A bound of what hangs: it takes a tenth of that on a machine with much else to do.
+      testTimeout: 900_000,
+    },
+  },
+  simulated("simulated"),
+  // Every watch tells one event there, and has to be left anew.
+  simulated("simulated-3.5", "3.5.10"),
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "integration",
+      include: ["test/{integration,examples,permissions}/**/*.test.ts"],
+      exclude: inVirtualTime,
+      globalSetup: ["test/support/shared-ensemble.ts"],
+      // One example loads a database, which takes a minute on a machine with much else to do.
+      testTimeout: 240_000,
+      hookTimeout: 120_000,
+    },
+  },
+  ...onRelease("3.9", [
+    "test/integration/{auth,errors,limits,operations,operations-extended,sasl,session,tls,transactions,watches-*}.test.ts",
+    "test/integration/{config,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
+    "test/permissions/**/*.test.ts",
+  ]),
+  ...onRelease("3.4", ["test/integration/{config,leader,liveness,lock,operations,registry-register}.test.ts"]),
+  ...(isNativeExpected ? [byNative] : []),
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "embedded",
+      include: [
+        "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,sync-queue}.test.ts",
+        "test/{embedded,permissions,released}/**/*.test.ts",
+      ],
+      globalSetup: ["test/support/shared-embedded.ts"],
+      testTimeout: 180_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
+      // Up to 3.8.3 servers answer otherwise; patched ones, as Debian's, also keep their events to themselves.
+      name: "embedded-3.8",
+      include: ["test/permissions/**/*.test.ts"],
+      env: { EMBEDDED_VERSION: "3.8.0+CVE-2024-23944" },
+      globalSetup: ["test/support/shared-embedded.ts"],
+      testTimeout: 180_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "command",
+      include: ["test/command/**/*.test.ts"],
+      globalSetup: ["test/command/support/build.ts", "test/support/shared-ensemble.ts"],
+      // A test starts up to ten processes, each of which takes seconds on a machine with much else to do.
+      testTimeout: 240_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      name: "docs",
+      include: ["test/docs/running/*.test.ts"],
+      globalSetup: ["test/command/support/build.ts"],
+      testTimeout: 300_000,
+      hookTimeout: 60_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "conformance",
+      include: ["test/conformance/**/*.test.ts"],
+      runner: "./test/support/by-driver/capability-runner.ts",
+      globalSetup: ["test/conformance/support/real-cluster.ts"],
+      testTimeout: 180_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "interop",
+      include: ["test/interop/**/*.test.ts"],
+      globalSetup: ["test/support/shared-ensemble.ts", "test/interop/support/missing-peers.ts"],
+      testTimeout: 180_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
+      name: "faults",
+      include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
+      exclude: inVirtualTime,
+      testTimeout: 300_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      name: "packaging",
+      include: ["test/packaging/**/*.test.ts"],
+      globalSetup: ["test/packaging/tarballs.ts", "test/runtimes/support/downloads.ts"],
+      // npm, compilers and bundlers, on a machine with much else to do.
+      testTimeout: 600_000,
+      hookTimeout: 600_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      name: "runtimes",
+      include: ["test/runtimes/**/*.test.ts"],
+      globalSetup: ["test/command/support/build.ts", "test/runtimes/support/downloads.ts"],
+      // Each test starts other runtimes, on a machine with much else to do.
+      testTimeout: 300_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      name: "nestjs",
+      include: [nestjs],
+      globalSetup: ["test/command/support/build.ts"],
+      expect: patient,
+      testTimeout: 300_000,
+      hookTimeout: 300_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      name: "processes",
+      include: ["test/processes/**/*.test.ts"],
+      testTimeout: 300_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      name: "chaos",
+      include: ["test/chaos/*.test.ts"],
+      testTimeout: 900_000,
+      hookTimeout: 120_000,
+    },
+  },
+];
+
+export default defineConfig(({ mode }) => ({
   test: {
     // Most of the time is spent waiting for servers; every file has servers or paths of its own.
     maxWorkers: 6,
+    sequence: { sequencer: UnitFirstSequencer },
     // The projects share most of the sources: each is compiled once, and again when it has changed.
     experimental: { fsModuleCache: true },
     reporters: process.env["CI"] ? ["default", "json"] : ["default"],
     outputFile: { json: "test-results/vitest.json" },
-    projects: [
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "unit",
-          include: [
-            "packages/*/test/**/*.test.ts",
-            "test/docs/*.test.ts",
-            "test/chaos/*/**/*.test.ts",
-            "examples/*/test/**/*.embedded.test.ts",
-          ],
-          expect: patient,
-          // Of a machine with much else to do: a bound of what hangs, not of what is slow.
-          testTimeout: 180_000,
-          hookTimeout: 60_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          ...together,
-          // Thousands of runs in virtual time: no servers.
-          name: "simulation",
-          include: ["test/simulation/**/*.test.ts"],
-          // A bound of what hangs: it takes a tenth of that on a machine with much else to do.
-          testTimeout: 900_000,
-        },
-      },
-      simulated("simulated"),
-      // Every watch tells one event there, and has to be left anew.
-      simulated("simulated-3.5", "3.5.10"),
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "integration",
-          include: ["test/{integration,examples,permissions}/**/*.test.ts"],
-          exclude: inVirtualTime,
-          globalSetup: ["test/support/shared-ensemble.ts"],
-          // One example loads a database, which takes a minute on a machine with much else to do.
-          testTimeout: 240_000,
-          hookTimeout: 120_000,
-        },
-      },
-      ...onRelease("3.9", [
-        "test/integration/{auth,errors,limits,operations,operations-extended,sasl,session,tls,transactions,watches-*}.test.ts",
-        "test/integration/{config,leader,liveness,lock,lock-reaping,registry-register,sync-queue}.test.ts",
-        "test/permissions/**/*.test.ts",
-      ]),
-      ...onRelease("3.4", ["test/integration/{config,leader,liveness,lock,operations,registry-register}.test.ts"]),
-      ...(isNativeExpected ? [byNative] : []),
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "embedded",
-          include: [
-            "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,sync-queue}.test.ts",
-            "test/{embedded,permissions,released}/**/*.test.ts",
-          ],
-          globalSetup: ["test/support/shared-embedded.ts"],
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          ...together,
-          // Up to 3.8.3 servers answer otherwise; patched ones, as Debian's, also keep their events to themselves.
-          name: "embedded-3.8",
-          include: ["test/permissions/**/*.test.ts"],
-          env: { EMBEDDED_VERSION: "3.8.0+CVE-2024-23944" },
-          globalSetup: ["test/support/shared-embedded.ts"],
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "command",
-          include: ["test/command/**/*.test.ts"],
-          globalSetup: ["test/command/support/build.ts", "test/support/shared-ensemble.ts"],
-          // A test starts up to ten processes, each of which takes seconds on a machine with much else to do.
-          testTimeout: 240_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          name: "docs",
-          include: ["test/docs/running/*.test.ts"],
-          globalSetup: ["test/command/support/build.ts"],
-          testTimeout: 300_000,
-          hookTimeout: 60_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "conformance",
-          include: ["test/conformance/**/*.test.ts"],
-          runner: "./test/support/by-driver/capability-runner.ts",
-          globalSetup: ["test/conformance/support/real-cluster.ts"],
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "interop",
-          include: ["test/interop/**/*.test.ts"],
-          globalSetup: ["test/support/shared-ensemble.ts", "test/interop/support/missing-peers.ts"],
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          ...together,
-          name: "faults",
-          include: ["test/faults/**/*.test.ts", "examples/*/test/**/*.ensemble.test.ts"],
-          exclude: inVirtualTime,
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          name: "packaging",
-          include: ["test/packaging/**/*.test.ts"],
-          globalSetup: ["test/packaging/tarballs.ts", "test/runtimes/support/downloads.ts"],
-          // npm, compilers and bundlers, on a machine with much else to do.
-          testTimeout: 600_000,
-          hookTimeout: 600_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          name: "runtimes",
-          include: ["test/runtimes/**/*.test.ts"],
-          globalSetup: ["test/command/support/build.ts", "test/runtimes/support/downloads.ts"],
-          // Each test starts other runtimes, on a machine with much else to do.
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          name: "processes",
-          include: ["test/processes/**/*.test.ts"],
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        ...shared,
-        test: {
-          name: "chaos",
-          include: ["test/chaos/*.test.ts"],
-          testTimeout: 900_000,
-          hookTimeout: 120_000,
-        },
-      },
-    ],
+    projects: selectTiers(mode, projects),
   },
-});
+}));

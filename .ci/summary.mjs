@@ -2,38 +2,45 @@
 /**
  * Prints "N passed, N failed, N skipped" and exits non-zero when anything failed or did not run.
  *
- *   node .ci/summary.mjs <vitest's JSON report> <step>=<exit status>...
+ *   node .ci/summary.mjs <directory> <step>=<exit status>...
+ *
+ * A step that runs tests leaves vitest's JSON report in the directory, as <step>.json.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { relative } from "node:path";
+import { join, relative } from "node:path";
 
 /** @typedef {{ name: string, status: string, assertionResults: { status: string }[] }} TestFile */
 
-const [reportPath = "", ...steps] = process.argv.slice(2);
-/** @type {TestFile[]} */
-const files = existsSync(reportPath) ? JSON.parse(readFileSync(reportPath, "utf8")).testResults : [];
+const [directory = "", ...args] = process.argv.slice(2);
+const steps = args.map((step) => {
+  const [name, exitStatus] = step.split("=");
+  const report = join(directory, `${name}.json`);
+  /** @type {TestFile[]} */
+  const files = existsSync(report) ? JSON.parse(readFileSync(report, "utf8")).testResults : [];
+  return { name, exitStatus, files };
+});
 
 const counts = { passed: 0, failed: 0, skipped: 0 };
-for (const { name, status, assertionResults } of files) {
-  for (const { status: outcome } of assertionResults) {
-    counts[outcome === "passed" || outcome === "failed" ? outcome : "skipped"] += 1;
+for (const step of steps) {
+  const failedBefore = counts.failed;
+  for (const { name, status, assertionResults } of step.files) {
+    for (const { status: outcome } of assertionResults) {
+      counts[outcome === "passed" || outcome === "failed" ? outcome : "skipped"] += 1;
+    }
+    if (status === "failed" && !assertionResults.some((test) => test.status === "failed")) {
+      fail(`${relative(".", name)} did not load or its hooks failed`);
+    }
   }
-  if (status === "failed" && !assertionResults.some((test) => test.status === "failed")) {
-    fail(`${relative(".", name)} did not load or its hooks failed`);
-  }
+  // Failed tests have been counted; an exit status without any is a failure of its own.
+  if (step.exitStatus !== "0" && counts.failed === failedBefore)
+    fail(`${step.name} ended with status ${step.exitStatus}`);
 }
 
-const ran = new Set(files.map(({ name }) => relative(".", name)));
+const ran = new Set(steps.flatMap(({ files }) => files).map(({ name }) => relative(".", name)));
 const tracked = execFileSync("git", ["ls-files", "*.test.ts"], { encoding: "utf8" }).split("\n").filter(Boolean);
 for (const file of tracked) if (!ran.has(file)) fail(`${file} did not run`);
 
-const failedTests = counts.failed;
-for (const step of steps) {
-  const [name, exitStatus] = step.split("=");
-  // Failed tests have been counted; an exit status without any is a failure of its own.
-  if (exitStatus !== "0" && !(name === "tests" && failedTests > 0)) fail(`${name} ended with status ${exitStatus}`);
-}
 if (counts.passed === 0) fail("no test passed");
 
 console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);

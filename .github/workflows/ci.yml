@@ -20,6 +20,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
         with: { node-version: "${{ matrix.node }}", cache: npm }
+      # `npm test`, the static checks, then the remaining tiers: see test/README.md.
       - run: .ci/run
   # For information: a build that costs more processor time than the last release fails this job and nothing else.
   speed:
