@@ -1,7 +1,12 @@
 import type { ServiceRegistry } from "./service-registry.ts";
-import { checkRuntime, type DispatcherOptions, ServiceDispatcher } from "./undici/service-dispatcher.ts";
+import {
+  type ComposedDispatcher,
+  checkRuntime,
+  type DispatcherOptions,
+  ServiceDispatcher,
+} from "./undici/service-dispatcher.ts";
 
-export type { DispatcherOptions, ServiceDispatcher };
+export type { ComposedDispatcher, DispatcherOptions, ServiceDispatcher };
 
 /**
  * A dispatcher for undici and for the global `fetch`. It sends a request for `http://orders.service/path` to an instance of the service

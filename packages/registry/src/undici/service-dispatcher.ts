@@ -1,5 +1,5 @@
-import { InvalidArgumentError, type Logger, UnsupportedError } from "@quorate/core";
-import { checkOptions, guarded, type OptionNames, settings } from "@quorate/core/recipe";
+import { ClosedError, InvalidArgumentError, type Logger, UnsupportedError } from "@quorate/core";
+import { checkOptions, guarded, isPromise, type OptionNames, settings } from "@quorate/core/recipe";
 import * as undici from "undici";
 import { Agent, Dispatcher, fetch as undiciFetch } from "undici";
 import { NoInstanceError, resolve } from "../entry.ts";
@@ -8,6 +8,7 @@ import type { Service } from "../service.ts";
 import type { ServiceInstance } from "../service-instance.ts";
 import type { ServiceRegistry } from "../service-registry.ts";
 import { type HostOptions, ServiceHosts } from "./service-hosts.ts";
+import { type RequestSignal, WaitingRequests } from "./waiting-requests.ts";
 
 export interface DispatcherOptions extends HostOptions {
   /** The key of a request, for the strategy `sticky()`. Default none. */
@@ -48,6 +49,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   readonly #logger: Logger;
   readonly #hosts: ServiceHosts;
   readonly #inner: Dispatcher;
+  readonly #waiting = new WaitingRequests();
   #isClosed = false;
 
   /** Use `createDispatcher()`. */
@@ -64,36 +66,50 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     this.#logger = registry.logger;
     this.#hosts = new ServiceHosts(registry, options, "createDispatcher");
     this.#inner = options.dispatcher ?? new Agent();
+    // Since undici 7, compose() returns a Proxy of this object. A method that is called on a Proxy cannot use private fields.
+    this.close = this.close.bind(this);
+    this.destroy = this.destroy.bind(this);
   }
 
   override dispatch(request: Dispatcher.DispatchOptions, handler: Handler): boolean {
     const origin = new URL(String(request.origin));
-    if (!this.#hosts.has(origin.hostname)) return this.#innerFor(handler).dispatch(request, handler);
+    if (!this.#hosts.has(origin.hostname)) return adapted(this.#inner, handler).dispatch(request, handler);
     const send = (service: Service): boolean => this.#send({ service, origin, request, handler, tried: new Set() });
     const service = this.#hosts.at(origin.hostname);
-    if (!(service instanceof Promise)) return send(service);
-    service.then(send).catch((error: Error) => refuse(handler, error));
+    if (!isPromise(service)) return send(service);
+    const { signal } = request as { readonly signal?: RequestSignal | null };
+    this.#waiting.add(service, { signal, send, reject: (error, isAborted) => refuse(handler, error, isAborted) });
     return true;
   }
 
-  /** Waits for requests that were sent. Idempotent. */
+  /** Adds interceptors, as on any undici dispatcher. Closing, destroying or disposing of the result does the same to this dispatcher. */
+  override compose(interceptors: Interceptor[]): ComposedDispatcher;
+  override compose(...interceptors: Interceptor[]): ComposedDispatcher;
+  override compose(...interceptors: Interceptor[] | [Interceptor[]]): ComposedDispatcher {
+    return disposable(super.compose([...interceptors.flat(), adaptHandlers]));
+  }
+
+  /** Waits for requests that were sent. Requests that still wait for discovery reject with ClosedError. Idempotent. */
   override close(callback?: () => void): Promise<void> {
     return this.#end(() => this.#inner.close(), callback);
   }
 
+  /** Like `close()`, but aborts the requests that its own `Agent` has sent. Requests reject with `error`, if one is given. */
   override destroy(error?: Error | null | (() => void), callback?: () => void): Promise<void> {
     if (typeof error === "function") return this.#end(() => this.#inner.destroy(null), error);
-    return this.#end(() => this.#inner.destroy(error ?? null), callback);
+    return this.#end(() => this.#inner.destroy(error ?? null), callback, error);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  async #end(endInner: () => Promise<void>, callback: (() => void) | undefined): Promise<void> {
+  async #end(endInner: () => Promise<void>, callback: (() => void) | undefined, error?: Error | null): Promise<void> {
     const isFirst = !this.#isClosed;
     this.#isClosed = true;
-    await this.#hosts.close();
+    const closing = this.#hosts.close();
+    this.#waiting.rejectAll(error ?? new ClosedError("the dispatcher was closed", { op: "dispatch" }));
+    await closing;
     if (isFirst && this.#options.dispatcher === undefined) await endInner();
     callback?.();
   }
@@ -128,20 +144,12 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     try {
       const target = resolve(instance, { scheme: schemeFor(origin, instance) });
       const path = `${target.pathname.replace(/\/$/, "")}${request.path}`;
-      return this.#innerFor(handler).dispatch({ ...request, origin: target.origin, path }, watched);
+      return adapted(this.#inner, handler).dispatch({ ...request, origin: target.origin, path }, watched);
     } catch (error) {
       end(isOwnError(error as Error) ? "cancelled" : "failure");
       refuse(handler, error as Error);
       return false;
     }
-  }
-
-  /** undici 8 only takes handlers of its own kind, so this wraps the others: those of the global `fetch` of Node.js up to 24. */
-  #innerFor(handler: Handler): Dispatcher {
-    const { Dispatcher1Wrapper: Wrapper } = undici as {
-      readonly Dispatcher1Wrapper?: new (_: Dispatcher) => Dispatcher;
-    };
-    return Wrapper === undefined || "onRequestStart" in handler ? this.#inner : new Wrapper(this.#inner);
   }
 
   #outcomeOf({ status, error, isCancelled }: RequestEnd): CallOutcome {
@@ -157,6 +165,37 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     );
     return hasFailed ? "failure" : "success";
   }
+}
+
+/** undici 8 only takes handlers of its own kind, so this wraps the others: those of the global `fetch` of Node.js up to 24. */
+function adapted(dispatcher: Dispatching, handler: Handler): Dispatching {
+  const { Dispatcher1Wrapper: Wrapper } = undici as {
+    readonly Dispatcher1Wrapper?: new (_: Dispatching) => Dispatcher;
+  };
+  return Wrapper === undefined || "onRequestStart" in handler ? dispatcher : new Wrapper(dispatcher);
+}
+
+/** The outermost interceptor. Those of undici 8 never call an older handler, so its request would neither abort nor end. */
+const adaptHandlers: Interceptor = (dispatch) => (request, handler) =>
+  adapted({ dispatch }, handler).dispatch(request, handler);
+
+type Dispatching = Pick<Dispatcher, "dispatch">;
+type Interceptor = Parameters<Dispatcher["compose"]>[number];
+
+/** The result of `ServiceDispatcher.compose()`. */
+export interface ComposedDispatcher extends Dispatcher, AsyncDisposable {
+  compose(interceptors: Interceptor[]): ComposedDispatcher;
+  compose(...interceptors: Interceptor[]): ComposedDispatcher;
+}
+
+/** undici 6 composes into a new object, which forwards only `close()` and `destroy()`. */
+function disposable(composed: Dispatcher): ComposedDispatcher {
+  if (Symbol.asyncDispose in composed) return composed as ComposedDispatcher;
+  const compose = composed.compose.bind(composed);
+  return Object.assign(composed, {
+    [Symbol.asyncDispose]: () => composed.close(),
+    compose: (...interceptors: Interceptor[] | [Interceptor[]]) => disposable(compose(interceptors.flat())),
+  }) as ComposedDispatcher;
 }
 
 function isServerError(status: number): boolean {
@@ -180,10 +219,11 @@ interface Sending {
   readonly failure?: Error;
 }
 
-function refuse(handler: Handler, error: Error): void {
+/** @param isAborted tells interceptors not to retry the request */
+function refuse(handler: Handler, error: Error, isAborted = false): void {
   // Versions of undici before 7 use this name, and `fetch` has kept it for longer.
   if (handler.onResponseError === undefined) (handler as { onError?(error: Error): void }).onError?.(error);
-  else handler.onResponseError(noController, error);
+  else handler.onResponseError(isAborted ? { ...noController, aborted: true, reason: error } : noController, error);
 }
 
 /** Stands in for a controller, because no request has begun. */

@@ -1,4 +1,5 @@
 import { ClosedError, InvalidArgumentError, type Logger, NoAuthError } from "@quorate/core";
+import type { Bounds } from "@quorate/core/recipe";
 import { AmbiguousNameError } from "../entry.ts";
 import type { Service } from "../service.ts";
 import type { ServiceNames } from "../service-names.ts";
@@ -23,23 +24,23 @@ const discoverTimeoutMs = 10_000;
 export class ServiceHosts {
   readonly #registry: ServiceRegistry;
   readonly #logger: Logger;
-  readonly #timeoutMs: number;
+  readonly #closing = new AbortController();
+  readonly #bounds: Bounds;
   readonly #suffix: string;
   readonly #given = new Map<string, string>();
   readonly #views: ServiceViews;
   readonly #warned = new Set<string>();
   #opening: Promise<void> | undefined;
   #names: NamesByHost | undefined;
-  #isClosed = false;
 
   /** @throws InvalidArgumentError */
   constructor(registry: ServiceRegistry, options: HostOptions, op: string) {
     const { strategy, filter, ejection, timeoutMs = discoverTimeoutMs, suffix = ".service", names = {} } = options;
     this.#registry = registry;
     this.#logger = registry.logger;
-    this.#timeoutMs = timeoutMs;
+    this.#bounds = { timeoutMs, signal: this.#closing.signal };
     this.#suffix = hostName(`a${suffix}`)?.slice(1) ?? refuse(`suffix ${JSON.stringify(suffix)} ends no host`, op);
-    this.#views = new ServiceViews(registry, { strategy, filter, ejection, timeoutMs });
+    this.#views = new ServiceViews(registry, { strategy, filter, ejection, ...this.#bounds });
     for (const [host, name] of Object.entries(names)) {
       const written = hostName(host + this.#suffix) ?? refuse(`names: ${JSON.stringify(host)} is no host`, op);
       if (typeof name !== "string" || name === "") refuse(`names: ${JSON.stringify(host)} has no name`, op);
@@ -54,22 +55,24 @@ export class ServiceHosts {
 
   /** Answers at once if the service is discovered already. Rejects as `discover()` does, with AmbiguousNameError, and with ClosedError. */
   at(host: string): Service | Promise<Service> {
-    if (this.#isClosed) return Promise.reject(new ClosedError("requests to services were closed", { op: "dispatch" }));
+    if (this.#closing.signal.aborted)
+      return Promise.reject(new ClosedError("requests to services were closed", { op: "dispatch" }));
     const given = this.#given.get(host);
     if (given !== undefined) return this.#views.of(given);
     if (this.#names === undefined) return this.#open().then(() => this.at(host));
     return this.#among(this.#names.at(host), host);
   }
 
+  /** Aborts discoveries in flight, so it needs no server. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     await this.#opening?.catch(() => undefined);
     await Promise.all([this.#names?.close(), this.#views.close()]);
   }
 
   /** Rejects as `services()` does; the next request tries again. */
   #open(): Promise<void> {
-    this.#opening ??= NamesByHost.open(this.#registry, this.#suffix, this.#timeoutMs).then(
+    this.#opening ??= NamesByHost.open(this.#registry, this.#suffix, this.#bounds).then(
       (names) => {
         this.#names = names;
       },
@@ -120,8 +123,8 @@ export class NamesByHost {
   }
 
   /** It knows no names if this client may not list them. Otherwise rejects as `services()` does. */
-  static async open(registry: ServiceRegistry, suffix: string, timeoutMs: number): Promise<NamesByHost> {
-    const names = await registry.services({ timeoutMs }).catch((error: unknown) => {
+  static async open(registry: ServiceRegistry, suffix: string, bounds: Bounds): Promise<NamesByHost> {
+    const names = await registry.services(bounds).catch((error: unknown) => {
       if (!(error instanceof NoAuthError)) throw error;
       const { logger, basePath } = registry;
       logger.warn(`${basePath} may not be listed: services are found only by names that are hosts as they stand`);

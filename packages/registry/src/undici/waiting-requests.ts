@@ -1,0 +1,56 @@
+import { onAbort } from "@quorate/core/recipe";
+import { errors } from "undici";
+
+/** undici accepts an `AbortSignal`, or an `EventEmitter` that emits `abort`. */
+export type RequestSignal = AbortSignal | AbortEmitter;
+
+interface AbortEmitter {
+  readonly aborted?: boolean;
+  readonly reason?: unknown;
+  on(event: "abort", listener: () => void): unknown;
+  removeListener(event: "abort", listener: () => void): unknown;
+}
+
+export interface WaitingRequest<T> {
+  /** `fetch` passes none: it rejects by itself, and cancels the request before anything is sent. */
+  readonly signal: RequestSignal | null | undefined;
+  send(discovered: T): void;
+  reject(error: Error, isAborted: boolean): void;
+}
+
+/** The requests that wait for discovery. undici does not know of them yet, so it cannot abort them. */
+export class WaitingRequests {
+  readonly #rejecters = new Set<(error: Error) => void>();
+
+  /** Sends the request after discovery, unless it is rejected first. Other requests share the discovery, so an abort does not stop it. */
+  add<T>(discovery: Promise<T>, request: WaitingRequest<T>): void {
+    const { signal } = request;
+    const remove = (): boolean => {
+      unsubscribe();
+      return this.#rejecters.delete(reject);
+    };
+    const reject = (error: Error, isAborted = false): void => {
+      if (remove()) request.reject(error, isAborted);
+    };
+    const abort = (): void => reject((signal?.reason as Error | undefined) ?? new errors.RequestAbortedError(), true);
+    const unsubscribe = subscribe(signal, abort);
+    this.#rejecters.add(reject);
+    discovery
+      .then((discovered) => {
+        if (remove()) request.send(discovered);
+      }, reject)
+      .catch((error: Error) => request.reject(error, false));
+    if (signal?.aborted === true) abort();
+  }
+
+  rejectAll(error: Error): void {
+    for (const reject of Array.from(this.#rejecters)) reject(error);
+  }
+}
+
+function subscribe(signal: RequestSignal | null | undefined, listener: () => void): () => void {
+  if (signal === undefined || signal === null) return () => {};
+  if ("addEventListener" in signal) return onAbort(signal, listener);
+  signal.on("abort", listener);
+  return () => void signal.removeListener("abort", listener);
+}
