@@ -1,4 +1,7 @@
 import os from "node:os";
+import { sharedState } from "./shared-state.ts";
+import { isSimulated } from "./simulation-scope.ts";
+import { timers } from "./timers.ts";
 
 /**
  * The monotonic clock, `performance.now()`, stands still on Linux and macOS while the machine is suspended. The servers' clocks go on, so that a
@@ -31,24 +34,30 @@ const maxSleeps = 16;
 /** The last readings of one machine's clocks. */
 export interface ClockMemory {
   sleeps: readonly Sleep[];
-  monotonic: typeof performance.now;
+  monotonic: () => number;
   lastLookAt: number;
   /** How far the wall clock is ahead of the monotonic one. */
   wallAhead: number;
   uptimeAhead: number;
 }
 
-let memory = firstLook();
+/** A simulation has clocks of its own, which say nothing about the real ones. */
+const memories = sharedState<{ real?: ClockMemory; simulated?: ClockMemory }>("clock-memories", () => ({}));
+
+function currentMemory(): ClockMemory {
+  return isSimulated() ? (memories.simulated ??= firstLook()) : (memories.real ??= firstLook());
+}
 
 /**
  * `performance.now()`, after a check whether the machine has slept. Use it for moments that go to `asleepSince()` later: a request that leaves after
  * waking must not count as sent before the sleep.
  */
 export function now(): number {
-  const at = performance.now();
+  const memory = currentMemory();
+  const at = timers.performance.now();
   const ahead = wallClockMs() - at;
   const isMoved = Math.abs(ahead - memory.wallAhead) >= noticeableMs;
-  if (isMoved || performance.now !== memory.monotonic) compareWithUptime(at, ahead);
+  if (isMoved || timers.performance.now !== memory.monotonic) compareWithUptime(memory, at, ahead);
   memory.lastLookAt = at;
   return at;
 }
@@ -61,13 +70,13 @@ export function asleepSince(at: number): number {
 
 function knownSleepSince(at: number): number {
   let ms = 0;
-  for (const sleep of memory.sleeps) if (at < sleep.noticedAt || at <= sleep.lastAwakeAt) ms += sleep.ms;
+  for (const sleep of currentMemory().sleeps) if (at < sleep.noticedAt || at <= sleep.lastAwakeAt) ms += sleep.ms;
   return ms;
 }
 
 /** How much time has passed since `at`, a moment by `performance.now()`, sleep included. Milliseconds. */
 export function elapsedSince(at: number): number {
-  return asleepSince(at) + performance.now() - at;
+  return asleepSince(at) + timers.performance.now() - at;
 }
 
 /** How much time lies between two moments by `now()`, sleep included. Milliseconds. */
@@ -77,37 +86,37 @@ export function elapsedBetween(from: number, to: number): number {
 
 /** Forgets all readings. Call it after clocks were replaced or restored: readings of the old clocks say nothing about the new ones. */
 export function beginAnew(): void {
-  memory = firstLook();
+  remember(undefined);
 }
 
 /**
  * Switches to another machine in a simulation of several, whose clocks stand still and run on their own. @returns the memory of the machine before
  */
 export function remember(next: ClockMemory | undefined): ClockMemory {
-  const before = memory;
-  memory = next ?? firstLook();
+  const before = currentMemory();
+  memories[isSimulated() ? "simulated" : "real"] = next ?? firstLook();
   return before;
 }
 
 function firstLook(): ClockMemory {
-  const lastLookAt = performance.now();
+  const lastLookAt = timers.performance.now();
   return {
     sleeps: [],
-    monotonic: performance.now,
+    monotonic: timers.performance.now,
     lastLookAt,
     wallAhead: wallClockMs() - lastLookAt,
     uptimeAhead: uptimeAheadNow(),
   };
 }
 
-function compareWithUptime(at: number, ahead: number): void {
+function compareWithUptime(memory: ClockMemory, at: number, ahead: number): void {
   const { uptimeAhead, lastLookAt, monotonic, sleeps } = memory;
   memory.uptimeAhead = uptimeAheadNow();
   memory.wallAhead = ahead;
   const lostMs = memory.uptimeAhead - uptimeAhead;
   // Monotonic clocks do not go back: a test has installed its own, or has removed it again.
-  const isOtherClock = at < lastLookAt || (at === lastLookAt && performance.now !== monotonic);
-  memory.monotonic = performance.now;
+  const isOtherClock = at < lastLookAt || (at === lastLookAt && timers.performance.now !== monotonic);
+  memory.monotonic = timers.performance.now;
   if (isOtherClock || lostMs < -roundingMs) memory.sleeps = [];
   else if (lostMs >= noticeableMs)
     memory.sleeps = [...sleeps.slice(1 - maxSleeps), { lastAwakeAt: lastLookAt, noticedAt: at, ms: lostMs }];
@@ -121,9 +130,9 @@ export function wallClockMs(): number {
 
 function uptimeAheadNow(): number {
   for (;;) {
-    const before = performance.now();
+    const before = timers.performance.now();
     const ahead = os.uptime() * 1000 - before;
-    if (performance.now() - before < atOnceMs) return ahead;
+    if (timers.performance.now() - before < atOnceMs) return ahead;
   }
 }
 

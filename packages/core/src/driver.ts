@@ -4,6 +4,7 @@ export { now } from "./clock.ts";
 export { allCapabilities, cannot, neededCapabilities } from "./driver/capabilities.ts";
 export type { Credential } from "./driver/credentials.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
+export { timers } from "./timers.ts";
 export { netTransport } from "./transport/net-transport.ts";
 export { Rearming, tooLarge } from "./wire/connection.ts";
 export {

@@ -27,5 +27,5 @@ export function native(): Driver {
     capabilities,
     connect: (options, events) => new NativeConnection(binding, options, events),
   });
-  return { name: "native", capabilities, open };
+  return { name: "native", capabilities, isRealTime: true, open };
 }

@@ -26,14 +26,26 @@ export abstract class QuorateError extends Error {
     this.op = details.op;
   }
 
-  /** Recognises errors across duplicate copies of the package, where `instanceof` fails. */
+  /** Recognises errors of every copy of this package, also of releases whose errors `instanceof` does not match. */
   static isQuorateError(value: unknown): value is QuorateError {
     return typeof value === "object" && value !== null && brand in value;
   }
 
   static {
     Object.defineProperty(this.prototype, brand, { value: true });
+    Object.defineProperty(this, Symbol.hasInstance, { value: hasInstance });
   }
+}
+
+/** `instanceof` for all error classes. A hot reload or `jest.resetModules()` loads a second copy, whose classes are matched by their names. */
+function hasInstance(this: { readonly name: string; readonly prototype: object }, value: unknown): boolean {
+  if (!QuorateError.isQuorateError(value)) return false;
+  if (Object.prototype.isPrototypeOf.call(this.prototype, value)) return true;
+  if (Object.prototype.isPrototypeOf.call(QuorateError.prototype, value)) return false;
+  for (let type: object = value; brand in type; type = Object.getPrototypeOf(type) as object) {
+    if (type.constructor.name === this.name) return true;
+  }
+  return false;
 }
 
 /** The details of an error besides its message. */

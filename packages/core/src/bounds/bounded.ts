@@ -6,6 +6,7 @@ import {
   type Outcome,
   TimeoutError,
 } from "../errors/client-errors.ts";
+import { ignoresFakeTimers, timers } from "../timers.ts";
 
 /** How long a caller is willing to wait. */
 export interface Bounds {
@@ -26,6 +27,8 @@ export interface Subject {
   readonly options?: OptionNames<object>;
   /** Called when a bound is hit. Default `"unknown"`. */
   readonly outcome?: () => Outcome;
+  /** Whether the timeout applies even if the caller sets none. Fake timers then do not end it for a client that runs in real time. */
+  readonly hasDefaultTimeout?: boolean;
 }
 
 /**
@@ -56,12 +59,12 @@ export async function bounded<T>(
       if (waitMs === 0) reject(error);
       else settledWithin(waitMs, tidying, () => reject(error));
     };
-    const timer =
+    const cancelTimeout =
       timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY
         ? undefined
-        : setTimeout(() => stop(timedOut(timeoutMs, subject)), clampDelay(timeoutMs));
+        : startTimeout(() => stop(timedOut(timeoutMs, subject)), clampDelay(timeoutMs), subject);
     const settle = (): void => {
-      clearTimeout(timer);
+      cancelTimeout?.();
       unfollow();
     };
     const unfollow = onAbort(signal, () => stop(aborted(signal as AbortSignal, subject)));
@@ -81,11 +84,30 @@ export async function bounded<T>(
   });
 }
 
+/** How long a test with fake timers can hold back a timeout at least, milliseconds of real time. */
+const minHeldTimeoutMs = 1_000;
+
+/**
+ * A test with fake timers expects them to drive a call's `timeoutMs`. Real time ends the call too, so that it does not hang if the test never
+ * advances them. @returns a function that cancels the timeout
+ */
+function startTimeout(expire: () => void, timeoutMs: number, { hasDefaultTimeout }: Subject): () => void {
+  const isFaked = hasDefaultTimeout !== true && ignoresFakeTimers();
+  const timer = timers.setTimeout(expire, isFaked ? Math.max(timeoutMs, minHeldTimeoutMs) : timeoutMs);
+  if (!isFaked) return () => timers.clearTimeout(timer);
+  const { setTimeout: setFake, clearTimeout: clearFake } = globalThis;
+  const fake = setFake(expire, timeoutMs);
+  return () => {
+    timers.clearTimeout(timer);
+    clearFake(fake);
+  };
+}
+
 /** Calls `done` once the work has settled, or after so many milliseconds. */
 function settledWithin(ms: number, work: Promise<unknown>, done: () => void): void {
-  const timer = setTimeout(done, ms);
+  const timer = timers.setTimeout(done, ms);
   const settled = (): void => {
-    clearTimeout(timer);
+    timers.clearTimeout(timer);
     done();
   };
   work.then(settled, settled);
@@ -207,11 +229,11 @@ function details({ op, path, outcome }: Subject): { op: string; path: string | u
 export function pause(delayMs: number, ...signals: readonly (AbortSignal | undefined)[]): Promise<void> {
   return new Promise((resolve) => {
     const finish = (): void => {
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
       for (const unfollow of following) unfollow();
       resolve();
     };
-    const timer = setTimeout(finish, clampDelay(delayMs));
+    const timer = timers.setTimeout(finish, clampDelay(delayMs));
     const following = signals.map((signal) => onAbort(signal, finish));
     if (signals.some((signal) => signal?.aborted === true)) finish();
   });
@@ -266,7 +288,7 @@ export class Gate {
     if (signal?.aborted) return Promise.reject(signal.reason);
     return new Promise((resolve, reject) => {
       const leave = (): void => {
-        clearTimeout(timer);
+        timers.clearTimeout(timer);
         unfollow();
         this.#waiters.delete(waiter);
       };
@@ -283,7 +305,10 @@ export class Gate {
       const timer =
         limit === undefined
           ? undefined
-          : setTimeout(() => waiter.reject(noServer(limit)), clampDelay(limit.since + limit.ms - performance.now()));
+          : timers.setTimeout(
+              () => waiter.reject(noServer(limit)),
+              clampDelay(limit.since + limit.ms - timers.performance.now()),
+            );
       const unfollow = onAbort(signal, () => waiter.reject(signal?.reason));
       this.#waiters.add(waiter);
     });

@@ -2,6 +2,7 @@ import type { Stat } from "@quorate/protocol";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
 import { joinPath, parentPath } from "../path.ts";
+import { timers } from "../timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { Watch, ZnodeEvent } from "../watch/watch.ts";
 import { type CacheReader, type Patrolled, Turns } from "./cache-reader.ts";
@@ -113,7 +114,7 @@ export class CacheFeed implements Patrolled {
     do {
       if (this.isPending) await new Promise<void>((resolve) => this.#awaitingIdle.push(resolve));
       // Events that arrived together with the last answer are noted before the next turn.
-      await new Promise((resolve) => setImmediate(resolve));
+      await new Promise<void>((resolve) => timers.setImmediate(resolve));
     } while (this.isPending);
   }
 

@@ -3,6 +3,7 @@ import type { Logger } from "../logger.ts";
 import { type Caller, subjectOf } from "../operations/caller.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
 import { soon } from "../soon.ts";
+import { timers } from "../timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
 
@@ -87,14 +88,14 @@ export class Patrol {
   join(cache: Patrolled): void {
     this.#caches.add(cache);
     if (this.#timer !== undefined) return;
-    this.#timer = setInterval(() => this.#round(), intervalMs);
+    this.#timer = timers.setInterval(() => this.#round(), intervalMs);
     this.#timer.unref();
   }
 
   leave(cache: Patrolled): void {
     this.#caches.delete(cache);
     if (this.#caches.size > 0) return;
-    clearInterval(this.#timer);
+    timers.clearInterval(this.#timer);
     this.#timer = undefined;
   }
 

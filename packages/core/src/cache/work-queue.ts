@@ -1,3 +1,5 @@
+import { timers } from "../timers.ts";
+
 export interface WorkQueueOptions<Kind extends string> {
   /** The most items that run at once. */
   readonly width: number;
@@ -68,7 +70,7 @@ export class WorkQueue<Kind extends string> {
 
   /** Tries failed work again at once. */
   retryNow(): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#timer = undefined;
     for (const item of this.#items.values()) {
       if (item.state === "failed") this.#enqueue(item);
@@ -79,7 +81,7 @@ export class WorkQueue<Kind extends string> {
   /** Begins no more work. */
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#items.clear();
     this.#queue = [];
   }
@@ -136,7 +138,7 @@ export class WorkQueue<Kind extends string> {
       item.isRound = true;
     }
     item.again = undefined;
-    this.#timer ??= setTimeout(() => this.retryNow(), this.#options.retryDelayMs);
+    this.#timer ??= timers.setTimeout(() => this.retryNow(), this.#options.retryDelayMs);
     this.#pump();
   }
 }

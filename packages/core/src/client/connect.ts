@@ -1,5 +1,6 @@
 import { bounded } from "../bounds/bounded.ts";
 import { type ConnectAttempt, ConnectError, InvalidArgumentError } from "../errors/client-errors.ts";
+import { holdRealTime } from "../timers.ts";
 import { Client } from "./client.ts";
 import { parseConnectString } from "./connect-string.ts";
 import { type ConnectOptions, resolveOptions } from "./options.ts";
@@ -17,14 +18,17 @@ export async function connect(servers: string, options: ConnectOptions = {}): Pr
   const resolved = resolveOptions(options);
   const bounds = { signal: options.signal, timeoutMs: resolved.connectTimeoutMs };
   const opened: { client?: Client } = {};
+  const releaseRealTime = resolved.driver.isRealTime === true ? holdRealTime() : () => {};
   try {
-    return await bounded(bounds, { op: "connect" }, async (signal) => {
+    return await bounded(bounds, { op: "connect", hasDefaultTimeout: true }, async (signal) => {
       const client = new Client(target, resolved);
       opened.client = client;
+      void client.closed.then(releaseRealTime);
       if (options.waitForSession !== false) await client.whenConnected({ signal });
       return client;
     });
   } catch (error) {
+    if (opened.client === undefined) releaseRealTime();
     // The driver cannot work with an option: there was no attempt.
     if (error instanceof InvalidArgumentError) throw error;
     const attempts = attemptsOf(opened.client, error as Error);

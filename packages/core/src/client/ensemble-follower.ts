@@ -5,6 +5,7 @@ import { silentLogger } from "../logger.ts";
 import type { Caller } from "../operations/caller.ts";
 import { configPath, ensembleConfig } from "../operations/reconfig.ts";
 import type { SessionCore } from "../session/session-core.ts";
+import { timers } from "../timers.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { formatServer } from "./connect-string.ts";
 import { isLoopback, type Member, membersIn } from "./ensemble-members.ts";
@@ -65,10 +66,10 @@ export class EnsembleFollower<One extends OneServer> {
         if (!signal.aborted) logger.warn("the ensemble's configuration cannot be followed now", { error });
         return signal.aborted;
       });
-      const timer = isComplete ? undefined : setTimeout(ring, retryMs);
+      const timer = isComplete ? undefined : timers.setTimeout(ring, retryMs);
       retryMs = isComplete ? minRetryMs : Math.min(2 * retryMs, maxRetryMs);
       await this.#bell.heard();
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
     }
     unfollow();
   }

@@ -2,6 +2,7 @@ import { Bell } from "../bounds/bell.ts";
 import { onAbort } from "../bounds/bounded.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import type { SessionCore } from "../session/session-core.ts";
+import { timers } from "../timers.ts";
 import { serversOfService } from "../transport/service-records.ts";
 import { formatServer } from "./connect-string.ts";
 import type { ConnectionState } from "./connection-state.ts";
@@ -36,9 +37,9 @@ export async function followService(served: Served, signal: AbortSignal): Promis
   void ringAtLosses(served, bell, signal);
   while (!signal.aborted && servers.service !== undefined) {
     await look(served, servers.service, signal);
-    const timer = setTimeout(ring, client.state === "connected" ? calmMs : urgentMs);
+    const timer = timers.setTimeout(ring, client.state === "connected" ? calmMs : urgentMs);
     await bell.heard();
-    clearTimeout(timer);
+    timers.clearTimeout(timer);
   }
   unfollow();
 }
@@ -50,7 +51,7 @@ async function ringAtLosses({ client }: Served, bell: Bell, signal: AbortSignal)
 async function look({ client, servers, core, failed }: Served, service: string, signal: AbortSignal): Promise<void> {
   const found = await serversOfService(service).catch((error: Error) => error);
   if (signal.aborted || servers.service === undefined) return;
-  if (found instanceof Error) return failed(`dns-srv://${service}`, found);
+  if ("message" in found) return failed(`dns-srv://${service}`, found);
   const inUse = client.state === "connected" ? core().info?.server : undefined;
   const next = inUse === undefined || namesOf(found).includes(formatServer(inUse)) ? found : [...found, inUse];
   if (namesOf(next).join() === namesOf(servers.given).join()) return;

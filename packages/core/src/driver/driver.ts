@@ -15,6 +15,8 @@ export interface Driver {
   readonly name: string;
   /** The client refuses an operation that needs another capability before it asks the driver. */
   readonly capabilities: ReadonlySet<Capability>;
+  /** Whether the servers live in real time, as every peer of a socket does. Clients then ignore fake timers. Default false. */
+  readonly isRealTime?: boolean | undefined;
   /**
    * Starts to open one new session and keeps it connected until `close()`, expiry or failed authentication. Returns at once and reports through
    * `events`, never before `open` has returned.

@@ -25,6 +25,7 @@ import { joinPath } from "../path.ts";
 import type { RandomSource } from "../random.ts";
 import type { RetryPolicy } from "../retry/retry-policy.ts";
 import { retrying } from "../retry/retrying.ts";
+import { timers } from "../timers.ts";
 import { type OperationTrace, operationChannel, traced } from "../tracing.ts";
 
 /**
@@ -47,10 +48,10 @@ export interface CallerOptions {
   readonly pool?: Pick<Route, "request"> | undefined;
 }
 
-const sent: unique symbol = Symbol("sent");
-export const subject: unique symbol = Symbol("subject");
-export const beforeLateWrite: unique symbol = Symbol("beforeLateWrite");
-export const storedVersion: unique symbol = Symbol("storedVersion");
+const sent: unique symbol = Symbol.for("@quorate/sent");
+export const subject: unique symbol = Symbol.for("@quorate/subject");
+export const beforeLateWrite: unique symbol = Symbol.for("@quorate/beforeLateWrite");
+export const storedVersion: unique symbol = Symbol.for("@quorate/storedVersion");
 
 /** Messages from a composed operation to the calls that it makes. The keys are symbols, so that no option of the caller's has these names. */
 export interface CallBounds extends Bounds {
@@ -159,9 +160,9 @@ export class Caller {
     // The caller's own time limit, longer or shorter, replaces this one.
     const limit: WaitLimit | undefined =
       bounds.timeoutMs === undefined
-        ? { ms: operationTimeoutMs, since: performance.now(), option: "operationTimeoutMs" }
+        ? { ms: operationTimeoutMs, since: timers.performance.now(), option: "operationTimeoutMs" }
         : undefined;
-    const isOver = (): boolean => limit !== undefined && performance.now() >= limit.since + limit.ms;
+    const isOver = (): boolean => limit !== undefined && timers.performance.now() >= limit.since + limit.ms;
     let first = failed;
     let lost = failed && lossIn(failed);
     let isSent = false;

@@ -2,6 +2,7 @@ import { onAbort } from "../bounds/bounded.ts";
 import { LinkedQueue } from "../linked-queue.ts";
 import type { EphemeralLedger } from "../session/ephemeral-ledger.ts";
 import { coreOf, type Session } from "../session/session.ts";
+import { timers } from "../timers.ts";
 
 /** The shares of the session's limit on ephemeral paths up to which contenders get a znode. The rest is for other creates. */
 export const admissionShares: Readonly<Record<"follower" | "contender" | "reserve", number>> = {
@@ -81,7 +82,7 @@ class Admission {
     this.#ledger = coreOf(session).ephemerals;
     this.#ledger.onFreed = () => this.#drain();
     onAbort(session.signal, () => {
-      clearTimeout(this.#timer);
+      timers.clearTimeout(this.#timer);
       for (const { waiters } of [...this.#lanes.values()]) for (const waiter of [...waiters]) waiter.settle(undefined);
     });
   }
@@ -182,7 +183,8 @@ class Admission {
     if (contender.size > 0) {
       const isLower = this.#usedBytes < this.#lowestBytes;
       if (isLower) this.#lowestBytes = this.#usedBytes;
-      if (this.#admitFrom(contender, this.#bytesFor("contender")) || isLower) this.#progressAt = performance.now();
+      if (this.#admitFrom(contender, this.#bytesFor("contender")) || isLower)
+        this.#progressAt = timers.performance.now();
     }
     this.#admitFrom(follower, this.#bytesFor("follower"));
   }
@@ -196,7 +198,7 @@ class Admission {
 
   #awaitStall(): void {
     const progressAt = this.#progressAt;
-    this.#timer = setTimeout(
+    this.#timer = timers.setTimeout(
       () => {
         this.#timer = undefined;
         this.#drain();
@@ -204,7 +206,7 @@ class Admission {
         if (this.#progressAt === progressAt) this.#openReserve();
         else this.#awaitStall();
       },
-      Math.max(0, progressAt + stallMs - performance.now()),
+      Math.max(0, progressAt + stallMs - timers.performance.now()),
     );
   }
 

@@ -1,4 +1,5 @@
 import { onAbort } from "../bounds/bounded.ts";
+import { timers } from "../timers.ts";
 import { isLoss } from "./write-over.ts";
 
 /** An attempt that takes longer lets the next one start: its callback may be slow, or may wait for another change of the same value. Milliseconds. */
@@ -22,10 +23,10 @@ export class AttemptQueue {
     const end = (): void => {
       if (isOver) return;
       isOver = true;
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
       this.#startNext();
     };
-    const timer = setTimeout(end, maxTurnMs);
+    const timer = timers.setTimeout(end, maxTurnMs);
     try {
       return await attempt();
     } catch (error) {

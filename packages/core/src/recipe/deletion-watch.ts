@@ -4,6 +4,7 @@ import { ConnectionLossError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import { nodeName, parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
+import { timers } from "../timers.ts";
 import type { OneShot, OneShotKind } from "../watch/one-shots.ts";
 
 /** One znode, as opposed to any later znode with the same path. */
@@ -71,7 +72,7 @@ export class DeletionWatch {
   /** Stops without removing the watch at the server. Use it before deleting the znode, which uses up that watch too. */
   abandon(): void {
     this.#stopped = true;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#stopLooking();
     this.#unfollow?.();
   }
@@ -103,7 +104,8 @@ export class DeletionWatch {
     else if (error instanceof NoNodeError) this.#gone();
     else if (error instanceof NoAuthError) this.#followDirectory();
     // A transient error, such as SESSION_MOVED or THROTTLED_OP.
-    else if (error instanceof ServerError) this.#timer = setTimeout(() => this.#armWhenConnected(), refusedPauseMs);
+    else if (error instanceof ServerError)
+      this.#timer = timers.setTimeout(() => this.#armWhenConnected(), refusedPauseMs);
   }
 
   #followDirectory(): void {
@@ -239,7 +241,7 @@ class Departures {
 
   #drop(follower: Follower): void {
     if (!this.#followers.delete(follower) || this.#followers.size > 0) return;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#stopLooking();
     this.#shot?.cancel();
     this.#onUnused();
@@ -247,11 +249,11 @@ class Departures {
 
   #list(): void {
     if (this.#followers.size === 0) return;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     const before = this.#shot;
     const path = this.#directory;
     const shot = watchOnce(this.#session, { kind: "children", path }, () =>
-      this.#listAfter(Math.max(0, this.#restedAt - performance.now())),
+      this.#listAfter(Math.max(0, this.#restedAt - timers.performance.now())),
     );
     this.#shot = shot;
     before?.cancel();
@@ -262,13 +264,13 @@ class Departures {
   }
 
   #listAfter(delayMs: number): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     if (delayMs === 0) this.#list();
-    else this.#timer = setTimeout(() => this.#list(), delayMs);
+    else this.#timer = timers.setTimeout(() => this.#list(), delayMs);
   }
 
   #listed(names: ReadonlySet<string>): void {
-    this.#restedAt = performance.now() + Math.floor(names.size / namesPerMs);
+    this.#restedAt = timers.performance.now() + Math.floor(names.size / namesPerMs);
     for (const [follower, name] of [...this.#followers]) {
       if (names.has(name)) continue;
       this.#drop(follower);
@@ -323,27 +325,27 @@ class Rounds {
   constructor(session: Session) {
     onAbort(session.signal, () => {
       this.#dueAt.clear();
-      clearTimeout(this.#timer);
+      timers.clearTimeout(this.#timer);
     });
   }
 
   add(look: () => void): () => void {
-    this.#dueAt.set(look, performance.now() + relianceMs);
+    this.#dueAt.set(look, timers.performance.now() + relianceMs);
     if (this.#dueAt.size === 1) this.#wait(relianceMs);
     return () => {
-      if (this.#dueAt.delete(look) && this.#dueAt.size === 0) clearTimeout(this.#timer);
+      if (this.#dueAt.delete(look) && this.#dueAt.size === 0) timers.clearTimeout(this.#timer);
     };
   }
 
   #wait(delayMs: number): void {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#go(), delayMs);
+    timers.clearTimeout(this.#timer);
+    this.#timer = timers.setTimeout(() => this.#go(), delayMs);
     this.#timer.unref();
   }
 
   /** Calls a part of the due functions at a time, so that those that began together do not go on looking together. */
   #go(): void {
-    const now = performance.now();
+    const now = timers.performance.now();
     let left = Math.ceil(this.#dueAt.size / 20);
     for (const [look, dueAt] of this.#dueAt) {
       if (dueAt > now || left-- === 0) break;

@@ -5,6 +5,7 @@ import type { Capability } from "../driver/capability.ts";
 import { ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
 import { lastingRefusals, NoAuthError } from "../errors/server-errors.ts";
 import { coreOf, type Session } from "../session/session.ts";
+import { timers } from "../timers.ts";
 
 /**
  * Runs attempts in one session after the other: again in the next one when a session is lost, and again in the same one after `undefined`.
@@ -79,7 +80,7 @@ export async function untilCertain(session: Session): Promise<void> {
 }
 
 export function isCertain(session: Session): boolean {
-  return performance.now() < session.validUntil;
+  return timers.performance.now() < session.validUntil;
 }
 
 /**

@@ -33,6 +33,8 @@ export { LinkedQueue } from "../linked-queue.ts";
 export { isPromise, type MaybePromise } from "../maybe-promise.ts";
 export type { Chroot } from "../operations/caller.ts";
 export { isWithin, joinPath, nodeName, parentPath } from "../path.ts";
+export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "../simulation-scope.ts";
+export { holdRealTime, realTimers, type Timers, timers } from "../timers.ts";
 export { type LeasedResource, traced, type WaitTrace, waitChannel } from "../tracing.ts";
 export { replaceDefaultTransport } from "../transport/default-transport.ts";
 export type { OneShot, OneShotKind, OneShotReplies } from "../watch/one-shots.ts";

@@ -16,6 +16,7 @@ import {
 } from "../errors/server-errors.ts";
 import { nodeName, parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
+import { timers } from "../timers.ts";
 import { watchOnce } from "./deletion-watch.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
 import { isFinalRefusal, overLoss } from "./in-session.ts";
@@ -81,7 +82,7 @@ export class Keeper {
   /** Whether the node exists for certain. Looks at the clock itself. */
   get isPresent(): boolean {
     if (this.state.value.kind !== "present") return false;
-    return !isSessionBound(this.#creation) || performance.now() < (this.#node?.session.validUntil ?? 0);
+    return !isSessionBound(this.#creation) || timers.performance.now() < (this.#node?.session.validUntil ?? 0);
   }
 
   /** @returns the revision for `whenWritten()` */
@@ -163,7 +164,7 @@ export class Keeper {
     } finally {
       unfollow();
       stopChecking();
-      clearTimeout(this.#touchTimer);
+      timers.clearTimeout(this.#touchTimer);
     }
   }
 
@@ -187,9 +188,9 @@ export class Keeper {
       const isError = isLasting && !(isLater && this.#wasThere);
       this.#enter({ kind: "absent", reason: "occupied", error: isError ? error : undefined });
       this.#skipWriteIfSuperseded();
-      const timer = leavesInMs ? setTimeout(() => this.#bell.ring(), leavesInMs) : undefined;
+      const timer = leavesInMs ? timers.setTimeout(() => this.#bell.ring(), leavesInMs) : undefined;
       const occupant = { isSame: ({ czxid }: Stat) => czxid === stat?.czxid, isOwn: false };
-      await this.#waitWhile(session, this.#creation.path, occupant).finally(() => clearTimeout(timer));
+      await this.#waitWhile(session, this.#creation.path, occupant).finally(() => timers.clearTimeout(timer));
       if (isLater && this.#creation.mode === "container") await pause(headStartMs, this.#stop.signal, session.signal);
       return;
     }
@@ -232,11 +233,11 @@ export class Keeper {
    */
   #hiddenLeavesInMs({ negotiatedTimeoutMs }: Session): number {
     if (this.#hiddenSince === undefined) {
-      this.#hiddenSince = performance.now();
+      this.#hiddenSince = timers.performance.now();
       const { path } = this.#creation;
       this.#client.logger.warn(`cannot keep ${path} yet: a znode that may not be read is there; waiting until it goes`);
     }
-    return Math.max(0, this.#hiddenSince + negotiatedTimeoutMs - performance.now());
+    return Math.max(0, this.#hiddenSince + negotiatedTimeoutMs - timers.performance.now());
   }
 
   /** Does the work that is due for an existing node, or waits until there is some. */
@@ -312,8 +313,8 @@ export class Keeper {
   #touchLater(): void {
     const { ttlMs } = this.#creation;
     if (ttlMs === undefined) return;
-    clearTimeout(this.#touchTimer);
-    this.#touchTimer = setTimeout(
+    timers.clearTimeout(this.#touchTimer);
+    this.#touchTimer = timers.setTimeout(
       () => {
         this.#isTouchDue = true;
         this.#bell.ring();

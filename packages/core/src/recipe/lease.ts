@@ -13,6 +13,7 @@ import type { Logger } from "../logger.ts";
 import type { CreateNodeOptions } from "../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../operations/transaction.ts";
 import { coreOf, pooled, type Session } from "../session/session.ts";
+import { timers } from "../timers.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../tracing.ts";
 import { DeletionWatch } from "./deletion-watch.ts";
 import { overLoss } from "./in-session.ts";
@@ -118,24 +119,24 @@ class Unwatched {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(session: Session) {
-    onAbort(session.signal, () => clearTimeout(this.#timer));
+    onAbort(session.signal, () => timers.clearTimeout(this.#timer));
   }
 
   /** @returns a function that calls it off */
   add(watch: () => void): () => void {
-    this.#dueAt.set(watch, performance.now() + watchAfterMs);
+    this.#dueAt.set(watch, timers.performance.now() + watchAfterMs);
     if (this.#timer === undefined) this.#lookIn(watchAfterMs);
     return () => this.#dueAt.delete(watch);
   }
 
   #lookIn(delayMs: number): void {
-    this.#timer = setTimeout(() => this.#look(), delayMs);
+    this.#timer = timers.setTimeout(() => this.#look(), delayMs);
     this.#timer.unref();
   }
 
   #look(): void {
     this.#timer = undefined;
-    const now = performance.now();
+    const now = timers.performance.now();
     for (const [watch, dueAt] of this.#dueAt) {
       if (dueAt > now) return this.#lookIn(Math.ceil(dueAt - now));
       this.#dueAt.delete(watch);
@@ -232,10 +233,11 @@ export class NodeLease implements Lease {
   assertHeld(): void {
     if (this.#loss.error !== undefined) throw this.#loss.error;
     if (this.#released !== undefined) throw this.#givenBack();
-    if (performance.now() >= this.#session.validUntil) {
+    const { nowMs } = coreOf(this.#session);
+    if (nowMs >= this.#session.validUntil) {
       throw this.#error("deadline-passed", "no server confirmed the session in time");
     }
-    if (this.#deadline !== undefined && performance.now() >= this.#deadline()) {
+    if (this.#deadline !== undefined && nowMs >= this.#deadline()) {
       throw this.#error("deadline-passed", "it was not renewed in time");
     }
   }
@@ -340,7 +342,7 @@ export class NodeLease implements Lease {
   #end(): void {
     const isFirstEnd = this.#endedAt === Number.POSITIVE_INFINITY;
     if (isFirstEnd && leaseChannel.hasSubscribers) this.#tell(this.#loss.error === undefined ? "released" : "lost");
-    this.#endedAt = Math.min(this.#endedAt, performance.now());
+    this.#endedAt = Math.min(this.#endedAt, timers.performance.now());
     this.#stopListening();
     this.#stopWaiting?.();
   }

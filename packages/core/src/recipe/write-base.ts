@@ -3,13 +3,14 @@ import type { Bounds } from "../bounds/bounded.ts";
 import type { Client } from "../client/client.ts";
 import { unlessMissing } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
+import { timers } from "../timers.ts";
 
 /**
  * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares only its version, which starts
  * again at 0 in a recreated znode and goes back in a restored one. So a write has to follow directly on a response that showed its base.
  */
 
-/** When each stat of the current tick was received, by `performance.now()`. */
+/** When each stat of the current tick was received, by `performance.now()`. A fake clock does no harm here: a jump costs one more read. */
 const receivedAt = new WeakMap<Stat, number>();
 
 /** A tick can last long if a callback blocks the event loop. Milliseconds. */
@@ -18,11 +19,7 @@ const maxAgeMs = 20;
 /** Records that a server has just returned this stat. */
 export function markFresh(stat: Stat): void {
   receivedAt.set(stat, performance.now());
-  process.nextTick(forget, stat);
-}
-
-function forget(stat: Stat): void {
-  receivedAt.delete(stat);
+  timers.nextTick(() => receivedAt.delete(stat));
 }
 
 /** Whether a server returned this state a moment ago, and the process has not waited for anything since. Another read would prove no more. */

@@ -1,4 +1,5 @@
 import pRetry from "p-retry";
+import { pause } from "../bounds/bounded.ts";
 import type { RandomSource } from "../random.ts";
 import type { RetryPolicy } from "./retry-policy.ts";
 
@@ -9,15 +10,19 @@ export interface RetryRun {
   readonly shouldRetry: (error: Error) => boolean;
 }
 
-/** p-retry with the SDK's own randomness and names. */
+/** p-retry with the SDK's own randomness and timers: its built-in delay uses `Math.random()` and the global `setTimeout`. */
 export function retrying<T>(attempt: () => Promise<T>, { policy, random, signal, shouldRetry }: RetryRun): Promise<T> {
+  // Scaling the first delay jitters the whole series.
+  const firstDelayMs = Math.round(policy.minDelayMs * (1 + random.float()));
   return pRetry(attempt, {
     retries: policy.retries,
-    // p-retry's own jitter draws from Math.random; scaling the first delay jitters the whole series.
-    randomize: false,
-    minTimeout: Math.round(policy.minDelayMs * (1 + random.float())),
-    maxTimeout: policy.maxDelayMs,
+    minTimeout: 0,
     signal,
-    shouldRetry: ({ error }) => shouldRetry(error),
+    async shouldRetry({ error, retriesConsumed }) {
+      if (!shouldRetry(error)) return false;
+      const delayMs = Math.min(firstDelayMs * 2 ** retriesConsumed, policy.maxDelayMs);
+      if (delayMs > 0) await pause(delayMs, signal);
+      return true;
+    },
   });
 }

@@ -2,6 +2,7 @@ import { CreateMode, type MultiOperation, type Operation, QuorateError } from "@
 import { EphemeralLimitError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import { nodeName, prefixesOf } from "../path.ts";
+import { timers } from "../timers.ts";
 import { type EphemeralsLink, listEphemerals } from "./list-ephemerals.ts";
 
 /** The bytes that a path takes in the transaction that ends its session. A sequence number has up to 11 characters. */
@@ -124,7 +125,7 @@ export class EphemeralLedger {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#owned.clear();
     this.#unknown.clear();
   }
@@ -162,9 +163,9 @@ export class EphemeralLedger {
 
   #pollIn(delayMs: number): void {
     if (this.#isClosed) return;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#pollMs = delayMs;
-    this.#timer = setTimeout(() => void this.#pollNow(), delayMs);
+    this.#timer = timers.setTimeout(() => void this.#pollNow(), delayMs);
     this.#timer.unref();
   }
 

@@ -8,6 +8,8 @@ import type { CloseOptions, Connected, Driver, DriverOptions, DriverSession, Ser
 import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
 import type { Logger } from "../logger.ts";
 import type { Route } from "../operations/caller.ts";
+import { isSimulated, outsideSimulation } from "../simulation-scope.ts";
+import { timers } from "../timers.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { EphemeralLedger } from "./ephemeral-ledger.ts";
 import type { SessionLink } from "./session-link.ts";
@@ -39,6 +41,7 @@ export class SessionCore implements Route, SessionLink {
   readonly #controller = new AbortController();
   readonly #suspensionListeners = new Set<(cause: Error) => void>();
   readonly #closeListeners = new Set<() => void>();
+  readonly #isSimulated = isSimulated();
   #lull: Lull | undefined;
   #info: Connected | undefined;
   #ended: Error | undefined;
@@ -105,6 +108,7 @@ export class SessionCore implements Route, SessionLink {
    * answer, the moment is earlier by that time, which the servers have counted.
    */
   get validUntil(): number {
+    if (this.#isCalledBySimulation) return outsideSimulation(() => this.validUntil);
     if (this.#endedAt !== undefined) return this.#endedAt;
     if (this.#info === undefined) return Number.NEGATIVE_INFINITY;
     const { negotiatedTimeoutMs } = this.#info;
@@ -112,7 +116,18 @@ export class SessionCore implements Route, SessionLink {
     return certainUntil(this.#session, negotiatedTimeoutMs, marginMs);
   }
 
+  /** The current time on the clock of `validUntil`, milliseconds. */
+  get nowMs(): number {
+    return this.#isCalledBySimulation ? outsideSimulation(() => this.nowMs) : timers.performance.now();
+  }
+
+  /** A real session must not take its timestamps and timers from a simulation. */
+  get #isCalledBySimulation(): boolean {
+    return !this.#isSimulated && isSimulated();
+  }
+
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {
+    if (this.#isCalledBySimulation) return outsideSimulation(() => this.request(operation));
     const refusal = this.capabilities === allCapabilities ? undefined : this.cannot(operation as Operation);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (this.#ended !== undefined) return Promise.reject(notSent(this.#ended, operation.op));
@@ -196,6 +211,7 @@ export class SessionCore implements Route, SessionLink {
    * deadline. Resolves once the driver has released everything.
    */
   end(reason: Error, timeoutMs: number): Promise<void> {
+    if (this.#isCalledBySimulation) return outsideSimulation(() => this.end(reason, timeoutMs));
     const boundMs = Math.min(timeoutMs, this.#tellableMs());
     this.#finish(reason, () => {}, { timeoutMs: boundMs, seek: true });
     return this.#session.close({ reason });
@@ -205,7 +221,7 @@ export class SessionCore implements Route, SessionLink {
   #tellableMs(): number {
     if (this.connected) return Number.POSITIVE_INFINITY;
     if (this.#info === undefined) return openingMs;
-    return Math.max(0, this.validUntil - performance.now());
+    return Math.max(0, this.validUntil - timers.performance.now());
   }
 
   #connected(info: Connected): void {
@@ -229,26 +245,26 @@ export class SessionCore implements Route, SessionLink {
    * timer set to the deadline itself would come late by that time.
    */
   #watchDeadline(): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     if (this.#ended !== undefined) return;
-    this.#lookIn(this.validUntil - performance.now());
+    this.#lookIn(this.validUntil - timers.performance.now());
   }
 
   #lookIn(leftMs: number): void {
-    this.#timer = setTimeout(this.#look, Math.min(clampDelay(leftMs), lookEveryMs));
+    this.#timer = timers.setTimeout(this.#look, Math.min(clampDelay(leftMs), lookEveryMs));
     this.#timer.unref();
   }
 
   readonly #look = (): void => {
-    const leftMs = this.validUntil - performance.now();
+    const leftMs = this.validUntil - timers.performance.now();
     if (leftMs > 0) this.#lookIn(leftMs);
     // After a blocked event loop, unread answers may lie in the socket: they count.
-    else setImmediate(() => this.#checkDeadline());
+    else timers.setImmediate(() => this.#checkDeadline());
   };
 
   #checkDeadline(): void {
     if (this.#ended !== undefined) return;
-    if (performance.now() < this.validUntil) return this.#watchDeadline();
+    if (timers.performance.now() < this.validUntil) return this.#watchDeadline();
     this.#lose(deadlinePassed(), false);
   }
 
@@ -259,9 +275,9 @@ export class SessionCore implements Route, SessionLink {
   /** @param tell runs before the signal aborts, so that the signal's listeners find the owner in its new state */
   #finish(reason: Error, tell: () => void, closing: CloseOptions = {}): void {
     if (this.#ended !== undefined) return;
-    this.#endedAt = Math.min(this.validUntil, performance.now());
+    this.#endedAt = Math.min(this.validUntil, timers.performance.now());
     this.#ended = reason;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#suspensionListeners.clear();
     this.#closeListeners.clear();
     this.ephemerals.close();

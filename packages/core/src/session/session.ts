@@ -4,6 +4,7 @@ import { type Bounds, type Subject, within } from "../bounds/bounded.ts";
 import { Caller, type CallerOptions, type Chroot } from "../operations/caller.ts";
 import { Pool } from "../operations/pool.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
+import { sharedState } from "../shared-state.ts";
 import type { SessionCore } from "./session-core.ts";
 
 /** One ZooKeeper session. Its operations are pinned to it: they reject once it has ended, and the next session never replays them. */
@@ -61,7 +62,7 @@ export class Session extends ZnodeOperations {
   }
 }
 
-const cores = new WeakMap<Session, SessionCore>();
+const cores = sharedState("session-cores", () => new WeakMap<Session, SessionCore>());
 
 /** The inner part of a session, for recipes. */
 export function coreOf(session: Session): SessionCore {
@@ -87,7 +88,7 @@ class PooledOperations extends ZnodeOperations {
   }
 }
 
-const pools = new WeakMap<Session, PooledOperations>();
+const pools = sharedState("session-pools", () => new WeakMap<Session, PooledOperations>());
 
 /**
  * The operations of a session, for recipes that run by the hundred: creations and deletions that are asked for in one go leave as one transaction.

@@ -1,18 +1,24 @@
+import { sharedState } from "../shared-state.ts";
+import { isSimulated } from "../simulation-scope.ts";
 import { netTransport } from "./net-transport.ts";
 import type { Transport } from "./transport.ts";
 
-let inUse: Transport = netTransport;
+const replacements = sharedState<Partial<Record<"real" | "simulated", Transport | undefined>>>(
+  "transports",
+  () => ({}),
+);
 
 /** The transport of drivers that get no other one. */
 export function defaultTransport(): Transport {
-  return inUse;
+  return replacements[isSimulated() ? "simulated" : "real"] ?? netTransport;
 }
 
-/** Replaces the default transport for the whole process: a simulation has servers of its own. @returns a function that undoes it */
+/** Replaces the default transport: for the simulation that calls this function, otherwise for all real clients. @returns a function that undoes it */
 export function replaceDefaultTransport(transport: Transport): () => void {
-  const before = inUse;
-  inUse = transport;
+  const scope = isSimulated() ? "simulated" : "real";
+  const before = replacements[scope];
+  replacements[scope] = transport;
   return () => {
-    inUse = before;
+    replacements[scope] = before;
   };
 }

@@ -4,6 +4,7 @@ import type { ByteStream, StreamEvents, StreamTarget, Transport } from "./transp
 
 /** TCP, and TLS if the target asks for it. */
 export const netTransport: Transport = {
+  isRealTime: true,
   async resolve(host) {
     if (isIP(host) !== 0) return [host];
     const found = await lookup(host, { all: true });

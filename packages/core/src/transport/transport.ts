@@ -2,6 +2,8 @@ import type { RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
 
 /** Provides byte streams to servers. The default transport is TCP and TLS; another one can run a whole session in memory, or over a tunnel. */
 export interface Transport {
+  /** Whether the servers live in real time, as every peer of a socket does. Clients then ignore fake timers. Default false. */
+  readonly isRealTime?: boolean | undefined;
   /** Every address of a server's host, looked up anew at each call. An IP address gives itself. */
   resolve(host: string): Promise<readonly string[]>;
   /**

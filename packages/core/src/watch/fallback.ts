@@ -3,6 +3,7 @@ import type { WatchEvent } from "../driver/driver.ts";
 import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
 import { joinPath, nodeName, parentPath } from "../path.ts";
 import type { SessionLink } from "../session/session-link.ts";
+import { timers } from "../timers.ts";
 import { changesBetween, type OneShot, type OneShotKind, type OneShotReplies, type Version } from "./one-shots.ts";
 
 /** Reports the changes of one path in one session by one-shot watches, for servers that have no others. */
@@ -265,7 +266,7 @@ class Rearming<Kind extends OneShotKind> {
   stop(): void {
     this.#isRunning = false;
     this.#run++;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#shot?.cancel();
     this.#shot = undefined;
   }
@@ -279,7 +280,7 @@ class Rearming<Kind extends OneShotKind> {
     this.#shot.reply.then(
       (reply) => {
         const names = reply !== undefined && "children" in reply ? reply.children.length : 0;
-        if (names > shortList) this.#restedAt = performance.now() + Math.min(names, maxRestMs);
+        if (names > shortList) this.#restedAt = timers.performance.now() + Math.min(names, maxRestMs);
         if (run === this.#run) this.#readings.read(reply, event);
       },
       (error: Error) => {
@@ -289,9 +290,9 @@ class Rearming<Kind extends OneShotKind> {
   }
 
   #readRested(event: WatchEvent): void {
-    const restMs = this.#restedAt - performance.now();
+    const restMs = this.#restedAt - timers.performance.now();
     if (restMs <= 0) this.#read(event);
-    else this.#timer = setTimeout(() => this.#read(event), restMs);
+    else this.#timer = timers.setTimeout(() => this.#read(event), restMs);
   }
 
   #failed(error: Error, event: WatchEvent | undefined): void {

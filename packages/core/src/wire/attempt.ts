@@ -3,6 +3,7 @@ import type { DriverOptions, ServerAddress } from "../driver/driver.ts";
 import type { ServerVersion } from "../driver/server-version.ts";
 import { TimeoutError } from "../errors/client-errors.ts";
 import { AuthFailedError } from "../errors/server-errors.ts";
+import { timers } from "../timers.ts";
 import type { Transport } from "../transport/transport.ts";
 import type { CredentialList } from "./credential-list.ts";
 import { authenticate, openSession } from "./handshake.ts";
@@ -59,7 +60,7 @@ export interface AttemptEvents {
 export class Attempt {
   readonly server: ServerAddress;
   /** `performance.now()` */
-  readonly startedAt: number = performance.now();
+  readonly startedAt: number = timers.performance.now();
   /**
    * Each attempt has its own ticket, as several servers may be asked for a new session: the answer of a server that is not needed must not count as a
    * sign of life of the session in use.
@@ -81,7 +82,7 @@ export class Attempt {
     this.server = server;
     this.#context = context;
     this.#events = events;
-    this.#timer = setTimeout(() => this.#silent(withinMs), Math.ceil(withinMs));
+    this.#timer = timers.setTimeout(() => this.#silent(withinMs), Math.ceil(withinMs));
   }
 
   get stage(): Stage {
@@ -166,7 +167,7 @@ export class Attempt {
 
   /** Fails the attempt because the server has been silent since it was asked. */
   giveUp(): void {
-    this.#silent(performance.now() - this.#since);
+    this.#silent(timers.performance.now() - this.#since);
   }
 
   /**
@@ -182,7 +183,7 @@ export class Attempt {
   end(): void {
     if (this.#stage === "over" || this.#stage === "serving") return;
     this.#enter("over");
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#stopLookup();
     this.#connection?.end(disconnected);
   }
@@ -194,18 +195,18 @@ export class Attempt {
 
   #linger(stage: "late" | "dismissed"): void {
     this.#enter(stage);
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#gone(), strayMs);
+    timers.clearTimeout(this.#timer);
+    this.#timer = timers.setTimeout(() => this.#gone(), strayMs);
   }
 
   #enter(stage: Stage): void {
     this.#context.options.logger.debug("attempt", { server: this.server, from: this.#stage, to: stage });
     this.#stage = stage;
-    this.#since = performance.now();
+    this.#since = timers.performance.now();
   }
 
   #ready(): void {
-    this.#answersAfterMs = Math.max(this.#answersAfterMs, performance.now() - this.#since);
+    this.#answersAfterMs = Math.max(this.#answersAfterMs, timers.performance.now() - this.#since);
     this.#enter("ready");
     if (this.#hasSession) this.ask(this.ticket);
     else this.#events.ready();
@@ -227,14 +228,14 @@ export class Attempt {
       return this.#gone();
     }
     if (this.#stage !== "asked" && this.#stage !== "late") return;
-    this.#answersAfterMs = Math.max(this.#answersAfterMs, performance.now() - this.#since);
+    this.#answersAfterMs = Math.max(this.#answersAfterMs, timers.performance.now() - this.#since);
     this.#enter("authenticating");
     this.#events.opened(this);
     const known = serverAt(this.#address as string, this.server.port);
     const serverVersion = await authenticate({ connection, ticket: this.ticket, credentials, options, known });
     // The cast undoes a narrowing that ignores the wait.
     if ((this.#stage as Stage) !== "authenticating") return;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#stopLookup();
     this.#enter("serving");
     this.#events.serves(this, connection, { readOnly, serverVersion, known });

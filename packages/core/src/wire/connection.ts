@@ -20,6 +20,7 @@ import { now } from "../clock.ts";
 import type { Credential } from "../driver/credentials.ts";
 import { TooLargeError } from "../errors/client-errors.ts";
 import { AuthFailedError, errorFromServer } from "../errors/server-errors.ts";
+import { timers } from "../timers.ts";
 import type { ByteStream } from "../transport/transport.ts";
 import {
   congested,
@@ -68,7 +69,7 @@ export class Connection implements SessionConnection, Heart {
   #rearming: Rearming | undefined;
   #hasReceived = false;
   #ended = false;
-  lastReceivedAt: number = performance.now();
+  lastReceivedAt: number = timers.performance.now();
 
   /** @throws on TLS options that can never work */
   constructor(options: ConnectionOptions, events: ConnectionEvents) {
@@ -198,7 +199,7 @@ export class Connection implements SessionConnection, Heart {
   }
 
   #data(chunk: Uint8Array): void {
-    this.lastReceivedAt = performance.now();
+    this.lastReceivedAt = timers.performance.now();
     try {
       if (!this.#hasReceived && chunk[0] === tlsAlert) throw speaksTls();
       this.#hasReceived = true;
@@ -387,7 +388,7 @@ export class Outbox {
   #underWay = 0;
   #scheduled = false;
   #closed = false;
-  #lastSentAt = performance.now();
+  #lastSentAt = timers.performance.now();
 
   constructor(stream: ByteStream, maxRequestBytes: number) {
     this.#stream = stream;
@@ -399,7 +400,7 @@ export class Outbox {
    * them leave, and a ping would only wait behind them.
    */
   get lastSentAt(): number {
-    return this.#sealed.length > 0 ? performance.now() : this.#lastSentAt;
+    return this.#sealed.length > 0 ? timers.performance.now() : this.#lastSentAt;
   }
 
   /** The batch that the next frame joins. */
@@ -478,7 +479,7 @@ export class Outbox {
   #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    process.nextTick(this.#flushAtTickEnd);
+    timers.nextTick(this.#flushAtTickEnd);
   }
 }
 
@@ -605,12 +606,12 @@ export class Rearming {
     if (errorCode === ErrorCode.THROTTLED_OP) this.#isIncomplete = true;
     else if (errorCode !== 0) throw errorFromServer(errorCode, { op: "setWatches" });
     if (this.#unanswered > 0) return;
-    if (this.#isIncomplete) this.#timer = setTimeout(() => this.#again(), pauseMs);
+    if (this.#isIncomplete) this.#timer = timers.setTimeout(() => this.#again(), pauseMs);
     else if (this.#isLate) this.#hooks.late();
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
   }
 
   #again(): void {

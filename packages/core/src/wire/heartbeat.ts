@@ -1,3 +1,5 @@
+import { timers } from "../timers.ts";
+
 /**
  * The longest time that one search for another server takes while most of them serve. Milliseconds. Measured on three real servers: 1 s with two of
  * them silent, 0.3 s if each name takes 5 s to look up, 1 s over the election of a new leader.
@@ -52,19 +54,19 @@ export class Heartbeat {
     this.#heart = heart;
     this.#pingEveryMs = pingEveryMs(sessionTimeoutMs);
     this.#answerWithinMs = withinMs;
-    this.#schedule(performance.now());
+    this.#schedule(timers.performance.now());
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
-    clearImmediate(this.#lastLook);
+    timers.clearTimeout(this.#timer);
+    timers.clearImmediate(this.#lastLook);
   }
 
   #beat(): void {
-    const now = performance.now();
+    const now = timers.performance.now();
     if (now >= this.#deadAt()) {
       // After a stall of this process the answer may lie in the socket's buffer: the event loop reads once before the verdict.
-      this.#lastLook = setImmediate(() => this.#verdict());
+      this.#lastLook = timers.setImmediate(() => this.#verdict());
       return;
     }
     if (now - this.#heart.lastSentAt >= this.#pingEveryMs) this.#heart.ping();
@@ -72,7 +74,7 @@ export class Heartbeat {
   }
 
   #verdict(): void {
-    const now = performance.now();
+    const now = timers.performance.now();
     if (now >= this.#deadAt()) this.#heart.dead(now - this.#silentSince());
     else this.#schedule(now);
   }
@@ -80,7 +82,7 @@ export class Heartbeat {
   #schedule(now: number): void {
     const dueAt = Math.min(this.#heart.lastSentAt + this.#pingEveryMs, this.#deadAt());
     // This rounds up, as timers take whole milliseconds and must not fire just before the time is due.
-    this.#timer = setTimeout(() => this.#beat(), Math.max(1, Math.ceil(dueAt - now)));
+    this.#timer = timers.setTimeout(() => this.#beat(), Math.max(1, Math.ceil(dueAt - now)));
   }
 
   #silentSince(): number {

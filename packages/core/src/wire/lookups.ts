@@ -1,3 +1,4 @@
+import { timers } from "../timers.ts";
 import type { Transport } from "../transport/transport.ts";
 
 /** Gets the addresses of a name. */
@@ -39,18 +40,18 @@ export class Lookups {
       told = addresses;
       if (!isOver && news.length > 0) asker.found(news);
     };
-    const timer = this.#known.has(host) ? setTimeout(() => tell(this.known(host)), patienceMs) : undefined;
+    const timer = this.#known.has(host) ? timers.setTimeout(() => tell(this.known(host)), patienceMs) : undefined;
     const stop = (): void => {
       isOver = true;
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
     };
     this.#resolve(host).then(
       (addresses) => {
-        clearTimeout(timer);
+        timers.clearTimeout(timer);
         tell(addresses);
       },
       (cause: Error) => {
-        clearTimeout(timer);
+        timers.clearTimeout(timer);
         if (isOver || told.length > 0) return;
         if (this.#known.has(host)) tell(this.known(host));
         else asker.failed(cause);

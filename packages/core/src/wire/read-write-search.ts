@@ -1,4 +1,5 @@
 import type { DriverOptions, ServerAddress } from "../driver/driver.ts";
+import { timers } from "../timers.ts";
 import type { ByteStream, Transport } from "../transport/transport.ts";
 import type { Lookups } from "./lookups.ts";
 import { type Candidate, ServerList } from "./server-list.ts";
@@ -45,8 +46,8 @@ export class ReadWriteSearch {
     this.#cancel();
     const delayMs = this.#pauseMs * (1 - this.#options.driver.random.float() / 2);
     this.#pauseMs = Math.min(this.#pauseMs * 2, maxPauseMs);
-    const timer = setTimeout(() => this.#probeNext(), delayMs);
-    this.#cancel = () => clearTimeout(timer);
+    const timer = timers.setTimeout(() => this.#probeNext(), delayMs);
+    this.#cancel = () => timers.clearTimeout(timer);
   }
 
   #probeNext(): void {
@@ -93,9 +94,9 @@ export class ReadWriteSearch {
   }
 
   #bounded(cancel: () => void): void {
-    const timer = setTimeout(() => this.#pause(), Math.min(maxProbeMs, this.#options.driver.attemptTimeoutMs));
+    const timer = timers.setTimeout(() => this.#pause(), Math.min(maxProbeMs, this.#options.driver.attemptTimeoutMs));
     this.#cancel = () => {
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
       cancel();
     };
   }

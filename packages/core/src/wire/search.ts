@@ -1,4 +1,5 @@
 import type { ServerAddress } from "../driver/driver.ts";
+import { timers } from "../timers.ts";
 import { Attempt, type AttemptContext, type AttemptEvents, type Host } from "./attempt.ts";
 import { paceOf, type Scene, SearchPlan } from "./search-plan.ts";
 import { type Candidate, ServerList, serverName } from "./server-list.ts";
@@ -81,14 +82,14 @@ export class Search {
     const { lookups, options } = this.#context;
     const addresses = this.servers.reduce((sum, { host }) => sum + Math.max(1, lookups.known(host).length), 0);
     const timeoutMs = ticket.negotiatedTimeoutMs || options.sessionTimeoutMs;
-    this.#plan.begin(performance.now(), paceOf(leftMs, addresses), timeoutMs);
+    this.#plan.begin(timers.performance.now(), paceOf(leftMs, addresses), timeoutMs);
     this.#step();
   }
 
   /** Drops all attempts. If a server may still open a session for one of them, that session is ended: see `gone`. */
   stop(): void {
     this.#isOn = false;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     for (const attempt of this.#attempts) this.#dismiss(attempt);
   }
 
@@ -96,9 +97,9 @@ export class Search {
   async gone(timeoutMs: number): Promise<void> {
     if (this.#dismissed.size > 0 && timeoutMs > 0) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, timeoutMs);
+        const timer = timers.setTimeout(resolve, timeoutMs);
         this.#allGone = () => {
-          clearTimeout(timer);
+          timers.clearTimeout(timer);
           resolve();
         };
       });
@@ -110,7 +111,7 @@ export class Search {
   /** Makes the next search begin with all servers, without a pause. It turns to `last` when it can reach no other one. */
   startRound(last: ServerAddress): void {
     this.#servers.startRound(last);
-    this.#plan.startRound(performance.now());
+    this.#plan.startRound(timers.performance.now());
   }
 
   /** Makes the search try this candidate before everything else. */
@@ -126,7 +127,7 @@ export class Search {
   setServers(servers: readonly ServerAddress[]): void {
     this.#servers.replace(servers);
     for (const attempt of this.#attempts) if (!this.isListed(attempt.server)) this.#dismiss(attempt);
-    const now = performance.now();
+    const now = timers.performance.now();
     this.#plan.startRound(this.#attempts.size === 0 ? now : now + this.#plan.pace.staggerMs);
     this.#step();
   }
@@ -136,12 +137,12 @@ export class Search {
     // An attempt may fail as it begins: the loop that began it handles the rest.
     if (this.#isStepping) return;
     this.#isStepping = true;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     while (this.#isOn) {
-      const now = performance.now();
+      const now = timers.performance.now();
       const step = this.#plan.next(now, this.#scene(now));
       if (step.name === "wait") {
-        this.#timer = setTimeout(() => this.#step(), Math.max(1, Math.ceil(step.untilMs - now)));
+        this.#timer = timers.setTimeout(() => this.#step(), Math.max(1, Math.ceil(step.untilMs - now)));
         break;
       }
       if (step.name === "ask") this.#ask();
@@ -194,7 +195,7 @@ export class Search {
   #resolved(attempt: Attempt, addresses: readonly string[]): string | undefined {
     if (!this.#isOn) return undefined;
     const { server } = attempt;
-    const now = performance.now();
+    const now = timers.performance.now();
     const { isUnderWay } = this.#scene(now);
     const news = addresses.filter((address) => !isUnderWay({ server, address }));
     if (news.length === 0) {
@@ -223,7 +224,7 @@ export class Search {
   #failed(attempt: Attempt, cause: Error): void {
     if (attempt.stage !== "late") this.#dismiss(attempt);
     else if (this.#asked === attempt) this.#asked = undefined;
-    this.#plan.failed(performance.now());
+    this.#plan.failed(timers.performance.now());
     this.#events.failed(attempt.server, cause);
     this.#step();
   }

@@ -23,6 +23,7 @@ export function wireDriver(options: WireDriverOptions = {}): Driver {
   return {
     name: "wire",
     capabilities: allCapabilities,
+    isRealTime: transport.isRealTime,
     open(session, events) {
       if (session.tls !== undefined) checkTls(transport, session.tls);
       return open(session, events);

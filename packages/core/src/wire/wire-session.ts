@@ -12,6 +12,7 @@ import type { Credential } from "../driver/credentials.ts";
 import type { CloseOptions, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
 import type { Logger } from "../logger.ts";
 import { soon } from "../soon.ts";
+import { timers } from "../timers.ts";
 import type { Host, WireContext } from "./attempt.ts";
 import { CredentialList } from "./credential-list.ts";
 import { answerWithinMs } from "./heartbeat.ts";
@@ -134,7 +135,7 @@ export class WireSession implements DriverSession {
     const { connectTimeoutMs = defaultConnectMs } = this.#options;
     const { resumable, acknowledgedAt, negotiatedTimeoutMs, marginMs } = this.#ticket;
     if (!resumable || acknowledgedAt === undefined) return connectTimeoutMs;
-    const leftMs = certainUntil(this, negotiatedTimeoutMs, marginMs) - performance.now();
+    const leftMs = certainUntil(this, negotiatedTimeoutMs, marginMs) - timers.performance.now();
     // The servers may keep the session for a little longer, and a client that ignores the deadline needs a server too.
     return leftMs > 0 ? leftMs : negotiatedTimeoutMs / 4;
   }
@@ -152,7 +153,7 @@ export class WireSession implements DriverSession {
       known.left();
       letGo(connection, next);
     };
-    this.#enter({ name: "connected", server, serverVersion, connection, since: performance.now(), exit });
+    this.#enter({ name: "connected", server, serverVersion, connection, since: timers.performance.now(), exit });
     const lastsMs = negotiatedTimeoutMs - this.#ticket.marginMs;
     connection.startHeartbeat(negotiatedTimeoutMs, answerWithinMs(negotiatedTimeoutMs, lastsMs));
     this.#watches.heldBy(serverVersion);
@@ -201,7 +202,7 @@ export class WireSession implements DriverSession {
     state.connection.end(lossOf(cause));
     this.#events.send("disconnected", { cause });
     // A server that soon hangs up on everyone counts as one more failure of this round, which ends with a pause.
-    if (performance.now() - state.since > stableAfterMs) this.#search.startRound(state.server);
+    if (timers.performance.now() - state.since > stableAfterMs) this.#search.startRound(state.server);
     if (preferred !== undefined) this.#search.prefer(preferred);
     this.#seek();
   }
@@ -234,9 +235,9 @@ export class WireSession implements DriverSession {
   /** Resolves when a server has answered, no server can be told, or the time is up. */
   #bidFarewell(timeoutMs: number, refusal: Refusal, seek: boolean): Promise<void> {
     return new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, clampDelay(timeoutMs));
+      const timer = timers.setTimeout(resolve, clampDelay(timeoutMs));
       const done = (): void => {
-        clearTimeout(timer);
+        timers.clearTimeout(timer);
         resolve();
       };
       this.#farewell = { refusal, seek, done };

@@ -1,3 +1,4 @@
+import { timers } from "@quorate/core/driver";
 import type { Operation } from "@quorate/protocol";
 import type { Binding, Handle } from "../binding/binding.ts";
 import type { Door } from "../relay/loopback.ts";
@@ -108,7 +109,7 @@ export class CClient {
   }
 
   #closeSoon(): void {
-    setImmediate(() => {
+    timers.setImmediate(() => {
       if (this.#closed) return;
       this.#closed = true;
       this.#handle?.close();

@@ -6,6 +6,7 @@ import {
   now,
   type RearmFrame,
   speaksTls,
+  timers,
   tlsAlert,
 } from "@quorate/core/driver";
 import {
@@ -60,8 +61,8 @@ export class Relay {
   #nudge: ReturnType<typeof setTimeout> | undefined;
   #hasReceived = false;
   #destroyed = false;
-  lastSentAt: number = performance.now();
-  lastReceivedAt: number = performance.now();
+  lastSentAt: number = timers.performance.now();
+  lastReceivedAt: number = timers.performance.now();
 
   /** @throws on options of the transport that can never work */
   constructor({ transport, target, ticket }: ConnectionOptions, events: RelayEvents) {
@@ -70,7 +71,7 @@ export class Relay {
     this.#server = transport.connect(target, {
       open: () => events.open(),
       data: (chunk) => {
-        this.lastReceivedAt = performance.now();
+        this.lastReceivedAt = timers.performance.now();
         this.#guarded(() => this.#heard(chunk));
       },
       close: (cause) => events.broken(this.#handshake === "asked" ? hungUpEarly(cause) : cause),
@@ -115,7 +116,7 @@ export class Relay {
   /** Notes a request that the C client is about to get. */
   expect(call: Call): void {
     this.#traffic.expect(call);
-    this.#nudge ??= setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
+    this.#nudge ??= timers.setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
   }
 
   forget(call: Call): void {
@@ -151,7 +152,7 @@ export class Relay {
 
   destroy(): void {
     this.#destroyed = true;
-    clearTimeout(this.#nudge);
+    timers.clearTimeout(this.#nudge);
     this.#server.destroy();
     this.#client?.destroy();
   }
@@ -234,7 +235,7 @@ export class Relay {
     this.#nudge = undefined;
     if (!this.#traffic.isBehind || this.#destroyed) return;
     this.#client?.write(pong);
-    this.#nudge = setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
+    this.#nudge = timers.setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
   }
 }
 

@@ -1,4 +1,5 @@
 import type { RandomSource } from "@quorate/core";
+import { timers } from "@quorate/core/recipe";
 import type { Authority } from "./authority.ts";
 import { ClientConnection } from "./connection/client-connection.ts";
 import type { Conditions } from "./connection/conditions.ts";
@@ -33,11 +34,15 @@ export class ServerCore implements ConnectionHost {
   readonly #tickTimeMs: number;
   readonly #version: ServerVersion;
   readonly #connections = new Set<ServedClient>();
-  readonly #startedAt = performance.now();
+  readonly #startedAt = timers.performance.now();
   port = 0;
 
   /** @param authority decides instead of the server itself */
-  constructor(options: ResolvedServerOptions, authority?: Authority, soon: ConnectionHost["soon"] = queueMicrotask) {
+  constructor(
+    options: ResolvedServerOptions,
+    authority?: Authority,
+    soon: ConnectionHost["soon"] = (run) => void Promise.resolve().then(run),
+  ) {
     this.soon = soon;
     const { version, tickTimeMs, random, connections, containerCheckIntervalMs } = options;
     this.random = random;
@@ -73,7 +78,7 @@ export class ServerCore implements ConnectionHost {
       dropped: this.dropCounts.all,
       isReadOnly: this.conditions.isReadOnly,
       mode: this.conditions.isReadOnly ? "read-only" : this.authority.mode,
-      uptimeMs: performance.now() - this.#startedAt,
+      uptimeMs: timers.performance.now() - this.#startedAt,
       port: this.port,
       tickTimeMs: this.#tickTimeMs,
       minSessionTimeoutMs,

@@ -1,3 +1,4 @@
+import { realTimers } from "@quorate/core/recipe";
 import { type ContainerRuntimeClient, getContainerRuntimeClient, ImageName } from "testcontainers";
 
 /** Docker itself waits half a minute and longer for a registry that does not answer. */
@@ -23,12 +24,12 @@ export async function whyNoImage(image: string): Promise<string | undefined> {
 /** A refusal counts as an answer: a pull has the credentials, and reports the reason. */
 async function registryAnswers(client: ContainerRuntimeClient, image: string): Promise<boolean> {
   const controller = new AbortController();
-  const timer = setTimeout(() => controller.abort(), registryBoundMs);
+  const timer = realTimers.setTimeout(() => controller.abort(), registryBoundMs);
   const request = { path: `/distribution/${image}/json`, method: "GET", statusCodes: { 200: true } };
   // `getImage().distribution()` asks the same, but the caller cannot abort it.
   const error = await new Promise<Error | null>((resolve) => {
     client.container.dockerode.modem.dial({ ...request, abortSignal: controller.signal }, resolve);
   });
-  clearTimeout(timer);
+  realTimers.clearTimeout(timer);
   return error?.name !== "AbortError";
 }

@@ -1,4 +1,5 @@
 import { connect } from "node:net";
+import { realTimers } from "@quorate/core/recipe";
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
 
@@ -11,12 +12,15 @@ export function fourLetterWord(target: ProxyTarget, word: string, timeoutMs: num
     const socket = connect(target);
     let answer = "";
     const finish = (error: EnsembleError | undefined): void => {
-      clearTimeout(timer);
+      realTimers.clearTimeout(timer);
       socket.destroy();
       if (error === undefined) resolve(answer);
       else reject(error);
     };
-    const timer = setTimeout(() => finish(new EnsembleError(`no answer to ${word} within ${timeoutMs} ms`)), timeoutMs);
+    const timer = realTimers.setTimeout(
+      () => finish(new EnsembleError(`no answer to ${word} within ${timeoutMs} ms`)),
+      timeoutMs,
+    );
     socket.setEncoding("utf8");
     socket.on("connect", () => socket.write(word));
     socket.on("data", (chunk) => {

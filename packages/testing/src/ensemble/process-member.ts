@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { realTimers } from "@quorate/core/recipe";
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
 import type { BackendMember, ClientPort } from "./backend.ts";
@@ -86,10 +87,10 @@ export class ProcessMember implements BackendMember {
   async stop(): Promise<void> {
     const running = this.#running;
     if (running === undefined) return;
-    const timer = setTimeout(() => running.child.kill("SIGKILL"), stopBoundMs);
+    const timer = realTimers.setTimeout(() => running.child.kill("SIGKILL"), stopBoundMs);
     running.child.kill("SIGTERM");
     await running.exited;
-    clearTimeout(timer);
+    realTimers.clearTimeout(timer);
   }
 
   async kill(): Promise<void> {

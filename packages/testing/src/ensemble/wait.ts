@@ -1,4 +1,5 @@
 import { AbortedError, TimeoutError } from "@quorate/core";
+import { realTimers } from "@quorate/core/recipe";
 
 export interface WaitOptions {
   readonly timeoutMs: number;
@@ -17,12 +18,12 @@ export async function waitFor<T>(
   describe: () => string,
   { timeoutMs, signal }: WaitOptions,
 ): Promise<T> {
-  const deadlineMs = performance.now() + timeoutMs;
+  const deadlineMs = realTimers.performance.now() + timeoutMs;
   for (;;) {
     throwIfAborted(signal);
     const result = await ask();
     if (result !== undefined) return result;
-    if (performance.now() >= deadlineMs) throw new TimeoutError(`${describe()} after ${timeoutMs} ms`);
+    if (realTimers.performance.now() >= deadlineMs) throw new TimeoutError(`${describe()} after ${timeoutMs} ms`);
     await pause(pollIntervalMs);
   }
 }
@@ -34,6 +35,6 @@ export function throwIfAborted(signal: AbortSignal | undefined): void {
 
 function pause(durationMs: number): Promise<void> {
   return new Promise((resolve) => {
-    setTimeout(resolve, durationMs);
+    realTimers.setTimeout(resolve, durationMs);
   });
 }

@@ -1,4 +1,5 @@
 import { connect } from "node:net";
+import { realTimers } from "@quorate/core/recipe";
 import {
   ConnectRequest,
   ConnectResponse,
@@ -41,12 +42,12 @@ export function probeWrite(target: ProxyTarget, timeoutMs: number): Promise<void
     let sawConnectResponse = false;
     let isCreated = false;
     const finish = (problem: string | undefined): void => {
-      clearTimeout(timer);
+      realTimers.clearTimeout(timer);
       socket.destroy();
       if (problem === undefined) resolve();
       else reject(new EnsembleError(`write probe: ${problem}`));
     };
-    const timer = setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs);
+    const timer = realTimers.setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs);
     const onFrame = (frame: Buffer): void => {
       const reader = new Reader(frame);
       if (!sawConnectResponse) {

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { realTimers } from "@quorate/core/recipe";
 
 /** The owner of a pipe decides about every piece with these. */
 export interface PipeHooks {
@@ -52,7 +53,7 @@ export class Pipe {
 
   #forgetQueue(): void {
     this.#isEnded = true;
-    clearTimeout(this.#timer);
+    realTimers.clearTimeout(this.#timer);
     this.#queue = [];
     this.#queuedBytes = 0;
     // Reads on, because otherwise nobody would notice the end of the source.
@@ -61,7 +62,7 @@ export class Pipe {
 
   /** A piece waits for those before it, so the order stays the same with any delays. */
   #due(): number {
-    return performance.now() + this.#hooks.delayMs();
+    return realTimers.performance.now() + this.#hooks.delayMs();
   }
 
   #enqueue(piece: Piece): void {
@@ -72,13 +73,13 @@ export class Pipe {
   }
 
   #flush(): void {
-    clearTimeout(this.#timer);
+    realTimers.clearTimeout(this.#timer);
     for (;;) {
       const next = this.#queue[0];
       if (next === undefined || this.#sink.writableNeedDrain) break;
-      const waitMs = next.dueAtMs - performance.now();
+      const waitMs = next.dueAtMs - realTimers.performance.now();
       if (waitMs > 0) {
-        this.#timer = setTimeout(() => this.#flush(), Math.ceil(waitMs));
+        this.#timer = realTimers.setTimeout(() => this.#flush(), Math.ceil(waitMs));
         break;
       }
       this.#queue.shift();

@@ -1,4 +1,5 @@
 import { connect, type Socket } from "node:net";
+import { realTimers } from "@quorate/core/recipe";
 import { Pipe, type PipeHooks } from "./pipe.ts";
 import type { Traffic } from "./traffic.ts";
 
@@ -60,7 +61,7 @@ export class ProxiedConnection {
   }
 
   async #dial(): Promise<void> {
-    const deadlineMs = performance.now() + this.#context.dialRetryMs;
+    const deadlineMs = realTimers.performance.now() + this.#context.dialRetryMs;
     for (;;) {
       if (this.#client.destroyed) return;
       const server = await this.#tryDial();
@@ -70,11 +71,11 @@ export class ProxiedConnection {
       }
       if (server !== undefined) return this.#join(server);
       if (this.#context.isBlackhole()) return this.#swallowAll();
-      if (performance.now() >= deadlineMs) {
+      if (realTimers.performance.now() >= deadlineMs) {
         this.#client.resetAndDestroy();
         return;
       }
-      await new Promise((resolve) => setTimeout(resolve, redialIntervalMs));
+      await new Promise<void>((resolve) => realTimers.setTimeout(resolve, redialIntervalMs));
     }
   }
 

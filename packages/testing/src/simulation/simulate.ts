@@ -1,4 +1,7 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { types } from "node:util";
 import { InvalidArgumentError } from "@quorate/core";
+import { isSimulationRunning } from "@quorate/core/recipe";
 import { QuorateError } from "@quorate/protocol";
 import type { Course } from "./faults/draw-faults.ts";
 import { takeOver } from "./time/takeover.ts";
@@ -21,14 +24,12 @@ export class SimulationError extends QuorateError {
   readonly timeline: string;
 
   constructor(seed: number, timeline: string, cause: unknown) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = cause instanceof Error || types.isNativeError(cause) ? cause.message : String(cause);
     super(`${reason}\n\n${timeline}\n\nsimulate({ seed: ${seed} }, ...) repeats it`, { cause });
     this.seed = seed;
     this.timeline = timeline;
   }
 }
-
-let isRunning = false;
 
 /**
  * Runs `body` in one world after the other, each with its own order of events and faults.
@@ -42,24 +43,29 @@ export async function simulate(
   if (!(Number.isSafeInteger(runs) && runs > 0)) throw new InvalidArgumentError(`runs: ${runs} is no count`);
   const first = seed ?? 1;
   if (!Number.isSafeInteger(first)) throw new InvalidArgumentError(`seed: ${first} is no whole number`);
-  if (isRunning) {
+  if (isSimulationRunning()) {
     throw new InvalidArgumentError("another simulation has the clocks of this thread: run one after the other");
   }
-  isRunning = true;
+  // The asynchronous context tells the simulation's code from real clients, servers and timers that run meanwhile.
+  const context = new AsyncLocalStorage<boolean>();
   // One takeover serves all worlds.
-  const giveBack = takeOver();
+  const giveBack = takeOver({ isInside: () => context.getStore() === true, exit: (run) => context.run(false, run) });
   try {
-    for (let own = first; own < first + runs; own++) {
-      const course: Course = { seed: own, spared: new Set() };
-      const failure = await withoutTraces(() => failureOf(course, body));
-      if (failure === undefined) continue;
-      // Repeats the run to get the trace of its error.
-      const { world, error } = await shrunk((await failureOf(course, body)) ?? failure, body);
-      throw new SimulationError(own, world.story.toString(), error);
-    }
+    await context.run(true, () => runSeeds(first, runs, body));
   } finally {
     giveBack();
-    isRunning = false;
+    context.disable();
+  }
+}
+
+async function runSeeds(first: number, runs: number, body: (world: World) => unknown): Promise<void> {
+  for (let seed = first; seed < first + runs; seed++) {
+    const course: Course = { seed, spared: new Set() };
+    const failure = await withoutTraces(() => failureOf(course, body));
+    if (failure === undefined) continue;
+    // Repeats the run to get the trace of its error.
+    const { world, error } = await shrunk((await failureOf(course, body)) ?? failure, body);
+    throw new SimulationError(seed, world.story.toString(), error);
   }
 }
 

@@ -1,4 +1,5 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { holdRealTime } from "@quorate/core/recipe";
 import { EmbeddedServerError } from "../errors.ts";
 import type { EmbeddedServerTls } from "../options.ts";
 import type { Accept } from "./memory-connection.ts";
@@ -16,10 +17,13 @@ export class Listener {
   readonly #server: Server;
   /** Includes connections in their TLS handshake, which the server above does not know yet. */
   readonly #sockets = new Set<Socket>();
+  /** Set by the first connection: the session of a client can outlive its socket, and has to expire in real time. */
+  #releaseRealTime: (() => void) | undefined;
 
   private constructor(server: Server) {
     this.#server = server;
-    server.on("connection", (socket: Socket) => {
+    server.prependListener("connection", (socket: Socket) => {
+      this.#releaseRealTime ??= holdRealTime();
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
     });
@@ -60,5 +64,6 @@ export class Listener {
     });
     for (const socket of this.#sockets) socket.destroy();
     await closed;
+    this.#releaseRealTime?.();
   }
 }

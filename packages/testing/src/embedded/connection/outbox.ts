@@ -1,3 +1,4 @@
+import { timers } from "@quorate/core/recipe";
 import { Writer } from "@quorate/protocol";
 import type { Conditions } from "./conditions.ts";
 import type { ConnectionHost } from "./connection-host.ts";
@@ -69,12 +70,12 @@ export class Outbox {
 
   close(): void {
     this.#isOver = true;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#stream.destroy();
   }
 
   #send(bytes: Uint8Array | undefined): void {
-    const dueAt = performance.now() + this.#conditions.delayMs;
+    const dueAt = timers.performance.now() + this.#conditions.delayMs;
     this.#late.push({ bytes, dueAt });
     this.#lateBytes += bytes?.length ?? 0;
   }
@@ -86,11 +87,11 @@ export class Outbox {
 
   #pump(): void {
     if (this.#conditions.isFrozen) return;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     for (let next = this.#late[0]; next !== undefined; next = this.#late[0]) {
-      const waitMs = next.dueAt - performance.now();
+      const waitMs = next.dueAt - timers.performance.now();
       if (waitMs > 0) {
-        this.#timer = setTimeout(() => this.#pumpLate(), Math.ceil(waitMs));
+        this.#timer = timers.setTimeout(() => this.#pumpLate(), Math.ceil(waitMs));
         return;
       }
       this.#late.shift();

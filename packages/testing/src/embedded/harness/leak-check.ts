@@ -1,4 +1,4 @@
-import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, type OptionNames, realTimers, settings } from "@quorate/core/recipe";
 import type { Leaks } from "../leaks.ts";
 import { LeakError } from "./leak-error.ts";
 
@@ -12,8 +12,6 @@ export interface LeakCheckOptions {
 
 const checkNames: OptionNames<LeakCheckOptions> = settings({ graceMs: true });
 
-/** The module takes the function when it loads: a test that has left its clocks faked must not stop its check. */
-const sleep = setTimeout;
 const pollMs = 10;
 
 /** Remembers the sessions, watches and ephemeral znodes of one moment, and later reports those that have come and stayed since. */
@@ -39,7 +37,8 @@ export class LeakCheck {
       if (leaks.sessions.length + leaks.watches.length + leaks.ephemerals.length === 0) return;
       if (leftMs <= 0) throw new LeakError(leaks);
       await new Promise<void>((resolve) => {
-        sleep(resolve, pollMs);
+        // A test that has left its timers faked must not stop its check.
+        realTimers.setTimeout(resolve, pollMs);
       });
     }
   }

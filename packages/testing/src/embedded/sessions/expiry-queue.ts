@@ -1,3 +1,5 @@
+import { timers } from "@quorate/core/recipe";
+
 const maxTimerMs = 2 ** 31 - 1;
 
 /**
@@ -21,7 +23,7 @@ export class ExpiryQueue<T> {
 
   /** Adds an item, or gives it more time. */
   touch(item: T, timeoutMs: number): void {
-    const due = (Math.floor((performance.now() + timeoutMs) / this.#intervalMs) + 1) * this.#intervalMs;
+    const due = (Math.floor((timers.performance.now() + timeoutMs) / this.#intervalMs) + 1) * this.#intervalMs;
     const before = this.#dueOf.get(item);
     if (before === due) return;
     if (before !== undefined) this.#leave(item, before);
@@ -65,22 +67,22 @@ export class ExpiryQueue<T> {
   }
 
   #sleep(): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#wakesAt = Number.POSITIVE_INFINITY;
   }
 
   #wakeAt(moment: number): void {
     if (this.#paused) return;
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#wakesAt = moment;
-    const delayMs = Math.min(Math.max(Math.ceil(moment - performance.now()), 0), maxTimerMs);
-    this.#timer = setTimeout(() => this.#poll(), delayMs);
+    const delayMs = Math.min(Math.max(Math.ceil(moment - timers.performance.now()), 0), maxTimerMs);
+    this.#timer = timers.setTimeout(() => this.#poll(), delayMs);
   }
 
   #poll(): void {
     this.#sleep();
-    const now = performance.now();
+    const now = timers.performance.now();
     const due = [...this.#buckets.keys()].filter((moment) => moment <= now).sort((a, b) => a - b);
     for (const moment of due) {
       const items = this.#buckets.get(moment) ?? [];

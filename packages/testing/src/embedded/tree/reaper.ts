@@ -1,3 +1,4 @@
+import { timers } from "@quorate/core/recipe";
 import { wallClockMs } from "../clock.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Znode } from "./znode.ts";
@@ -30,14 +31,14 @@ export class Reaper {
 
   /** Does nothing if the reaper runs already. */
   start(): void {
-    this.#timer ??= setTimeout(() => {
+    this.#timer ??= timers.setTimeout(() => {
       this.#timer = undefined;
       this.#reap();
     }, this.#intervalMs);
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 }

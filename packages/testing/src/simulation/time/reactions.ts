@@ -1,8 +1,7 @@
 import { AsyncResource, executionAsyncId } from "node:async_hooks";
+import { realTimers } from "@quorate/core/recipe";
 
-/** The module takes both when it loads, because worlds replace them. */
-const nextTurn: (run: () => void) => unknown = setImmediate;
-const { nextTick } = process;
+const { setImmediate: nextTurn, nextTick } = realTimers;
 
 /** After this many occurrences the real event loop has a turn, for everything else that goes on in this process. */
 const occurrencesPerTurn = 64;

@@ -1,6 +1,14 @@
 import { syncBuiltinESMExports } from "node:module";
 import type { RandomSource, Transport } from "@quorate/core";
-import { beginAnew, replaceDefaultTransport } from "@quorate/core/recipe";
+import {
+  beginAnew,
+  isSimulated,
+  isSimulationRunning,
+  realTimers,
+  replaceDefaultTransport,
+  type SimulationScope,
+  setSimulationScope,
+} from "@quorate/core/recipe";
 import { beginningMs, type Host } from "./host.ts";
 import { abortedAfter, promisedTimers } from "./promised-timers.ts";
 import { timersOf } from "./timers.ts";
@@ -18,26 +26,28 @@ const current = (): Host => surroundings.current;
 const builtin = (name: string): object => process.getBuiltinModule(name) as object;
 const { Socket } = builtin("node:net") as typeof import("node:net");
 const { webcrypto } = builtin("node:crypto") as typeof import("node:crypto");
+const { scheduler } = builtin("node:timers/promises") as typeof import("node:timers/promises");
 const timers = timersOf(current);
 const randomUUID = (): string => surroundings.random.uuid();
+const simulatedPerformance = { now: () => current().monotonicMs, timeOrigin: beginningMs };
+
+type Replacements = readonly (readonly [owner: object, members: object])[];
 
 /** The replacements are the same in every world, so that code that the engine has made fast stays fast in the next one. */
-const replacements: readonly (readonly [owner: object, members: object])[] = [
+const replacements: Replacements = [
   [globalThis, { ...timers, Date: simulatedDate() }],
   [builtin("node:timers"), timers],
+  [builtin("node:timers/promises"), promisedTimers],
   [
-    builtin("node:timers/promises"),
+    scheduler,
     {
-      ...promisedTimers,
-      scheduler: {
-        wait: (delayMs: number, options: { readonly signal?: AbortSignal }) =>
-          promisedTimers.setTimeout(delayMs, undefined, options),
-        yield: () => promisedTimers.setImmediate(),
-      },
+      wait: (delayMs: number, options: { readonly signal?: AbortSignal }) =>
+        promisedTimers.setTimeout(delayMs, undefined, options),
+      yield: () => promisedTimers.setImmediate(),
     },
   ],
   [AbortSignal, { timeout: abortedAfter }],
-  [performance, { now: () => current().monotonicMs, timeOrigin: beginningMs }],
+  [realTimers.performance, simulatedPerformance],
   [builtin("node:os"), { uptime: () => current().uptimeMs / 1000 }],
   [Math, { random: () => surroundings.random.float() }],
   [
@@ -50,22 +60,23 @@ const replacements: readonly (readonly [owner: object, members: object])[] = [
   [Socket.prototype, { connect: refuseToLeave }],
 ];
 
-let isTaken = false;
+/** For suites that run in a world from their first hook to their last: the test runner calls them from outside of any asynchronous context. */
+const wholeThread: SimulationScope = { isInside: () => true, exit: (run) => run() };
 
 /**
  * Replaces the process's own clocks, timers, randomness and connections by those of a world, for code that knows nothing of it. This covers
- * the globals, and everything that modules have imported from Node.js already.
+ * the globals, and everything that modules have imported from Node.js already. Code outside of `scope` still gets the originals.
  *
- * @returns a function that gives everything back; within another call it does nothing
+ * @returns a function that restores everything; within another call it does nothing
  */
-export function takeOver(): () => void {
-  if (isTaken) return () => {};
-  isTaken = true;
+export function takeOver(scope: SimulationScope = wholeThread): () => void {
+  if (isSimulationRunning()) return () => {};
   const undo: (() => void)[] = [];
-  for (const [owner, members] of replacements) {
-    for (const [name, value] of Object.entries(members)) {
+  for (const [owner, members] of [...replacements, ...replacementsOfFakes()]) {
+    for (const [name, simulated] of Object.entries(members)) {
       const before = Object.getOwnPropertyDescriptor(owner, name);
-      Object.defineProperty(owner, name, { configurable: true, writable: true, enumerable: true, value });
+      const replacement = scoped(simulated, Reflect.get(owner, name));
+      Object.defineProperty(owner, name, { configurable: true, enumerable: true, ...replacement });
       undo.push(() => {
         if (before === undefined) Reflect.deleteProperty(owner, name);
         else Object.defineProperty(owner, name, before);
@@ -73,12 +84,43 @@ export function takeOver(): () => void {
     }
   }
   syncBuiltinESMExports();
+  setSimulationScope(scope);
   return () => {
+    setSimulationScope(undefined);
     for (const step of undo.toReversed()) step();
     syncBuiltinESMExports();
-    beginAnew();
-    isTaken = false;
   };
+}
+
+/** Fake timers replace the whole `performance` object, and Jest's also hold back ticks and microtasks. */
+function replacementsOfFakes(): Replacements {
+  return [
+    [performance, performance === realTimers.performance ? {} : simulatedPerformance],
+    [process, "clock" in process.nextTick ? { nextTick: realTimers.nextTick } : {}],
+    [
+      globalThis,
+      "clock" in queueMicrotask ? { queueMicrotask: (run: () => void) => void Promise.resolve().then(run) } : {},
+    ],
+  ];
+}
+
+/** A property that is `simulated` for the simulation and `original` for other code. Functions decide at each call, because modules keep them. */
+function scoped(simulated: unknown, original: unknown): PropertyDescriptor {
+  if (typeof simulated !== "function" || typeof original !== "function") {
+    return { get: () => (isSimulated() ? simulated : original) };
+  }
+  function value(this: unknown, ...args: unknown[]): unknown {
+    const target = (isSimulated() ? simulated : original) as () => unknown;
+    if (new.target === undefined) return Reflect.apply(target, this, args);
+    return Reflect.construct(target, args, new.target === value ? target : new.target);
+  }
+  // Keeps members such as `Date.parse`, the symbols of `util.promisify()` and the marks of fake timers.
+  Object.setPrototypeOf(value, original);
+  Object.defineProperty(value, "name", { value: original.name });
+  value.prototype = original.prototype;
+  if ("now" in simulated)
+    Object.defineProperty(value, "now", { configurable: true, ...scoped(simulated.now, Reflect.get(original, "now")) });
+  return { writable: true, value };
 }
 
 /** Makes this the world that has taken over. @returns a function that ends that */
