@@ -1,6 +1,9 @@
-import { timers } from "@quorate/core/recipe";
+import { realTimers, timers } from "@quorate/core/recipe";
 
-/** Whole milliseconds since 1970, for stats. They follow the monotonic clock, so that fake timers drive them too. */
+/** Whole milliseconds since 1970, for stats. They follow the monotonic clock of the server's timers. */
 export function wallClockMs(): number {
-  return Math.floor(timers.performance.timeOrigin + timers.performance.now());
+  const { performance } = timers;
+  // The fake `performance` of Jest 29 has no origin.
+  const { timeOrigin } = Number.isFinite(performance.timeOrigin) ? performance : realTimers.performance;
+  return Math.floor(timeOrigin + performance.now());
 }

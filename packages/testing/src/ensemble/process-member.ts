@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { runInThisContext } from "node:vm";
 import { realTimers } from "@quorate/core/recipe";
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
@@ -31,7 +32,8 @@ function endWithThisProcess(child: ChildProcess): void {
   live.add(child);
   if (isWatchingExit) return;
   isWatchingExit = true;
-  process.once("exit", () => {
+  // Jest gives its tests a copy of `process`, which emits no events.
+  (runInThisContext("process") as NodeJS.Process).once("exit", () => {
     for (const left of live) left.kill("SIGKILL");
   });
 }

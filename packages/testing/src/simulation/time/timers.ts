@@ -1,3 +1,4 @@
+import { realTimers } from "@quorate/core/recipe";
 import type { Alarm, Host } from "./host.ts";
 import type { Occurrence } from "./schedule.ts";
 
@@ -95,7 +96,8 @@ export function timersOf(current: () => Host): Readonly<Record<string, (...args:
     new SimulatedTimer(current(), delayMs, repeats, callback, args);
   const clear = (timer: unknown): void => {
     if (timer instanceof SimulatedTimer) timer.close();
-    else if (timer !== undefined && timer !== null) timerIds.find(Number(timer))?.close();
+    else if (typeof timer === "object") realTimers.clearTimeout(timer as NodeJS.Timeout);
+    else if (timer !== undefined) timerIds.find(Number(timer))?.close();
   };
   return {
     setTimeout: (callback: Callback, delayMs?: unknown, ...args: unknown[]) =>
