@@ -1,0 +1,97 @@
+import { connect, wireDriver } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterEach, describe, expect, test, vi } from "vitest";
+
+const hourMs = 3_600_000;
+
+afterEach(() => void vi.useRealTimers());
+
+describe.for(["before", "after"])("with fake timers installed %s connect()", (when) => {
+  async function open() {
+    if (when === "before") vi.useFakeTimers();
+    const server = await EmbeddedServer.start();
+    const client = await connect(server.connectString);
+    if (when === "after") vi.useFakeTimers();
+    return { server, client, [Symbol.asyncDispose]: () => client.close().then(() => server.close()) };
+  }
+
+  test("the client keeps its session and its lease while time advances by hours, and after the timers are restored", async () => {
+    await using scene = await open();
+    const { server, client } = scene;
+    const { id } = client.session;
+    const mutex = new Mutex(client, "/lock");
+    const lease = await mutex.acquire();
+    await using _cache = await client.cache("/lock");
+    const steps = [
+      () => vi.advanceTimersByTime(hourMs),
+      () => vi.advanceTimersByTimeAsync(hourMs),
+      () => vi.setSystemTime(Date.now() + 24 * hourMs),
+      () => vi.runAllTimers(),
+      () => expect(vi.getTimerCount()).toBe(0),
+      () => vi.useRealTimers(),
+    ];
+    for (const step of steps) {
+      const reading = client.exists("/lock");
+      await step();
+      lease.assertHeld();
+      await reading;
+      expect(server.leaks()).toMatchObject({ sessions: [id], ephemerals: [{ sessionId: id }] });
+    }
+    await lease.release();
+    expect(server.leaks().ephemerals).toEqual([]);
+  });
+
+  test("the client reconnects, retries and reports an expired session while time stands still", async () => {
+    await using scene = await open();
+    const { server, client } = scene;
+    const lease = await new Mutex(client, "/lock").acquire();
+    server.failNext({ op: "exists", path: "/lock", when: "before" });
+    expect(await client.exists("/lock")).toBeTruthy();
+    const lost = new Promise((resolve) => lease.signal.addEventListener("abort", resolve));
+    server.expireSession(client.session.id);
+    await lost;
+    await new Mutex(client, "/lock").run(() => expect(server.leaks().ephemerals).toHaveLength(1));
+  });
+
+  test("timeoutMs ends a call when the test advances past it, or else in real time", async () => {
+    await using scene = await open();
+    await new Mutex(scene.client, "/lock").acquire();
+    const other = new Mutex(scene.client, "/lock");
+    await expect(other.acquire({ timeoutMs: 20 })).rejects.toMatchObject({ code: "TIMEOUT" });
+    const acquiring = other.acquire({ timeoutMs: hourMs }).catch((error: unknown) => error);
+    await vi.advanceTimersByTimeAsync(hourMs);
+    expect(await acquiring).toMatchObject({ code: "TIMEOUT" });
+  });
+});
+
+test("connect() succeeds if fake time advances by an hour meanwhile", async () => {
+  await using server = await EmbeddedServer.start();
+  vi.useFakeTimers();
+  const connecting = connect(server.connectString);
+  vi.advanceTimersByTime(hourMs);
+  await using client = await connecting;
+  expect(server.leaks().sessions).toEqual([client.session.id]);
+});
+
+test("fake timers drive a client and a server without sockets, after all others have closed", async () => {
+  {
+    await using listening = await EmbeddedServer.start();
+    await using _client = await connect(listening.connectString);
+    listening.freeze();
+    await expect(connect(listening.connectString, { connectTimeoutMs: 20 })).rejects.toThrow("no session");
+    listening.thaw();
+  }
+  vi.useFakeTimers();
+  await using server = await EmbeddedServer.start({ listen: false });
+  await using client = await connect("embedded:1", { driver: wireDriver({ transport: server.transport }) });
+  const lease = await new Mutex(client, "/lock").acquire();
+  await vi.advanceTimersByTimeAsync(60_000);
+  lease.assertHeld();
+  server.freeze();
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(lease.signal.aborted).toBe(true);
+  server.thaw();
+  expect(server.leaks().ephemerals).toEqual([]);
+  vi.useRealTimers();
+});

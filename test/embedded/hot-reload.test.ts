@@ -1,0 +1,33 @@
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import type { Client } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import { EmbeddedServer } from "@quorate/testing";
+import { expect, onTestFinished, test } from "vitest";
+
+test("the manual's module for hot reload leaves one session and frees the old locks when it is evaluated again", async () => {
+  await using server = await EmbeddedServer.start();
+  const [, sample = ""] = /## Hot reload\n.*?```ts\n(.*?)```/s.exec(await readFile("docs/testing.md", "utf8")) ?? [];
+  await mkdir("test-results", { recursive: true });
+  const directory = await mkdtemp(resolve("test-results", "hot-reload-"));
+  onTestFinished(async () => {
+    Reflect.deleteProperty(globalThis, "zookeeper");
+    await rm(directory, { recursive: true });
+  });
+  const evaluate = async (version: number): Promise<Client> => {
+    const file = join(directory, `zookeeper-${version}.ts`);
+    await writeFile(file, sample.replace("zk1:2181", server.connectString));
+    return ((await import(file)) as { client: Client }).client;
+  };
+
+  await using first = await evaluate(1);
+  const old = await new Mutex(first, "/lock").acquire();
+  await using second = await evaluate(2);
+  await new Mutex(second, "/lock").acquire();
+
+  expect(old.signal.aborted).toBe(true);
+  expect(server.leaks()).toMatchObject({
+    sessions: [second.session.id],
+    ephemerals: [{ sessionId: second.session.id }],
+  });
+});

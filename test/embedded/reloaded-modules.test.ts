@@ -1,0 +1,78 @@
+import { type Client, connect, NoNodeError } from "@quorate/core";
+import { Mutex } from "@quorate/lock";
+import { EmbeddedServer } from "@quorate/testing";
+import { simulate } from "@quorate/testing/simulation";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+
+/** Loads a second copy of the packages. */
+async function reload() {
+  vi.resetModules();
+  return {
+    ...(await import("@quorate/core")),
+    ...(await import("@quorate/lock")),
+    ...(await import("@quorate/leader")),
+    ...(await import("@quorate/liveness")),
+    ...(await import("@quorate/sync")),
+    ...(await import("@quorate/testing/simulation")),
+  };
+}
+
+let server: EmbeddedServer;
+let client: Client;
+let copy: Awaited<ReturnType<typeof reload>>;
+
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  copy = await reload();
+});
+
+afterAll(async () => {
+  await client.close();
+  await server.close();
+  vi.resetModules();
+});
+
+test("instanceof matches the errors of another copy by their class", async () => {
+  expect(copy.NoNodeError).not.toBe(NoNodeError);
+  const error = await client.get("/missing").catch((caught: unknown) => caught);
+  const types = [copy.NoNodeError, copy.ServerError, copy.QuorateError, copy.NodeExistsError];
+  expect(types.map((type) => error instanceof type)).toEqual([true, true, true, false]);
+});
+
+test("a reloaded Mutex waits for the old one on the same client, and reports the loss of its lease", async () => {
+  const old = await new Mutex(client, "/lock").acquire();
+  const mutex = new copy.Mutex(client, "/lock");
+  expect(await mutex.tryAcquire()).toBeFalsy();
+  const acquiring = mutex.acquire();
+  await old.release();
+  const lease = await acquiring;
+  expect(server.leaks().ephemerals).toHaveLength(1);
+  server.expireSession(client.session.id);
+  await expect.poll(() => lease.signal.aborted).toBe(true);
+  await client.whenConnected();
+});
+
+test("reloaded recipes work with the old client, also under fake timers", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  {
+    await using _node = await copy.EphemeralNode.keep(client, "/alive/a", "up");
+    await using lease = await new copy.Mutex(client, "/lock").acquire();
+    vi.advanceTimersByTime(3_600_000);
+    lease.assertHeld();
+    await new copy.SharedValue<number>(client, "/value").set(1);
+    await new copy.SharedValue<number>(client, "/value").update((value) => value + 1);
+    expect((await client.get("/value")).data).toEqual(expect.objectContaining({ 0: "2".charCodeAt(0) }));
+    expect(server.leaks().ephemerals).toHaveLength(2);
+  }
+  expect(server.leaks().ephemerals).toEqual([]);
+});
+
+test("a reloaded simulate() serves the old connect(), and excludes the old simulate()", async () => {
+  const running = copy.simulate({ seed: 1 }, async (world) => {
+    await new Mutex(await connect(world.ensemble().connectString), "/lock").run(() => world.run("1m"));
+  });
+  await expect(simulate({ seed: 1 }, () => {})).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  await running;
+});

@@ -1,0 +1,99 @@
+import { afterEach, beforeEach, describe, expect, jest, test } from "@jest/globals";
+
+const hourMs = 3_600_000;
+
+/** Loads the packages again, so that a test decides whether the fakes come first. */
+async function load() {
+  jest.resetModules();
+  const { connect, wireDriver } = await import("@quorate/core");
+  const { Mutex } = await import("@quorate/lock");
+  const { EmbeddedServer } = await import("@quorate/testing");
+  return { connect, wireDriver, Mutex, EmbeddedServer };
+}
+
+afterEach(() => void jest.useRealTimers());
+
+// "import" comes first: only the first copy of the packages in a test file looks for the real timers.
+describe.each(["import", "connect()", "acquire()"])("with fake timers installed before %s", (moment) => {
+  let quorate: Awaited<ReturnType<typeof load>>;
+  let server: import("@quorate/testing").EmbeddedServer;
+  let client: import("@quorate/core").Client;
+
+  beforeEach(async () => {
+    if (moment === "import") jest.useFakeTimers();
+    quorate = await load();
+    if (moment === "connect()") jest.useFakeTimers();
+    server = await quorate.EmbeddedServer.start();
+    client = await quorate.connect(server.connectString);
+    if (moment === "acquire()") jest.useFakeTimers();
+  });
+
+  afterEach(async () => {
+    await client.close();
+    await server.close();
+  });
+
+  test("the client keeps its session and its lease while time advances by hours, and after the timers are restored", async () => {
+    const { id } = client.session;
+    const lease = await new quorate.Mutex(client, "/lock").acquire();
+    const steps = [
+      () => jest.advanceTimersByTime(hourMs),
+      () => jest.advanceTimersByTimeAsync(hourMs),
+      () => jest.runAllTimers(),
+      () => jest.useRealTimers(),
+    ];
+    for (const step of steps) {
+      const reading = client.exists("/lock");
+      await step();
+      lease.assertHeld();
+      await reading;
+      expect(server.leaks()).toMatchObject({ sessions: [id], ephemerals: [{ sessionId: id }] });
+    }
+    await lease.release();
+    expect(server.leaks().ephemerals).toHaveLength(0);
+  });
+
+  test("the client reconnects and retries while time stands still", async () => {
+    await client.create("/a");
+    server.failNext({ op: "exists", path: "/a", when: "before" });
+    expect(await client.exists("/a")).toBeTruthy();
+  });
+
+  test("timeoutMs ends a call when the test advances past it", async () => {
+    await new quorate.Mutex(client, "/lock").acquire();
+    const acquiring = new quorate.Mutex(client, "/lock")
+      .acquire({ timeoutMs: hourMs })
+      .catch((error: unknown) => error);
+    await jest.advanceTimersByTimeAsync(hourMs);
+    expect(await acquiring).toMatchObject({ code: "TIMEOUT" });
+  });
+
+  test("a recipe from after jest.resetModules() works with the old client", async () => {
+    const { Mutex } = await load();
+    expect(Mutex).not.toBe(quorate.Mutex);
+    await new Mutex(client, "/new/lock").run((lease) => {
+      jest.advanceTimersByTime(hourMs);
+      lease.assertHeld();
+      expect(server.leaks().ephemerals).toHaveLength(1);
+    });
+    expect(server.leaks().ephemerals).toHaveLength(0);
+  });
+});
+
+test("fake timers drive a client and a server without sockets", async () => {
+  const { connect, wireDriver, Mutex, EmbeddedServer } = await load();
+  jest.useFakeTimers();
+  const server = await EmbeddedServer.start({ listen: false });
+  const client = await connect("embedded:1", { driver: wireDriver({ transport: server.transport }) });
+  const lease = await new Mutex(client, "/lock").acquire();
+  await jest.advanceTimersByTimeAsync(60_000);
+  lease.assertHeld();
+  server.freeze();
+  await jest.advanceTimersByTimeAsync(60_000);
+  expect(lease.signal.aborted).toBe(true);
+  server.thaw();
+  expect(server.leaks().ephemerals).toHaveLength(0);
+  jest.useRealTimers();
+  await client.close();
+  await server.close();
+});
