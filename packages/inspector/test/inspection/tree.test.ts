@@ -1,4 +1,5 @@
-import { gzipSync } from "node:zlib";
+import { promisify } from "node:util";
+import { gzip, gzipSync } from "node:zlib";
 import { type Client, connect, creatorAcl, digestAcl } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -63,7 +64,8 @@ test("data is shown as what it is", async () => {
 });
 
 test("a few bytes that unpack to very many are cut", async () => {
-  const bomb = gzipSync(Buffer.alloc(200 * 1024 * 1024, "a"));
+  // Not gzipSync: on a busy machine it blocks the event loop until the session expires.
+  const bomb = await promisify(gzip)(Buffer.alloc(200 * 1024 * 1024, "a"));
   expect(bomb.length).toBeLessThan(1024 * 1024);
   const view = await viewOf(bomb);
   expect(view).toMatchObject({ type: "text", gzip: true, truncated: true });
