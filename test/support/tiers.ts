@@ -33,6 +33,8 @@ const assignments: Readonly<Record<string, Assignment>> = {
     deferred: [
       // Slow.
       "test/embedded/{every-request,lock-long-queues}.test.ts",
+      // Needs undici and the inspector.
+      "test/embedded/cancellation/cancellation.test.ts",
       // Need the native driver.
       "test/embedded/{ephemeral-limit,lease-options,no-resumption}.test.ts",
     ],

@@ -1,0 +1,109 @@
+import { readFileSync } from "node:fs";
+import { type Client, connect, QuorateError } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import { type Call, calls, loop, loopEnded } from "./calls.ts";
+
+const triggers = ["abort", "close", "close without a server"] as const;
+type Trigger = (typeof triggers)[number];
+
+/** The rows of the manual's table, one for each call that a row names. */
+const documented = readFileSync("docs/cancellation.md", "utf8")
+  .split("\n")
+  .filter((line) => line.startsWith("| `"))
+  .flatMap((line) => {
+    const [, names = "", condition = "", abort = "", close = ""] = line
+      .split("|")
+      .map((cell) => cell.replaceAll("`", "").trim());
+    return names.split(", ").map((name) => ({ name: condition === "" ? name : `${name}, ${condition}`, abort, close }));
+  });
+
+test("connect() rejects with CONNECT when its signal aborts", async () => {
+  await using server = await EmbeddedServer.start();
+  server.freeze();
+  const stop = new AbortController();
+  const connecting = connect(server.connectString, { signal: stop.signal });
+  await eventually(() => server.stats.connections > 0);
+  stop.abort();
+  await expect(connecting).rejects.toMatchObject({ code: "CONNECT" });
+});
+
+test("the table in docs/cancellation.md names exactly the calls that are tested", () => {
+  expect(documented.map(({ name }) => name).sort()).toEqual(Object.keys(calls).sort());
+});
+
+describe.for(documented)("$name", ({ name, abort, close }) => {
+  test.for(triggers)("ends as documented on %s", async (trigger) => {
+    for (const call of [calls[name] ?? []].flat()) {
+      expect(await endingOf(call, trigger, name.includes(", in the "))).toBe(trigger === "abort" ? abort : close);
+    }
+  });
+});
+
+/** Starts the call, aborts it or closes its client, and describes the result in the words of the table. */
+async function endingOf(call: Call, trigger: Trigger, isWorking: boolean): Promise<string> {
+  const server = await EmbeddedServer.start();
+  const client = await connect(server.connectString);
+  const other = await connect(server.connectString);
+  // Without a server, close() waits for its whole timeout.
+  const close = (closing: Client): Promise<void> =>
+    closing.close(closing.state === "connected" ? {} : { timeoutMs: 1 });
+  onTestFinished(async () => {
+    await Promise.all([close(client), close(other)]);
+    await server.close();
+  });
+  const disconnect = async (): Promise<void> => {
+    await server.close();
+    await eventually(() => client.state !== "connected" && other.state !== "connected", { intervalMs: 2 });
+  };
+  const stop = new AbortController();
+  let lease: { readonly signal: AbortSignal } | undefined;
+  let finishWork = (): void => {};
+  const start = await call({
+    client,
+    other,
+    options: { signal: stop.signal },
+    work: (held) =>
+      new Promise((resolve) => {
+        lease = held;
+        finishWork = resolve;
+      }),
+    disconnect,
+  });
+
+  const started = start();
+  let ending: string | undefined;
+  void (Symbol.asyncIterator in started ? loop(started, async () => {}) : started).then(
+    (result) => (ending = result === loopEnded ? "ends the iteration" : "resolves"),
+    (error: unknown) => (ending = `rejects with ${describeError(error, stop.signal)}`),
+  );
+  if (isWorking) await eventually(() => lease);
+  await untilIdle(server, other);
+  expect({ ending, isWorking: lease !== undefined }).toEqual({ ending: undefined, isWorking });
+
+  if (trigger === "close without a server") await disconnect();
+  if (trigger === "abort") stop.abort();
+  else await close(client);
+  await untilIdle(server, other);
+  // No call ends before its callback.
+  if (isWorking) expect(ending).toBeUndefined();
+  const prefix = lease === undefined ? "" : `${lease.signal.aborted ? "aborts" : "keeps"} the lease, then `;
+  finishWork();
+  return prefix + (await eventually(() => ending, { intervalMs: 2 }));
+}
+
+function describeError(error: unknown, signal: AbortSignal): string {
+  if (error === signal.reason) return "signal.reason";
+  return QuorateError.isQuorateError(error) ? error.code : String(error);
+}
+
+/** Resolves when the server's state has not changed during ten round trips. */
+async function untilIdle(server: EmbeddedServer, client: Client): Promise<void> {
+  for (let unchanged = 0; unchanged < 10; ) {
+    const before = server.stats;
+    await (client.state === "connected" ? client.exists("/") : new Promise(setImmediate));
+    const { lastZxid, watches } = server.stats;
+    unchanged = lastZxid === before.lastZxid && watches === before.watches ? unchanged + 1 : 0;
+  }
+}
