@@ -20,5 +20,5 @@ try {
   const { main } = await import(pathToFileURL(resolve(module)).href);
   await main?.(process.env["QUORATE_CONNECT"]);
 } finally {
-  await server?.stop();
+  await server?.close();
 }

@@ -1,15 +1,43 @@
+import { Mutex } from "@quorate/lock";
+import { Queue } from "@quorate/sync";
 import { eventually } from "../../support/eventually.ts";
+import {
+  type Expiry,
+  inspects,
+  isDrained,
+  joins,
+  keeps,
+  leads,
+  registers,
+  reports,
+  runsShards,
+  sets,
+} from "./expiries.ts";
 import type { Stage } from "./stage.ts";
 
 /** What is to be known of a line of a `sh` block, where it does not just end by itself with status 0. */
 export interface Line {
   readonly before?: (stage: Stage) => Promise<unknown>;
   readonly shows?: RegExp;
-  /** It goes on until Ctrl-C: that comes when it has shown what it shows, and it ends with status 130. */
-  readonly isEndless?: true;
+  /** It runs until Ctrl-C and ends with status 130. Before that it shows what it shows, and survives this expiry of its session. */
+  readonly endless?: Expiry;
   /** In the repository's root instead of a directory of its own. */
   readonly inRepository?: true;
 }
+
+const showsPage = inspects((stdout) => new URL(/^http:\S+/.exec(stdout)?.[0] ?? ""));
+
+/** send.sh blocks on the first delivery of this item, so the session expires while the worker holds it. */
+const holdsMail: Expiry = {
+  ready: async ({ client }, running) => {
+    await new Queue(client, "/queues/mail").put("slow");
+    await running.says("blocked");
+  },
+  continues: async (stage, running) => {
+    await running.says('sent "slow"');
+    await isDrained("/queues/mail")(stage, running);
+  },
+};
 
 /** By the line without its comment. Any other is run as it stands, and has to end with status 0. */
 export const lines: Readonly<Record<string, Line>> = {
@@ -25,9 +53,9 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate lock /locks/report -- sh -c 'echo \"my token is $QUORATE_FENCING_TOKEN\"'": { shows: /^my token is \d+\n$/ },
   "quorate shell": { shows: /^$/ },
   "quorate shell < setup.txt": { shows: /^\/app\n/ },
-  "quorate ui": { shows: /^http:/, isEndless: true },
-  "quorate ui --path /apps/orders": { shows: /^http:/, isEndless: true },
-  "quorate ui --allow-changes": { shows: /^http:/, isEndless: true },
+  "quorate ui": { shows: /^http:/, endless: showsPage },
+  "quorate ui --path /apps/orders": { shows: /^http:/, endless: showsPage },
+  "quorate ui --allow-changes": { shows: /^http:/, endless: showsPage },
   "quorate status": { shows: /quorum: yes/ },
   "quorate lock /locks/backup -- ./backup.sh": { shows: /^backed up\n$/ },
   "quorate lock /locks/backup --timeout 30s -- ./backup.sh": { shows: /^backed up\n$/ },
@@ -35,24 +63,39 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate lock /limits/backup -n 3 -- ./backup.sh": { shows: /^backed up\n$/ },
   "quorate locks /locks/backup": { shows: /^nobody holds a lock at or below \/locks\/backup, nobody waits\n$/ },
   "quorate locks /locks": { shows: /^nobody holds a lock at or below \/locks, nobody waits\n$/ },
-  "quorate locks /locks --watch": { shows: /watching the locks at and below \/locks/, isEndless: true },
-  "quorate lead /leaders/scheduler -- node scheduler.js": { shows: /^scheduled\n$/ },
-  "quorate leader /leaders/scheduler --watch": { shows: /nobody leads/, isEndless: true },
-  "quorate shards /shards/orders --watch": { shows: /watching the shards of \/shards\/orders/, isEndless: true },
+  "quorate locks /locks --watch": {
+    shows: /watching the locks at and below \/locks/,
+    endless: reports(({ client }) => new Mutex(client, "/locks/new", { id: "newcomer" }).acquire(), "newcomer"),
+  },
+  "quorate lead /leaders/scheduler --again -- node scheduler.js": {
+    shows: /^scheduled\n/,
+    endless: keeps("/leaders/scheduler/", {
+      ready: (_, running) => running.says("scheduled"),
+      continues: (_, running) => running.says("scheduled\nscheduled\n"),
+    }),
+  },
+  "quorate leader /leaders/scheduler --watch": {
+    shows: /nobody leads/,
+    endless: reports(leads("/leaders/scheduler"), "newcomer"),
+  },
+  "quorate shards /shards/orders --watch": {
+    shows: /watching the shards of \/shards\/orders/,
+    endless: reports(runsShards, "newcomer"),
+  },
   "quorate alive /groups/workers --watch": {
     before: ({ client }) => client.create("/groups/workers/w1", null, { mode: "ephemeral", parents: true }),
     shows: /alive\s+w1/,
-    isEndless: true,
+    endless: reports(joins("/groups/workers/newcomer"), "newcomer"),
   },
   "quorate queue put /queues/mail --lines < mails.jsonl": { shows: /^2 items put/ },
   "quorate queue list /queues/mail": { shows: /^3 to be had/ },
   "quorate queue work /queues/mail -- ./send.sh": {
     shows: /sent .*ada.*\nsent .*grace.*\nsent .*mary/,
-    isEndless: true,
+    endless: holdsMail,
   },
   'quorate schedule /schedules/backup --cron "0 3 * * *" --time-zone Europe/Berlin -- ./backup.sh': {
     shows: /\/schedules\/backup is due next at /,
-    isEndless: true,
+    endless: keeps("/schedules/backup/"),
   },
   "quorate schedule /schedules/backup": {
     before: async ({ client }) => {
@@ -69,10 +112,13 @@ export const lines: Readonly<Record<string, Line>> = {
   },
   "quorate counter add /counters/builds": { shows: /^1\n$/ },
   "quorate counter set /counters/builds 0 --if 1": { shows: /^0\n$/ },
-  "quorate register orders --port 8080 -- node server.js": { shows: /^served\n$/ },
-  "quorate services orders --watch": { shows: /watching orders/, isEndless: true },
+  "quorate register orders --port 8080 -- node server.js": { shows: /^served\n/, endless: keeps("/services/orders/") },
+  "quorate services orders --watch": { shows: /watching orders/, endless: reports(registers, "newcomer") },
   "quorate config edit /config/app": { shows: /^unchanged\n$/ },
-  "quorate config watch /config/app": { shows: /version \d+/, isEndless: true },
+  "quorate config watch /config/app": {
+    shows: /version \d+/,
+    endless: reports(sets("/config/app", '{"limit": 77}'), "77"),
+  },
   "quorate config history /config/app": { shows: /\{"limit": 10\}/ },
   "quorate config rollback /config/app 3": {
     before: async ({ client }) => {

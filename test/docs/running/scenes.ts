@@ -166,7 +166,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/production.md#tls": { tls: true },
   "docs/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
-  "docs/queues.md#put-and-consume": { shows: /^migrating 18\nmigrating 19\nmigrating 17\n$/ },
+  "docs/queues.md#put-and-consume": { shows: /^migrating 18\nmigrating 19\nmigrating 17\n/, isEndless: true },
   "docs/queues.md#an-item-in-hand": {
     before: async ({ client }) => {
       await client.create("/invoices");
@@ -212,7 +212,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^serving /,
   },
-  "packages/inspector/README.md#quorateinspector": { shows: /^serving\n/, isEndless: true },
+  "packages/inspector/README.md#quorateinspector": { shows: /^serving /, isEndless: true },
   "docs/service.md#a-whole-service": {
     before: async ({ client }) => {
       await client.create("/config/orders", '{"drainMs":3000}', { parents: true });

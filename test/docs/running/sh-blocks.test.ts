@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { isHere } from "../../../scripts/environment/packages.mjs";
 import { RunningProcess } from "../../support/running-process.ts";
 import { codeBlocks, documents } from "../documents.ts";
+import { surviveExpiry } from "./expiries.ts";
 import { lines, notRun } from "./lines.ts";
 import { Stage } from "./stage.ts";
 
@@ -57,23 +58,25 @@ describe.concurrent("can be typed as it stands:", () => {
       if (command.startsWith("export QUORATE_CONNECT=")) continue;
       const shell = shellOf(command);
       if (!isHere(shell)) continue;
-      const { before, shows = /^/, isEndless, inRepository } = lines[command] ?? {};
+      const { before, shows = /^/, endless, inRepository } = lines[command] ?? {};
+      const isEndless = endless !== undefined;
       await before?.(stage);
       const cwd = inRepository === true ? resolve(".") : stage.directory;
       // The shell makes way, so that the signal reaches the command.
-      const script = isEndless === true ? `exec ${command}` : command;
+      const script = isEndless ? `exec ${command}` : command;
       await using running = new RunningProcess(shell, ["-c", stage.adapted(script)], { cwd, env });
-      if (isEndless === true) {
+      if (isEndless) {
         await running.says(shows);
+        await surviveExpiry(endless, stage, running);
         running.kill("SIGINT");
       }
       const { status, stdout, stderr } = await running.result;
       expectHere({ command, status, stderr }).toEqual({
         command,
-        status: isEndless === true ? 130 : 0,
+        status: isEndless ? 130 : 0,
         stderr: expect.not.stringMatching(/error|^quorate: /im),
       });
-      expectHere(stdout + (isEndless === true ? stderr : "")).toMatch(shows);
+      expectHere(stdout + (isEndless ? stderr : "")).toMatch(shows);
     }
   });
 });
@@ -90,7 +93,9 @@ async function writePrograms(directory: string): Promise<string> {
     "bin/xdg-open": "true",
     "bin/open": "true",
     "backup.sh": "echo backed up",
-    "send.sh": 'echo "sent $(cat)"',
+    "send.sh": `mail=$(cat)
+if [ "$mail" = '"slow"' ] && mkdir seen 2>/dev/null; then echo blocked; exec sleep 300; fi
+echo "sent $mail"`,
   };
   for (const [name, text] of Object.entries(executables)) {
     await writeFile(join(directory, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
@@ -99,7 +104,7 @@ async function writePrograms(directory: string): Promise<string> {
     ["scheduler.js", "scheduled"],
     ["server.js", "served"],
   ] as const) {
-    await writeFile(join(directory, name), `console.log("${text}");\n`);
+    await writeFile(join(directory, name), `console.log("${text}");\nsetTimeout(() => {}, 300_000);\n`);
   }
   await writeFile(join(directory, "setup.txt"), "# what the service needs\ncreate /app '{}'\n");
   await writeFile(join(directory, "mails.jsonl"), '{"to":"grace"}\n{"to":"mary"}\n');

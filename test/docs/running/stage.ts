@@ -4,8 +4,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
+import { EmbeddedServer, type Leaks } from "@quorate/testing";
 import { type Certificates, makeCertificates } from "../../support/certificates.ts";
+import { eventually } from "../../support/eventually.ts";
 
 const answerMs = 5;
 
@@ -18,6 +19,8 @@ export class Stage implements AsyncDisposable {
   readonly certificates: Certificates | undefined;
   /** Requests that the service named in the block has had. */
   requests = 0;
+  /** While true, that service sends no response to new requests: their callers stay in the middle of their work. */
+  isStalled = false;
   readonly #web: Server;
 
   private constructor(
@@ -34,6 +37,7 @@ export class Stage implements AsyncDisposable {
     this.#web = web;
     web.on("request", (_request, response) => {
       this.requests += 1;
+      if (this.isStalled) return;
       setTimeout(() => response.setHeader("content-type", "application/json").end('{"from":"the stand-in"}'), answerMs);
     });
   }
@@ -60,6 +64,30 @@ export class Stage implements AsyncDisposable {
     return (this.#web.address() as AddressInfo).port;
   }
 
+  /** Expires every session except the stage's own, and waits for as many new ones. */
+  async expireSessions(): Promise<void> {
+    const others = (): bigint[] => this.server.leaks().sessions.filter((id) => id !== this.client.session.id);
+    const expired = others();
+    if (expired.length === 0) throw new Error("the sample has no session to expire");
+    for (const id of expired) this.server.expireSession(id);
+    await eventually(() => others().length >= expired.length);
+  }
+
+  /** Waits until other sessions than the stage's own have `count` ephemeral znodes below `path`. */
+  async hasEphemerals(path: string, count = 1): Promise<void> {
+    await eventually(() => this.#below(path, this.server.leaks().ephemerals) >= count);
+  }
+
+  /** Waits until another session than the stage's own has a watch. */
+  async isWatched(): Promise<void> {
+    await eventually(() => this.#below("/", this.server.leaks().watches) > 0);
+  }
+
+  #below(directory: string, entries: Leaks["ephemerals"]): number {
+    return entries.filter(({ path, sessionId }) => path.startsWith(directory) && sessionId !== this.client.session.id)
+      .length;
+  }
+
   /** The code with the addresses and directories of this stage in place of those it names; what has two ports is a member, not an address. */
   adapted(code: string): string {
     return code
@@ -70,7 +98,7 @@ export class Stage implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.client.close();
-    await this.server.stop();
+    await this.server.close();
     this.#web.closeAllConnections();
     this.#web.close();
     await rm(this.directory, { recursive: true, force: true });

@@ -1,13 +1,11 @@
-import { readFile, writeFile } from "node:fs/promises";
-import { dirname } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { isNativeExpected } from "../../support/by-driver/expected.ts";
 import { eventually } from "../../support/eventually.ts";
-import { RunningProcess } from "../../support/running-process.ts";
 import { CompiledBlocks } from "../compile.ts";
 import { type CodeBlock, codeBlocks, documents } from "../documents.ts";
-import { type Scene, scenes } from "./scenes.ts";
+import { scenes } from "./scenes.ts";
 import { Stage } from "./stage.ts";
+import { startBlock } from "./start-block.ts";
 
 const blocks = documents().flatMap((document) => codeBlocks(document));
 const compiled = new CompiledBlocks(blocks);
@@ -27,7 +25,7 @@ describe.concurrent("runs as it stands:", () => {
     const scene = scenes[block.name] ?? {};
     await using stage = await Stage.open({ tls: scene.tls === true });
     await scene.before?.(stage);
-    await using running = await begin(block, scene, stage);
+    await using running = await startBlock(compiled.fileOf(block), scene, stage);
     const { shows = /^/ } = scene;
     await scene.meanwhile?.(stage, running);
     if (scene.isEndless === true) {
@@ -39,14 +37,3 @@ describe.concurrent("runs as it stands:", () => {
     await eventually(() => stage.server.stats.sessions === 1);
   });
 });
-
-async function begin(block: CodeBlock, { by, env, extension = ".js" }: Scene, stage: Stage): Promise<RunningProcess> {
-  const compiledFile = compiled.fileOf(block);
-  const file = compiledFile.replace(/\.js$/, extension);
-  await writeFile(file, stage.adapted(await readFile(compiledFile, "utf8")));
-  const [program = process.execPath, ...args] = by ?? [];
-  return new RunningProcess(program, [...args, extension === ".js" ? file : dirname(file)], {
-    cwd: stage.directory,
-    env: { QUORATE_CONNECT: stage.server.connectString, ...env?.(stage) },
-  });
-}

@@ -1,0 +1,140 @@
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { connect } from "@quorate/core";
+import { ServiceRegistry } from "@quorate/registry";
+import { Schedule } from "@quorate/schedule";
+import { expect, onTestFinished, test } from "vitest";
+import { openLimits } from "../../../examples/hot-config/src/limits.ts";
+import { openDatabase } from "../../../examples/nightly-job/src/database.ts";
+import { makeReport } from "../../../examples/nightly-job/src/nightly-report.ts";
+import { schedule } from "../../../examples/scheduler/src/scheduler.ts";
+import { partitionsOf, work } from "../../../examples/worker-pool/src/worker.ts";
+import { eventually } from "../../support/eventually.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { keeps, surviveExpiry } from "./expiries.ts";
+import { Stage } from "./stage.ts";
+
+/** Examples that do one bounded piece of work and exit. */
+const shortLived = ["box-office", "exclusive-job", "jvm-lock", "service-tests"];
+
+/** Long-running examples whose session another test file expires. */
+const testedElsewhere: Readonly<Record<string, string>> = {
+  // Its services are the processes of http-services.
+  compose: "test/docs/running/examples-expiry.test.ts",
+};
+
+/** Work that is still in flight when its lease is lost. */
+async function untilAborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, "abort");
+  signal.throwIfAborted();
+}
+
+const longRunning: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
+  async "hot-config"(stage) {
+    await using client = await connect(stage.server.connectString);
+    await using limits = await openLimits(client);
+    await stage.expireSessions();
+    await using panel = await openLimits(stage.client);
+    await panel.set({ requestsPerSecond: 250 });
+    await eventually(() => limits.value.requestsPerSecond === 250);
+  },
+
+  async "http-services"(stage) {
+    const serve = (name: string): RunningProcess =>
+      new RunningProcess(process.execPath, ["examples/http-services/dist/serve.js", name], {
+        env: { QUORATE_CONNECT: stage.server.connectString },
+      });
+    await using registry = new ServiceRegistry(stage.client);
+    const frontends = await registry.discover("frontend");
+    const greets = (): Promise<boolean> =>
+      eventually(async () => {
+        const response = await fetch(frontends.resolve(undefined, { path: "hello/Ada" }));
+        return (await response.text()).includes("Hello Ada");
+      });
+    await using greetings = serve("greetings");
+    await using frontend = serve("frontend");
+    await surviveExpiry(
+      keeps("/services/frontend/", keeps("/services/greetings/", { ready: greets, continues: greets })),
+      stage,
+      frontend,
+    );
+    for (const service of [frontend, greetings]) {
+      service.kill("SIGTERM");
+      expect((await service.result).status).toBe(0);
+    }
+  },
+
+  async "nightly-job"(stage) {
+    const database = await openDatabase(undefined);
+    onTestFinished(() => database.close());
+    await using client = await connect(stage.server.connectString);
+    const stop = new AbortController();
+    let runs = 0;
+    const computeTotal = async (signal: AbortSignal): Promise<number> => {
+      if (++runs === 1) await untilAborted(signal);
+      return 4_711;
+    };
+    const nightly = new Schedule(client, "/schedules/nightly-report", { every: "100ms" });
+    const running = nightly.run((fire) => makeReport(fire, database, computeTotal), { signal: stop.signal });
+    await eventually(() => runs === 1);
+    await stage.expireSessions();
+    await Promise.race([
+      running,
+      eventually(async () => (await nightly.history()).some(({ outcome }) => outcome === "done")),
+    ]);
+    stop.abort();
+    await running;
+    expect(await database.query("select total from reports")).toEqual([{ total: 4_711 }]);
+  },
+
+  async scheduler(stage) {
+    await using client = await connect(stage.server.connectString);
+    const stop = new AbortController();
+    const tokens: bigint[] = [];
+    const task = (token: bigint, signal: AbortSignal): Promise<void> => {
+      tokens.push(token);
+      return untilAborted(signal);
+    };
+    const running = schedule(client, { id: "a", everyMs: 10, signal: stop.signal, task });
+    await eventually(() => tokens.length === 1);
+    await stage.expireSessions();
+    await Promise.race([running, eventually(() => tokens.length === 2)]);
+    const [name] = await stage.client.children("/leaders/scheduler");
+    expect(await stage.client.exists(`/leaders/scheduler/${name}`)).toMatchObject({ czxid: tokens[1] });
+    stop.abort();
+    await running;
+  },
+
+  async "worker-pool"(stage) {
+    await using client = await connect(stage.server.connectString);
+    const stop = new AbortController();
+    const started: number[] = [];
+    const step = (partition: number, signal: AbortSignal): Promise<void> => {
+      started.push(partition);
+      return untilAborted(signal);
+    };
+    const running = work(client, { id: "a", partitions: 4, signal: stop.signal, step });
+    await eventually(() => started.length === 4);
+    await stage.expireSessions();
+    await Promise.race([running, eventually(() => started.length === 8)]);
+    expect(started.slice(4).sort((a, b) => a - b)).toEqual([0, 1, 2, 3]);
+    expect(await partitionsOf(stage.client, 4).owners()).toHaveLength(4);
+    stop.abort();
+    await running;
+  },
+};
+
+test("every example is short-lived or has a test that expires its session", () => {
+  const files = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", "examples/*/*"], {
+    encoding: "utf8",
+  });
+  const examples = new Set(files.match(/(?<=^examples\/)[^/]+/gm));
+  expect(new Set([...shortLived, ...Object.keys(testedElsewhere), ...Object.keys(longRunning)])).toEqual(examples);
+  expect(Object.values(testedElsewhere).filter((file) => !existsSync(file))).toEqual([]);
+});
+
+test.for(Object.entries(longRunning))("examples/%s continues its work after its session expires", async ([, run]) => {
+  await using stage = await Stage.open();
+  await run(stage);
+});

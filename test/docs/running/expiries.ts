@@ -1,0 +1,250 @@
+import { LeaderLatch } from "@quorate/leader";
+import { Mutex } from "@quorate/lock";
+import { ServiceRegistry } from "@quorate/registry";
+import { readSchedule } from "@quorate/schedule";
+import { Shards } from "@quorate/shards";
+import { Queue } from "@quorate/sync";
+import { expect } from "vitest";
+import { eventually } from "../../support/eventually.ts";
+import type { RunningProcess } from "../../support/running-process.ts";
+import type { Stage } from "./stage.ts";
+
+type Step = (stage: Stage, running: RunningProcess) => Promise<unknown>;
+
+/** How to expire the session of a long-running sample, and how to see that its work continues. */
+export interface Expiry {
+  /** Replaces a text in the sample, so that its work starts during the test. */
+  readonly replace?: readonly [text: string, replacement: string];
+  /** Runs before the sample starts. */
+  readonly before?: (stage: Stage) => Promise<unknown>;
+  /** Resolves when the sample is at work and holds its item, lease or znode. The session expires then. */
+  readonly ready: Step;
+  /** Resolves when the sample has worked in its new session. */
+  readonly continues: Step;
+}
+
+/** Expires the sample's session. Rejects if the sample exits. */
+export async function surviveExpiry(
+  { ready, continues }: Expiry,
+  stage: Stage,
+  running: RunningProcess,
+): Promise<void> {
+  const survive = async (): Promise<undefined> => {
+    await ready(stage, running);
+    await stage.expireSessions();
+    await continues(stage, running);
+  };
+  expect(await Promise.race([survive(), running.result]), "the sample exited").toBeUndefined();
+}
+
+/** A sample that watches: it prints `shows` after `change`. */
+export const reports = (change: (stage: Stage) => Promise<unknown>, shows: string | RegExp): Expiry => ({
+  ready: (stage) => stage.isWatched(),
+  continues: async (stage, running) => {
+    await stage.isWatched();
+    await change(stage);
+    await running.says(shows);
+  },
+});
+
+export const sets =
+  (path: string, data: string) =>
+  ({ client }: Stage): Promise<unknown> =>
+    client.set(path, data);
+
+export const joins =
+  (path: string) =>
+  ({ client }: Stage): Promise<unknown> =>
+    client.create(path, null, { mode: "ephemeral", parents: true });
+
+export const leads =
+  (path: string) =>
+  ({ client }: Stage): Promise<unknown> =>
+    new LeaderLatch(client, path, { id: "newcomer" }).terms().next();
+
+export const registers = ({ client }: Stage): Promise<unknown> =>
+  new ServiceRegistry(client).register({ name: "orders", id: "newcomer", port: 80, payload: { zone: "eu-1" } });
+
+export async function runsShards({ client }: Stage): Promise<void> {
+  // The run rejects when the stage closes its client.
+  new Shards(client, "/shards/orders", { count: 64, id: "newcomer" }).run(() => {}).catch(() => {});
+}
+
+/** A sample that keeps an ephemeral znode below `path`, besides what `expiry` checks. */
+export const keeps = (path: string, expiry?: Expiry): Expiry => ({
+  ...expiry,
+  ready: (stage, running) => Promise.all([stage.hasEphemerals(path), expiry?.ready(stage, running)]),
+  continues: (stage, running) => Promise.all([stage.hasEphemerals(path), expiry?.continues(stage, running)]),
+});
+
+/** A sample with `count` requests in flight under its leases when the session expires. It sends more requests in the new session. */
+const requests = (count = 1): Expiry => ({
+  before: async (stage) => {
+    stage.isStalled = true;
+  },
+  ready: async (stage) => {
+    await eventually(() => stage.requests >= count);
+    stage.isStalled = false;
+  },
+  continues: (stage) => eventually(() => stage.requests >= 2 * count),
+});
+
+/** The sample is registered again, and its route responds. */
+const serves = (name: string): Expiry =>
+  keeps(`/services/${name}/`, {
+    ready: (_, running) => running.says("serving"),
+    continues: async ({ client }) => {
+      await using registry = new ServiceRegistry(client);
+      const service = await registry.discover(name);
+      const [instance] = await service.waitFor({ atLeast: 1 });
+      expect((await fetch(`http://127.0.0.1:${instance?.port}/orders/17`)).ok).toBe(true);
+    },
+  });
+
+/** The page at `address` shows a znode that was created after the expiry. */
+export const inspects = (address: (stdout: string) => URL): Expiry => {
+  const lists = async ({ client }: Stage, running: RunningProcess, name: string): Promise<void> => {
+    await client.create(`/apps/orders/${name}`, null, { parents: true });
+    await eventually(async () => {
+      const page = address(running.stdout);
+      const login = { "x-forwarded-user": "ada" };
+      // The address that `quorate ui` prints sets a cookie, as it does in a browser.
+      const [cookie = ""] = (await fetch(page, { headers: login })).headers.get("set-cookie")?.split(";") ?? [];
+      const response = await fetch(new URL("tree?path=/apps/orders", page), { headers: { ...login, cookie } });
+      expect(await response.text()).toContain(name);
+      return true;
+    });
+  };
+  const unique = (): string => crypto.randomUUID();
+  return {
+    ready: (stage, running) => lists(stage, running, unique()),
+    continues: (stage, running) => lists(stage, running, unique()),
+  };
+};
+
+const printedPort = (stdout: string): URL => new URL(`http://127.0.0.1:${/port: (\d+)/.exec(stdout)?.[1]}/zk/`);
+
+/** The owner of each of the 64 shards has a token from the new session. */
+const ownsAllShards: Step = ({ client }) =>
+  eventually(async () => (await new Shards(client, "/shards/orders", { count: 64 }).owners()).length === 64);
+
+export const isDrained =
+  (path: string): Step =>
+  ({ client }) =>
+    eventually(async () => {
+      expect(await new Queue(client, path).stats()).toEqual({ ready: 0, delayed: 0, claimed: 0, failed: 0 });
+      return true;
+    });
+
+/** The session expires while the service holds an item, its leadership and its registration, and waits for the lock. */
+function wholeService(): Expiry {
+  let releaseLedger: () => Promise<void>;
+  return keeps("/leaders/orders/", {
+    before: async ({ client }) => {
+      const lease = await new Mutex(client, "/locks/ledger").acquire();
+      releaseLedger = () => lease.release();
+      await new Queue(client, "/queues/invoices").put({ order: "16" });
+    },
+    ready: async (stage, running) => {
+      await stage.hasEphemerals("/queues/invoices/claims/");
+      await stage.hasEphemerals("/locks/ledger/");
+      await running.says("closes the books");
+    },
+    continues: async (stage, running) => {
+      await releaseLedger();
+      await serves("orders").continues(stage, running);
+      await running.says("invoice for order 17");
+      await isDrained("/queues/invoices")(stage, running);
+      await running.says(/closes the books[^]*closes the books/);
+      expect(running.stdout.match(/invoice for order 16/g)).toHaveLength(1);
+    },
+  });
+}
+
+/** By the block's name. */
+export const expiries: Readonly<Record<string, Expiry>> = {
+  "docs/client.md#following-changes": reports(joins("/orders/2"), "created /orders/2"),
+  "docs/client.md#a-copy-in-memory": {
+    ...reports(joins("/orders/2"), "added /orders/2"),
+    ready: (_, running) => running.says("false"),
+  },
+  "docs/config.md#one-znode": reports(sets("/config/orders", '{"poolSize":9}'), "poolSize: 9"),
+  "docs/config.md#a-subtree": {
+    ...reports(sets("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}'), "changed db.host"),
+    ready: (_, running) => running.says("db.eu-1"),
+  },
+  "docs/frameworks.md#nestjs": serves("orders"),
+  "docs/frameworks.md#fastify": serves("orders"),
+  "docs/getting-started.md#when-the-connection-breaks": {
+    ready: (_, running) => running.says("connected"),
+    continues: (_, running) => running.says(/^connected\n[^]*^connected\n/m),
+  },
+  "docs/inspector.md#behind-your-own-login": inspects(printedPort),
+  "docs/leader.md#run-something-as-leader": keeps("/leaders/scheduler/", requests()),
+  "docs/leader.md#run-something-as-leader 2": keeps("/leaders/scheduler/", {
+    ready: (_, running) => running.says("leading"),
+    continues: (_, running) => running.says(/not any more[^]*leading, token/),
+  }),
+  "docs/leader.md#finding-the-leader": reports(leads("/leaders/scheduler"), "newcomer"),
+  "docs/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
+  "docs/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
+  "docs/locks.md#options-of-a-mutex": keeps("/locks/invoices/", requests()),
+  "docs/queues.md#put-and-consume": {
+    ...requests(),
+    continues: async (stage, running) => {
+      await isDrained("/queues/migrations")(stage, running);
+      // Three items, and the one that was claimed at the expiry again.
+      expect(stage.requests).toBe(4);
+    },
+  },
+  "docs/registry.md#discovering": {
+    ...reports(registers, "added newcomer"),
+    ready: (_, running) => running.says(/stand-in' \}\n\[/),
+  },
+  "docs/schedule.md#run-a-job": {
+    ...requests(),
+    replace: ['"0 3 * * *"', '"* * * * * *"'],
+    before: async (stage) => {
+      stage.isStalled = true;
+      await stage.client.create("/reports");
+    },
+    continues: ({ client }) => eventually(async () => (await client.children("/reports")).length > 0),
+  },
+  "docs/schedule.md#with-node-cron": {
+    ready: (_, running) => running.says("sends mail"),
+    continues: async ({ client }) => {
+      const expiredAt = new Date();
+      await eventually(async () =>
+        (await readSchedule(client, "/schedules/mail"))?.history.some(
+          ({ at, outcome }) => at > expiredAt && outcome === "ended",
+        ),
+      );
+    },
+  },
+  "docs/service.md#a-whole-service": wholeService(),
+  "docs/shards.md#run-your-shards": {
+    ...requests(64),
+    continues: (stage, running) => Promise.all([ownsAllShards(stage, running), requests(64).continues(stage, running)]),
+  },
+  "docs/shards.md#who-has-what": reports(runsShards, "64 of 64"),
+  "docs/sync-values.md#shared-values": {
+    ...reports(sets("/shared/routing", '{"zone":"c","weight":1}'), "zone: 'c'"),
+    ready: (_, running) => running.says("} 1\n"),
+  },
+  "packages/config/README.md#quorateconfig": {
+    ...reports(sets("/config/orders", '{"poolSize":9,"endpoints":["newcomer"]}'), "newcomer"),
+    ready: (_, running) => running.says("[ 'a' ]"),
+  },
+  "packages/inspector/README.md#quorateinspector": inspects(printedPort),
+  "packages/liveness/README.md#quorateliveness": keeps("/groups/workers/", {
+    ready: (_, running) => running.says("snapshot"),
+    continues: async (stage, running) => {
+      await joins("/groups/workers/newcomer")(stage);
+      await running.says("joined");
+    },
+  }),
+  "packages/shards/README.md#quorateshards": {
+    ready: (_, running) => running.says(/(\d+ \d+n\n){64}/),
+    continues: (stage, running) => Promise.all([ownsAllShards(stage, running), running.says(/(\d+ \d+n\n){128}/)]),
+  },
+};

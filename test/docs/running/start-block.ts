@@ -1,0 +1,20 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { RunningProcess } from "../../support/running-process.ts";
+import type { Scene } from "./scenes.ts";
+import type { Stage } from "./stage.ts";
+
+/** Starts a compiled block in a process of its own, with the addresses of the stage. */
+export async function startBlock(
+  compiledFile: string,
+  { by, env, extension = ".js" }: Scene,
+  stage: Stage,
+): Promise<RunningProcess> {
+  const file = compiledFile.replace(/\.js$/, extension);
+  await writeFile(file, stage.adapted(await readFile(compiledFile, "utf8")));
+  const [program = process.execPath, ...args] = by ?? [];
+  return new RunningProcess(program, [...args, extension === ".js" ? file : dirname(file)], {
+    cwd: stage.directory,
+    env: { QUORATE_CONNECT: stage.server.connectString, ...env?.(stage) },
+  });
+}
