@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type RefusingPort, refusingPort } from "../support/refusing-port.ts";
 import { quorate } from "./support/quorate.ts";
@@ -49,7 +50,8 @@ test("every command has help with examples", async () => {
 });
 
 test("--version is the package's", async () => {
-  expect(await quorate(["--version"])).toMatchObject({ status: 0, stdout: expect.stringMatching(/^\d+\.\d+\.\d+\n$/) });
+  const { version } = JSON.parse(readFileSync("packages/quorate/package.json", "utf8"));
+  expect(await quorate(["--version"])).toMatchObject({ status: 0, stdout: `${version}\n` });
 });
 
 test.each(["bash", "zsh", "fish"])("completion in %s has a script", async (shell) => {

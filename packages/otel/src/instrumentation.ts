@@ -3,6 +3,7 @@ import type { LeasedResource } from "@quorate/core";
 import { scopeName } from "./attributes.ts";
 import { type ObservedQueue, type ObservedService, recordMetrics } from "./metrics.ts";
 import { recordSpans } from "./spans.ts";
+import { scopeVersion } from "./version.ts";
 
 export interface QuorateInstrumentationConfig {
   /** Whether it begins at once. Default true. `registerInstrumentations()` begins it in any case. */
@@ -22,8 +23,7 @@ export interface QuorateInstrumentationConfig {
  */
 export class QuorateInstrumentation {
   readonly instrumentationName: string = scopeName;
-  /** Scopes of this package have no version. */
-  readonly instrumentationVersion: string = "";
+  readonly instrumentationVersion: string = scopeVersion;
   readonly #queues = new Set<ObservedQueue>();
   readonly #services = new Set<ObservedService>();
   #config: QuorateInstrumentationConfig = {};
@@ -41,8 +41,8 @@ export class QuorateInstrumentation {
     if (this.#stop !== undefined) return;
     const { metricPath = () => undefined, requireParentSpan = false } = this.#config;
     const measured = { queues: this.#queues, services: this.#services, pathOf: metricPath };
-    const stopMetrics = recordMetrics(this.#meter ?? metrics.getMeter(scopeName), measured);
-    const stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName), { requireParentSpan });
+    const stopMetrics = recordMetrics(this.#meter ?? metrics.getMeter(scopeName, scopeVersion), measured);
+    const stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
     this.#stop = () => {
       stopMetrics();
       stopSpans();
@@ -56,12 +56,12 @@ export class QuorateInstrumentation {
   }
 
   setTracerProvider(provider: TracerProvider): void {
-    this.#tracer = provider.getTracer(scopeName);
+    this.#tracer = provider.getTracer(scopeName, scopeVersion);
     this.#restart();
   }
 
   setMeterProvider(provider: MeterProvider): void {
-    this.#meter = provider.getMeter(scopeName);
+    this.#meter = provider.getMeter(scopeName, scopeVersion);
     this.#restart();
   }
 
