@@ -1,8 +1,9 @@
-# Opens a pull request with the next version while there are changesets; once that is merged, publishes every package with provenance.
+# Publishes the packages with provenance when a version tag is pushed. CONTRIBUTING.md has the steps.
+# If a package does not exist on npm yet, the job fails before it publishes anything: trusted publishing cannot create a package.
 name: Release
 
 on:
-  push: { branches: [main] }
+  push: { tags: ["v*"] }
 
 concurrency: release
 
@@ -15,20 +16,19 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:
-      contents: write
-      pull-requests: write
+      contents: read
       # npm's trusted publishing and the provenance statement.
       id-token: write
     steps:
       - uses: actions/checkout@v5
+        with: { persist-credentials: false }
       - uses: actions/setup-node@v5
         with: { node-version: "24", registry-url: "https://registry.npmjs.org" }
+      - name: Compare the tag with the version
+        run: |
+          expected="v$(node -p 'require("./packages/core/package.json").version')"
+          [ "$GITHUB_REF_NAME" = "$expected" ] || { echo "the tag must be $expected, got $GITHUB_REF_NAME"; exit 1; }
       - run: npm ci
       - run: npm run check
-      - uses: changesets/action@v1
-        with:
-          version: npx changeset version
-          publish: npx changeset publish
-        env:
-          GITHUB_TOKEN: "${{ secrets.GITHUB_TOKEN }}"
-          NPM_CONFIG_PROVENANCE: "true"
+      - run: npm test
+      - run: node scripts/publish.mjs --trusted

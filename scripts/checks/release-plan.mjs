@@ -1,13 +1,9 @@
 // @ts-check
-/** Prints the next release as the changesets have it. Fails when they are not valid or the packages would part ways. */
-import getReleasePlan from "@changesets/get-release-plan";
+/** Checks that the packages can be published as they are, and that the changesets lead to one correct next version. */
+import { exitOnProblems } from "../release/commands.mjs";
+import { currentVersion, releaseProblems } from "../release/packages.mjs";
+import { nextRelease } from "./next-release.mjs";
 
-const plan = await getReleasePlan(process.cwd());
-const releases = plan.releases.filter(({ type }) => type !== "none");
-for (const { name, type, oldVersion, newVersion } of releases) {
-  console.log(`${name} ${oldVersion} -> ${newVersion} (${type})`);
-}
-if (new Set(releases.map(({ newVersion }) => newVersion)).size > 1) {
-  console.error("All packages have one version: see `fixed` in .changeset/config.json");
-  process.exitCode = 1;
-}
+const next = await nextRelease();
+exitOnProblems([...releaseProblems(), ...(next?.problems ?? [])]);
+console.log(next === undefined ? `${currentVersion()}, no changesets` : `${currentVersion()} -> ${next.version}`);
