@@ -46,6 +46,10 @@ export function assertExpandable(yaml: Yaml, document: Document.Parsed): void {
   let references = 0;
   let isCircular = false;
   let hasMerge = false;
+  let aliasBytes = 0;
+
+  const explained = (error: LimitError): LimitError =>
+    aliasBytes > size.bytes / 2 ? new LimitError(`${error.message} when its aliases are expanded`) : error;
 
   const measure = (node: unknown): number => {
     const before = size.bytes;
@@ -53,8 +57,10 @@ export function assertExpandable(yaml: Yaml, document: Document.Parsed): void {
       const target = anchors.get(node.source);
       isCircular ||= target !== undefined && target.bytes === undefined;
       // The library searches all earlier anchors and aliases for each alias, so this bounds the time too.
-      size.add((target?.bytes ?? sizes.object) + 2 * references++);
-      return size.bytes - before;
+      const bytes = (target?.bytes ?? sizes.object) + 2 * references++;
+      aliasBytes += bytes;
+      size.add(bytes);
+      return bytes;
     }
     const anchor: { bytes?: number } = {};
     if (yaml.isNode(node) && node.anchor !== undefined) {
@@ -90,6 +96,10 @@ export function assertExpandable(yaml: Yaml, document: Document.Parsed): void {
     size.add(slots);
   };
 
-  measure(document.contents);
+  try {
+    measure(document.contents);
+  } catch (error) {
+    throw error instanceof LimitError ? explained(error) : error;
+  }
   if (isCircular && hasMerge) assertDepth(Number.POSITIVE_INFINITY, maxDepth);
 }

@@ -35,7 +35,7 @@ afterEach(async () => {
 
 afterAll(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
   await rm(directory, { recursive: true, force: true });
 });
 
@@ -142,3 +142,12 @@ test.each(["json", "yaml", "toml", "properties"])(
     expect(Buffer.from((await client.get("/app")).data ?? []).toString()).toBe("1");
   },
 );
+
+test("config set accepts YAML with 120 aliases, and rejects aliases that expand exponentially", async () => {
+  const set = (text: string) => call(["config", "set", "/app", text, "--format", "yaml"], server);
+  expect(await set(`a: &a { x: 1 }\nb: [${"*a, ".repeat(120)}]`)).toMatchObject({ status: 0 });
+  const doubling = Array.from({ length: 60 }, (_, i) => `k${i + 1}: &k${i + 1} [*k${i}, *k${i}]`);
+  expect(await set(["k0: &k0 [1]", ...doubling].join("\n"))).toMatchObject({
+    stderr: expect.stringContaining("when its aliases are expanded"),
+  });
+});
