@@ -11,11 +11,13 @@ import {
 import {
   assertDepth,
   type Codec,
+  checkClient,
   checkedSchema,
   checkOptions,
   DecodedSize,
   Format,
   followNames,
+  isPlainObject,
   LimitError,
   nodeName,
   parentPath,
@@ -41,7 +43,7 @@ import {
   wasRead,
 } from "./live-config.ts";
 import type { SnapshotNode } from "./snapshot.ts";
-import { copyOf, dateOf, isPlain } from "./values.ts";
+import { copyOf, dateOf } from "./values.ts";
 
 export interface TreeOptions extends OpenOptions<CodecName | Codec> {
   /** Any Standard Schema, for the whole value. Default: any object is valid. */
@@ -101,6 +103,7 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
   ): Promise<ConfigTree<StandardSchemaV1.InferOutput<Schema>>>;
   static open(client: Client, path: string | readonly string[], options?: TreeOptions): Promise<ConfigTree>;
   static async open(client: Client, path: string | readonly string[], options: TreeOptions = {}): Promise<ConfigTree> {
+    checkClient(client, { op: "open" });
     const paths = typeof path === "string" ? [path] : [...path];
     const [first] = paths;
     if (first === undefined) throw new InvalidArgumentError("there is no path", { op: "open" });
@@ -468,7 +471,7 @@ function define(object: object, key: string, value: unknown): void {
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && isPlain(value);
+  return typeof value === "object" && value !== null && isPlainObject(value);
 }
 
 /** A change of one key of a tree's value. Each key of a nested object counts by itself; arrays and other values count as a whole. */

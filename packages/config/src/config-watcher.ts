@@ -15,6 +15,7 @@ import {
   type Bounds,
   type Codec,
   callOptions,
+  checkClient,
   checkedSchema,
   checkOptions,
   exceededLimit,
@@ -155,6 +156,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     options: WatcherOptions & { readonly schema?: StandardSchemaV1 | undefined; readonly default?: unknown } = {},
   ): Promise<ConfigWatcher> {
     const subject = { op: "open", path };
+    checkClient(client, subject);
     checkOptions(options, watcherOptions, subject);
     const { snapshotFile, snapshotAfterMs } = checkedOpening(path, options);
     const history = checkedHistory(path, options.history);
@@ -472,12 +474,17 @@ export async function planUpdate<Value>(
   const exceeded = exceededLimit(next);
   if (exceeded !== undefined) throw typed.refusal("the value is refused", exceeded, "update");
   const isKnown = isStored && node !== undefined;
-  if (isKnown && isDeepStrictEqual(next, value)) return { kind: "keep", value, stat: node.stat };
+  // Copies are equal even if the originals are from different realms. Editing in place makes its own comparison.
+  const isSame = (): boolean =>
+    syntax === undefined ? isDeepStrictEqual(copyOf(next), copyOf(value)) : isDeepStrictEqual(next, value);
+  if (isKnown && isSame()) return { kind: "keep", value, stat: node.stat };
   if (!isKnown || syntax === undefined) return { kind: "write", written: await typed.written(next, "update") };
   const written = await edited(typed.format, syntax, node.data ?? new Uint8Array(), value, next);
   if (written.kind === "same") return { kind: "keep", value, stat: node.stat };
   if (written.kind === "written") return { kind: "write", written };
   const isTooHard = written.reason === "unencodable";
+  // If set() would fail too, its error names the cause.
+  if (isTooHard && typed.format.codec.findIssue?.(next) !== undefined) await typed.written(next, "update");
   const why = isTooHard ? "only set() can make this change, with a new document" : "the value is refused";
   throw typed.refusal(why, written, "update");
 }

@@ -12,6 +12,7 @@ import {
 import {
   type Bounds,
   boundNames,
+  checkClient,
   DecodedSize,
   type Fate,
   type Format,
@@ -263,6 +264,7 @@ export class HistoryStore {
  * @throws the errors of reading and writing; BadVersionError if another client writes meanwhile
  */
 export async function restoreConfigVersion(client: Client, path: string, options: Bounds = {}): Promise<boolean> {
+  checkClient(client, { op: "restoreConfigVersion", path });
   return within(options, { op: "restoreConfigVersion", path, options: boundNames }, async (bounds) => {
     const headPath = historyPathOf(path);
     const read = (at: string): Promise<Znode | undefined> => unlessMissing(client.get(at, bounds));

@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { isPlainObject } from "@quorate/core/recipe";
 
 /**
  * An independent copy: it copies plain objects, arrays, maps, sets, dates and bytes at any depth. Other objects, such as instances of classes,
@@ -15,12 +16,10 @@ export function copyOf<T>(value: T, { frozen = false }: { readonly frozen?: bool
 export function treeOf<T>(value: T): T {
   const around = new Set<unknown>();
   const unfolded = (item: unknown): unknown => {
-    if (typeof item !== "object" || item === null || !(Array.isArray(item) || isPlain(item))) return copyOf(item);
+    if (typeof item !== "object" || item === null || !(Array.isArray(item) || isPlainObject(item))) return copyOf(item);
     if (around.has(item)) throw new RangeError("contains itself");
     around.add(item);
-    const copy: object = Array.isArray(item)
-      ? []
-      : (Object.create(Object.getPrototypeOf(item) as object | null) as object);
+    const copy: object = Array.isArray(item) ? [] : emptyLike(item);
     for (const [key, inner] of Object.entries(item)) {
       Object.defineProperty(copy, key, {
         value: unfolded(inner),
@@ -56,20 +55,20 @@ function copied(value: unknown, finish: (value: object) => object, known: Map<ob
     for (let index = 0; index < copy.length; index++) copy[index] = inner(copy[index]);
     return finish(copy);
   }
-  if (value instanceof Uint8Array) return remember(Uint8Array.from(value));
+  if (types.isUint8Array(value)) return remember(Uint8Array.from(value));
   if (types.isDate(value)) return remember(dateOf(value.getTime()));
-  if (value instanceof Map) {
+  if (types.isMap(value)) {
     const copy = remember(new Map<unknown, unknown>());
     for (const [key, item] of value) copy.set(inner(key), inner(item));
     return copy;
   }
-  if (value instanceof Set) {
+  if (types.isSet(value)) {
     const copy = remember(new Set<unknown>());
     for (const item of value) copy.add(inner(item));
     return copy;
   }
-  if (!isPlain(value)) return value;
-  const copy = remember(Object.create(Object.getPrototypeOf(value) as object | null) as object);
+  if (!isPlainObject(value)) return value;
+  const copy = remember(emptyLike(value));
   for (const key of Reflect.ownKeys(value)) {
     if (!Object.prototype.propertyIsEnumerable.call(value, key)) continue;
     // This defines the key instead of assigning it, because a key may be __proto__.
@@ -79,16 +78,16 @@ function copied(value: unknown, finish: (value: object) => object, known: Map<ob
   return finish(copy);
 }
 
-export function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
+/** An empty object for the copy of a plain one. It belongs to this realm. */
+function emptyLike(value: object): object {
+  return Object.getPrototypeOf(value) === null ? (Object.create(null) as object) : {};
 }
 
 /** Whether freezing cannot protect it: dates, maps, sets and bytes stay changeable. */
 export function isChangeable(value: unknown, seen: Set<object> = new Set()): boolean {
   if (typeof value !== "object" || value === null || seen.has(value)) return false;
   seen.add(value);
-  if (value instanceof Uint8Array || types.isDate(value) || value instanceof Map || value instanceof Set) return true;
+  if (types.isUint8Array(value) || types.isDate(value) || types.isMap(value) || types.isSet(value)) return true;
   return Object.values(value).some((item) => isChangeable(item, seen));
 }
 

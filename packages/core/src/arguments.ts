@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { InvalidArgumentError } from "./errors/client-errors.ts";
 import { ignorableOptions, safetyOptions } from "./foreign-options.ts";
 
@@ -180,7 +181,7 @@ export type Data = Uint8Array | string | null | undefined;
 export function bytesOf(data: Data, subject: { readonly op: string; readonly path?: string }): Uint8Array | null {
   if (data === null || data === undefined) return null;
   if (typeof data === "string") return Buffer.from(data);
-  if (data instanceof Uint8Array) return data;
+  if (types.isUint8Array(data)) return data;
   throw new InvalidArgumentError(`data is neither a Uint8Array nor a string nor null but ${typeof data}`, subject);
 }
 

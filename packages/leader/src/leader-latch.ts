@@ -12,6 +12,7 @@ import {
 import {
   type Bounds,
   boundNames,
+  checkClient,
   checkOptions,
   firstInLine,
   followNames,
@@ -78,6 +79,7 @@ export class LeaderLatch {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: LeaderLatchOptions = {}) {
+    checkClient(client, { op: "new LeaderLatch", path });
     validatePath(path, "latch");
     checkOptions(options, latchOptions, { op: "new LeaderLatch", path });
     const { id = `${hostname()}:${process.pid}`, priority } = options;

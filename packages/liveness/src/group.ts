@@ -10,6 +10,7 @@ import {
 import {
   type Bounds,
   boundNames,
+  checkClient,
   checkOptions,
   EphemeralNode,
   followNames,
@@ -32,6 +33,7 @@ export class Group {
 
   /** @throws InvalidArgumentError on a bad path */
   constructor(client: Client, path: string) {
+    checkClient(client, { op: "new Group", path });
     validatePath(path, "group");
     this.path = path;
     this.#client = client;

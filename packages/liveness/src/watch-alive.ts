@@ -2,6 +2,7 @@ import { type CacheChange, type CachedNode, type Client, InvalidArgumentError, t
 import {
   Bell,
   callOptions,
+  checkClient,
   checkOptions,
   clampDelay,
   type OptionNames,
@@ -38,6 +39,7 @@ export function watchAlive(
   path: string,
   options: WatchAliveOptions = {},
 ): AsyncIterableIterator<Liveness, void, undefined> {
+  checkClient(client, { op: "watchAlive", path });
   validatePath(path, "watchAlive");
   checkOptions(options, aliveOptions, { op: "watchAlive", path });
   const { mode = "node", graceMs = 0, signal } = options;

@@ -9,6 +9,7 @@ import {
 } from "@quorate/core";
 import {
   type Bounds,
+  checkClient,
   type LeasedResource,
   type OptionNames,
   settings,
@@ -50,6 +51,7 @@ export abstract class Lock<Options extends Bounds = Bounds, Held extends Lease =
    * @throws InvalidArgumentError on a bad path or option
    */
   constructor(client: Client, path: string, { onSuspended }: LockOptions, taken: OptionNames<Options>, kind = "lock") {
+    checkClient(client, { op: "lock", path });
     validatePath(path, "lock");
     this.path = path;
     this.client = client;

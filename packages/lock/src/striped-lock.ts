@@ -1,6 +1,6 @@
 import { deprecate } from "node:util";
 import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
-import { checkOptions, joinPath, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkClient, checkOptions, joinPath, type OptionNames, settings } from "@quorate/core/recipe";
 import { MultiLock } from "./multi-lock.ts";
 import { type AcquireOptions, Mutex, type MutexOptions, mutexOptions } from "./mutex.ts";
 
@@ -36,6 +36,7 @@ export class StripedLock {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: StripedLockOptions) {
+    checkClient(client, { op: "new StripedLock", path });
     warnOfStripes();
     checkOptions(options, stripedOptions, { op: "new StripedLock", path });
     const { stripes, ...others } = options;

@@ -17,8 +17,13 @@ export function operationAttributes({ op }: OperationTrace, error: unknown): Att
   return attributes;
 }
 
+/** Also recognises errors of another realm, as under Jest. Not core's function: this package loads no other at run time. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || /^\[object (?:Error|DOMException)\]$/.test(Object.prototype.toString.call(value));
+}
+
 /** The stable code of Quorate's errors, else the name of the class. */
 export function errorType(error: unknown): string {
-  if (!(error instanceof Error)) return "_OTHER";
+  if (!isError(error)) return "_OTHER";
   return "code" in error && typeof error.code === "string" ? error.code : error.name;
 }

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
 import { type Context, context, type Span, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
 import type { WaitTrace } from "@quorate/core";
-import { errorType, operationAttributes } from "./attributes.ts";
+import { errorType, isError, operationAttributes } from "./attributes.ts";
 import { follow, listen } from "./channels.ts";
 
 export interface SpanOptions {
@@ -82,7 +82,7 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
 }
 
 function end(span: Span, error: unknown): void {
-  if (error instanceof Error) span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
+  if (isError(error)) span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
   else if (error !== undefined) span.setStatus({ code: SpanStatusCode.ERROR });
   span.end();
 }

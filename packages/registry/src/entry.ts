@@ -2,8 +2,10 @@ import { InvalidArgumentError, QuorateError, type QuorateErrorDetails } from "@q
 import {
   checkOptions,
   DecodedSize,
+  findJsonIssue,
   InvalidValueError,
   isPromise,
+  issueInWords,
   LimitError,
   type OptionNames,
   parseJson,
@@ -163,7 +165,10 @@ function jsonOf(payload: unknown, path: string): unknown {
   try {
     return JSON.parse(JSON.stringify(payload) ?? "null") as unknown;
   } catch {
-    throw new InvalidArgumentError("the payload cannot be written as JSON", { op: "register", path });
+    const issue = findJsonIssue(payload);
+    const message =
+      issue === undefined ? "the payload cannot be written as JSON" : `the payload is invalid: ${issueInWords(issue)}`;
+    throw new InvalidArgumentError(message, { op: "register", path });
   }
 }
 

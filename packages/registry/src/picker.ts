@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Logger, type RandomSource } from "@quorate/core";
-import { checkOptions, guarded, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, guarded, isPlainObject, type OptionNames, settings } from "@quorate/core/recipe";
 import type { ServiceInstance } from "./service-instance.ts";
 import { narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
 
@@ -324,7 +324,7 @@ function dataIn(filter: InstanceFilter<never>): string | undefined {
 function isData(value: unknown): boolean {
   if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0);
   if (typeof value !== "object" || value === null) return ["string", "boolean", "object"].includes(typeof value);
-  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  const isPlain = Array.isArray(value) || isPlainObject(value);
   return isPlain && Object.values(value).every(isData);
 }
 

@@ -3,6 +3,7 @@ import {
   type Bounds,
   boundNames,
   callOptions,
+  checkClient,
   checkOptions,
   guarded,
   type OptionNames,
@@ -85,6 +86,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
 
   /** @throws InvalidArgumentError on a bad path */
   constructor(client: Client, options: RegistryOptions<Payload> = {}) {
+    checkClient(client, { op: "new ServiceRegistry" });
     checkOptions(options, registryOptions, { op: "new ServiceRegistry" });
     const { basePath = "/services", random = systemRandom } = options;
     validatePath(basePath, "registry");

@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { type Client, InvalidArgumentError, systemRandom } from "@quorate/core";
 import {
+  checkClient,
   type EphemeralNode,
   joinPath,
   keep,
@@ -67,6 +68,7 @@ class Task {
  * @throws InvalidArgumentError on a bad path
  */
 export function runCoordinator(client: Client, path: string): RunCoordinator {
+  checkClient(client, { op: "runCoordinator", path });
   validatePath(path, "runCoordinator");
   const by = `${hostname()}:${process.pid}`;
   const clock = new ServerClock();

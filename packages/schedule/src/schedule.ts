@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
 import {
   type Bounds,
+  checkClient,
   checkOptions,
   followNames,
   isFinalRefusal,
@@ -64,6 +65,7 @@ export class Schedule {
     this.id = id;
     this.#client = client;
     this.#terms = { timetable: checkedTimetable(options, subject), historyLimit, ...checkedRules(options, subject) };
+    checkClient(client, subject);
   }
 
   /** The next fires by this timetable, from now on by the local clock. */

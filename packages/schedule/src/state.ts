@@ -2,6 +2,7 @@ import type { Client, Stat, Znode } from "@quorate/core";
 import {
   type Bounds,
   boundNames,
+  checkClient,
   codecOf,
   Format,
   InvalidValueError,
@@ -236,6 +237,7 @@ export interface StoredSchedule {
 export function readSchedule(client: Client, path: string, bounds: Bounds = {}): Promise<StoredSchedule | undefined> {
   validatePath(path, "schedule");
   return within(bounds, { op: "history", path, options: boundNames }, async (inner) => {
+    checkClient(client, { op: "history", path });
     const state = await readState(client, path, inner);
     return state && { timetable: state.timetable, history: state.fires.map(publicRecord).toReversed() };
   });

@@ -3,6 +3,7 @@ import {
   Bell,
   type Bounds,
   boundNames,
+  checkClient,
   checkOptions,
   followNames,
   inOrder,
@@ -42,6 +43,7 @@ export interface Ownership {
 export function readOwnership(client: Client, path: string, bounds: Bounds = {}): Promise<Ownership> {
   validatePath(path, "owners");
   return within(bounds, { op: "owners", path, options: boundNames }, async (inner) => {
+    checkClient(client, { op: "owners", path });
     // The connected server may lag behind.
     await client.sync(path, inner);
     await using cache = await open(client, path, inner.signal);
@@ -60,6 +62,7 @@ export function watchOwnership(
   path: string,
   options: { readonly signal?: AbortSignal | undefined } = {},
 ): AsyncIterableIterator<Ownership, void, undefined> {
+  checkClient(client, { op: "watch", path });
   validatePath(path, "watch");
   checkOptions(options, followNames, { op: "watch", path });
   return stoppable(options.signal, (signal) => follow(client, path, signal));

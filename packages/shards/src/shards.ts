@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
   type Bounds,
+  checkClient,
   checkOptions,
   followNames,
   type OptionNames,
@@ -71,6 +72,7 @@ export class Shards {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: ShardsOptions) {
+    checkClient(client, { op: "new Shards", path });
     validatePath(path, "shards");
     checkOptions(options, shardsOptions, { op: "new Shards", path });
     const { count, id = `${hostname()}:${process.pid}`, weight = 1, drainTimeoutMs = 30_000, onSuspended } = options;

@@ -5,6 +5,7 @@ import {
   type Bounds,
   backOffMs,
   boundNames,
+  checkClient,
   checkOptions,
   isFresh,
   isUnserved,
@@ -70,6 +71,7 @@ export class AtomicCounter {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: CounterOptions = {}) {
+    checkClient(client, { op: "new AtomicCounter", path });
     const subject = { op: "counter", path };
     validatePath(path, subject.op);
     checkOptions(options, counterOptions, { op: "new AtomicCounter", path });

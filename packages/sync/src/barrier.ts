@@ -2,6 +2,7 @@ import { type Client, NodeExistsError, NoNodeError, type Session } from "@quorat
 import {
   type Bounds,
   boundNames,
+  checkClient,
   deletionOf,
   overLoss,
   throughSessions,
@@ -25,6 +26,7 @@ export class Barrier {
 
   /** @throws InvalidArgumentError on a bad path */
   constructor(client: Client, path: string) {
+    checkClient(client, { op: "new Barrier", path });
     validatePath(path, "barrier");
     this.#client = client;
     this.path = path;

@@ -16,6 +16,7 @@ import {
   type Bounds,
   boundNames,
   callOptions,
+  checkClient,
   checkOptions,
   isLoss,
   joinPath,
@@ -86,6 +87,7 @@ export class CountDownLatch {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: CountDownLatchOptions) {
+    checkClient(client, { op: "new CountDownLatch", path });
     validatePath(path, "latch");
     checkOptions(options, latchOptions, { op: "new CountDownLatch", path });
     const { count, acl } = options;

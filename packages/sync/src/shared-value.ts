@@ -14,6 +14,7 @@ import {
   boundNames,
   type Codec,
   callOptions,
+  checkClient,
   checkedSchema,
   checkOptions,
   codecOf,
@@ -58,6 +59,7 @@ export class SharedValue<Value = unknown, Input = Value> {
    * @throws InvalidArgumentError on a bad path or option
    */
   constructor(client: Client, path: string, options: SharedValueOptions<Value, Input> = {}) {
+    checkClient(client, { op: "new SharedValue", path });
     const subject = { op: "sharedValue", path };
     validatePath(path, subject.op);
     checkOptions(options, valueOptions, { op: "new SharedValue", path });

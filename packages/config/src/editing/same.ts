@@ -1,10 +1,10 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { isPlain } from "../values.ts";
+import { isPlainObject } from "@quorate/core/recipe";
 
 export type Members = Readonly<Record<string, unknown>>;
 
 export function isMap(value: unknown): value is Members {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && isPlain(value);
+  return typeof value === "object" && value !== null && !Array.isArray(value) && isPlainObject(value);
 }
 
 /** The value of an own key, which excludes names like `toString`. */

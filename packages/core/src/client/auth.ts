@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import type { Credential, SaslCredential } from "../driver/credentials.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
@@ -43,7 +44,7 @@ export function credentialOf(auth: Auth, op: Op): Credential {
   if ("credential" in auth) {
     const { credential } = auth;
     if (typeof credential === "string") return { scheme, credential: Buffer.from(credential) };
-    if (credential instanceof Uint8Array) return { scheme, credential };
+    if (types.isUint8Array(credential)) return { scheme, credential };
     throw invalid(op, `credential of scheme ${JSON.stringify(scheme)} is neither text nor bytes`);
   }
   const username = textOf(op, auth, "username");

@@ -1,5 +1,6 @@
 import { bounded } from "../bounds/bounded.ts";
 import { type ConnectAttempt, ConnectError, InvalidArgumentError } from "../errors/client-errors.ts";
+import { messageOf } from "../realm.ts";
 import { holdRealTime } from "../timers.ts";
 import { Client } from "./client.ts";
 import { parseConnectString } from "./connect-string.ts";
@@ -34,7 +35,7 @@ export async function connect(servers: string, options: ConnectOptions = {}): Pr
     const attempts = attemptsOf(opened.client, error as Error);
     await opened.client?.close();
     const tried = attempts.map(({ server, cause }) => `${server} (${cause.message})`).join(", ");
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new ConnectError(`no session: ${reason}${tried === "" ? "" : `; tried ${tried}`}`, {
       op: "connect",
       attempts,

@@ -10,6 +10,7 @@ import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { unfailingRandom } from "../guarded.ts";
 import { type Logger, silentLogger, unfailing } from "../logger.ts";
 import { type RandomSource, systemRandom } from "../random.ts";
+import { messageOf } from "../realm.ts";
 import { type RetryOptions, type RetryPolicy, retryPolicy } from "../retry/retry-policy.ts";
 import { renewedTls } from "../transport/renewed-tls.ts";
 import { wireDriver } from "../wire/wire-driver.ts";
@@ -180,7 +181,7 @@ function tlsOptions(tls: ConnectOptions["tls"], logger: Logger): RenewableTlsOpt
   try {
     return renewedTls(tls, logger);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     throw new InvalidArgumentError(`option tls: ${reason}`, { op: "connect", cause });
   }
 }

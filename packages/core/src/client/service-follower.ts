@@ -1,6 +1,7 @@
 import { Bell } from "../bounds/bell.ts";
 import { onAbort } from "../bounds/bounded.ts";
 import type { ServerAddress } from "../driver/driver.ts";
+import { isError } from "../realm.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../timers.ts";
 import { serversOfService } from "../transport/service-records.ts";
@@ -51,7 +52,7 @@ async function ringAtLosses({ client }: Served, bell: Bell, signal: AbortSignal)
 async function look({ client, servers, core, failed }: Served, service: string, signal: AbortSignal): Promise<void> {
   const found = await serversOfService(service).catch((error: Error) => error);
   if (signal.aborted || servers.service === undefined) return;
-  if ("message" in found) return failed(`dns-srv://${service}`, found);
+  if (isError(found)) return failed(`dns-srv://${service}`, found);
   const inUse = client.state === "connected" ? core().info?.server : undefined;
   const next = inUse === undefined || namesOf(found).includes(formatServer(inUse)) ? found : [...found, inUse];
   if (namesOf(next).join() === namesOf(servers.given).join()) return;

@@ -1,3 +1,5 @@
+import { types } from "node:util";
+import { isPlainObject } from "../realm.ts";
 import { LimitError } from "./text-error.ts";
 
 /** A heap of 256 MB survives any data within these limits, while it also holds the previous value. */
@@ -42,18 +44,19 @@ export class DecodedSize {
     this.add(sizes.object);
     if (ArrayBuffer.isView(value)) return this.add(sizes.dictionary + value.byteLength);
     if (ancestors.includes(value)) return;
-    if (!isPlainData(value)) {
+    const isPlain = isPlainData(value);
+    if (!isPlain) {
       if (instances.has(value)) return;
       instances.add(value);
     }
     assertDepth(ancestors.push(value));
-    if (Array.isArray(value) || value instanceof Set) {
+    if (Array.isArray(value) || (!isPlain && types.isSet(value))) {
       for (const item of value) this.#visit(item, ancestors, instances);
-    } else if (value instanceof Map) {
+    } else if (!isPlain && types.isMap(value)) {
       for (const entry of value) for (const item of entry) this.#visit(item, ancestors, instances);
     } else {
       // V8 gives each object without a prototype a hash table of its own, and a date is as large.
-      if (Object.getPrototypeOf(value) !== Object.prototype) this.add(sizes.dictionary - sizes.object);
+      if (!isPlain || Object.getPrototypeOf(value) === null) this.add(sizes.dictionary - sizes.object);
       let slots = 0;
       for (const key of Object.keys(value)) {
         this.add(sizes.key + key.length);
@@ -67,8 +70,7 @@ export class DecodedSize {
 }
 
 export function isPlainData(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null || Array.isArray(value);
+  return Array.isArray(value) || isPlainObject(value);
 }
 
 /** V8 stores integer keys apart from others, small ones in an array with a slot for every smaller integer: `{ 1023: 0 }` takes 12 KB. */

@@ -3,6 +3,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { chain, isPromise, type MaybePromise } from "../maybe-promise.ts";
 import { DecodedSize, valueLimits } from "./decoded-size.ts";
+import { findJsonIssue } from "./json-issue.ts";
 import { parseBoundedJson } from "./parse-json.ts";
 import { isLarge, maxSchemaIssues, sampleOf, sampleStrides } from "./schema-sample.ts";
 import { LimitError, TextError } from "./text-error.ts";
@@ -70,7 +71,7 @@ export class Format<Value> {
   /** Encodes the value and reads it back: a value that is accepted here but refused by every reader would cut them all off. */
   async write(value: unknown): Promise<({ readonly kind: "value" } & Written<Value>) | Invalid> {
     const data = await this.#encode(value);
-    if (data === undefined) return exceededLimit(value) ?? unencodable(`cannot be written as ${this.codec.label}`);
+    if (data === undefined) return exceededLimit(value) ?? this.#unencodable(value);
     const reading = await this.read(data);
     if (reading.kind === "value") return { kind: "value", data, value: reading.value };
     return reading.kind === "invalid" ? reading : unencodable("is empty");
@@ -91,10 +92,15 @@ export class Format<Value> {
     try {
       const encoded = await this.codec.encode(value);
       if (typeof encoded === "string") return Buffer.from(encoded);
-      return encoded instanceof Uint8Array ? encoded : undefined;
+      return types.isUint8Array(encoded) ? encoded : undefined;
     } catch {
       return undefined;
     }
+  }
+
+  #unencodable(value: unknown): Invalid {
+    const issue = this.codec.findIssue?.(value);
+    return unencodable(issue?.message ?? `cannot be written as ${this.codec.label}`, issue?.path);
   }
 
   #undecodable(error: unknown): Invalid {
@@ -121,8 +127,8 @@ function undecodable(message: string): Invalid {
   return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };
 }
 
-function unencodable(message: string): Invalid {
-  return { kind: "invalid", reason: "unencodable", issues: [{ message, path: [] }] };
+function unencodable(message: string, path: readonly PropertyKey[] = []): Invalid {
+  return { kind: "invalid", reason: "unencodable", issues: [{ message, path }] };
 }
 
 /** The position of the offence as the parsers of YAML and TOML tell it, counted from 1. Their messages are not used: they quote the text. */
@@ -312,14 +318,14 @@ function runsOf(text: string): string[] {
 
 /** Passes bytes as they are, and dates and numbers as strings. */
 function forEachLeaf(item: unknown, seen: Set<object>, visit: (leaf: string | Uint8Array) => void): void {
-  if (item instanceof Uint8Array) visit(item);
+  if (types.isUint8Array(item)) visit(item);
   else if (types.isDate(item)) {
     visit(String(item));
     if (!Number.isNaN(item.getTime())) visit(item.toISOString());
   } else if (typeof item === "object" && item !== null) {
     if (seen.has(item)) return;
     seen.add(item);
-    const items: Iterable<unknown> = item instanceof Map || item instanceof Set ? item : Object.values(item);
+    const items: Iterable<unknown> = types.isMap(item) || types.isSet(item) ? item : Object.values(item);
     for (const inner of items) forEachLeaf(inner, seen, visit);
   } else if (typeof item === "string" || typeof item === "number" || typeof item === "bigint") visit(String(item));
 }
@@ -358,6 +364,8 @@ export interface LoadedCodec extends Codec {
   readonly label: string;
   /** Whether a znode without data holds a value; otherwise there is none yet. */
   readonly acceptsEmpty: boolean;
+  /** Explains why `encode()` failed for a value, without showing data. */
+  readonly findIssue?: ((value: unknown) => ValueIssue | undefined) | undefined;
 }
 
 /**
@@ -397,6 +405,7 @@ export const builtInCodecs: Readonly<Record<BuiltInCodecName, LoadedCodec>> = {
     acceptsEmpty: false,
     decode: (data) => parseBoundedJson(utf8(data)),
     encode: jsonOf,
+    findIssue: findJsonIssue,
   },
 
   text: { name: "text", label: "UTF-8 text", acceptsEmpty: true, decode: utf8, encode: textOf },
@@ -407,7 +416,7 @@ export const builtInCodecs: Readonly<Record<BuiltInCodecName, LoadedCodec>> = {
     acceptsEmpty: true,
     decode: (data) => Uint8Array.from(data),
     encode: (value) => {
-      if (!(value instanceof Uint8Array)) throw new TypeError("not bytes");
+      if (!types.isUint8Array(value)) throw new TypeError("not bytes");
       return Uint8Array.from(value);
     },
   },

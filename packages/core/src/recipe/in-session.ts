@@ -6,6 +6,7 @@ import { ConnectionLossError, SessionExpiredError } from "../errors/client-error
 import { lastingRefusals, NoAuthError } from "../errors/server-errors.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../timers.ts";
+import { checkClient } from "./check-client.ts";
 
 /**
  * Runs attempts in one session after the other: again in the next one when a session is lost, and again in the same one after `undefined`.
@@ -17,6 +18,7 @@ export async function throughSessions<T>(
   signal: AbortSignal | undefined,
   attempt: (session: Session) => Promise<T | undefined>,
 ): Promise<T> {
+  checkClient(client, { op: "throughSessions" });
   for (;;) {
     const isReady = client.session.connected && signal?.aborted !== true;
     const session = isReady ? client.session : await client.whenConnected({ signal });

@@ -33,12 +33,14 @@ export { LinkedQueue } from "../linked-queue.ts";
 export { isPromise, type MaybePromise } from "../maybe-promise.ts";
 export type { Chroot } from "../operations/caller.ts";
 export { isWithin, joinPath, nodeName, parentPath } from "../path.ts";
+export { isError, isPlainObject, messageOf } from "../realm.ts";
 export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "../simulation-scope.ts";
 export { holdRealTime, realTimers, type Timers, timers } from "../timers.ts";
 export { type LeasedResource, traced, type WaitTrace, waitChannel } from "../tracing.ts";
 export { replaceDefaultTransport } from "../transport/default-transport.ts";
 export type { OneShot, OneShotKind, OneShotReplies } from "../watch/one-shots.ts";
 export { beforeClose } from "./before-close.ts";
+export { checkClient, describeType } from "./check-client.ts";
 export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "./decoded-size.ts";
 export { DeletionWatch, deletionOf, lookAgain, watchOnce } from "./deletion-watch.ts";
 export {
@@ -95,6 +97,7 @@ export {
   unlessUnreadable,
   untilCertain,
 } from "./in-session.ts";
+export { findJsonIssue } from "./json-issue.ts";
 export { EphemeralNode, keep } from "./keep.ts";
 export type { AbsenceReason, NodeState } from "./keep-options.ts";
 export { type KeepMode, type KeepOptions, keepOptions } from "./keep-options.ts";

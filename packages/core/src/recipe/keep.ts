@@ -3,6 +3,7 @@ import { type Bounds, checkBounds, within } from "../bounds/bounded.ts";
 import type { Client } from "../client/client.ts";
 import { ClosedError } from "../errors/client-errors.ts";
 import { nodeName } from "../path.ts";
+import { checkClient } from "./check-client.ts";
 import { isFinalRefusal, tidyTime } from "./in-session.ts";
 import { creationOf, type KeepOptions, type NodeState } from "./keep-options.ts";
 import { Keeper } from "./keeper.ts";
@@ -41,6 +42,7 @@ export class EphemeralNode implements AsyncDisposable {
     data: Data = null,
     options: KeepOptions = {},
   ): Promise<EphemeralNode> {
+    checkClient(client, { op: "keep", path });
     const creation = creationOf(path, data, options);
     const { signal, timeoutMs, healthCheck } = options;
     const appear = async (inner: Bounds): Promise<EphemeralNode> => {

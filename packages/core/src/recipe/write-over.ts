@@ -6,6 +6,7 @@ import { BadVersionError, NodeExistsError, NoNodeError, unlessMissing } from "..
 import { beforeLateWrite, type CallBounds, storedVersion } from "../operations/caller.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { systemRandom } from "../random.ts";
+import { checkClient } from "./check-client.ts";
 import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
 
 export interface WriteOverOptions extends Bounds {
@@ -59,6 +60,7 @@ export async function writeOver(
   data: Uint8Array,
   options: WriteOverOptions = {},
 ): Promise<WriteResult> {
+  checkClient(client, { op: "writeOver", path });
   const { acl, parents = "container", isIdempotent = false, transaction, isAwaited = () => false } = options;
   const { signal, timeoutMs } = options;
   const bounds = { signal, timeoutMs };

@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import type { CurrentTls, RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
 import type { Logger } from "../logger.ts";
+import { isError } from "../realm.ts";
 import { netTransport } from "./net-transport.ts";
 
 /**
@@ -16,7 +17,7 @@ export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTls
       good = usable(read());
       return { options: good };
     } catch (error) {
-      const refused = error instanceof Error ? error : new Error(String(error));
+      const refused = isError(error) ? error : new Error(String(error));
       logger.warn("the new TLS options cannot be used: going on with the last good ones", { cause: refused });
       return { options: good, refused };
     }

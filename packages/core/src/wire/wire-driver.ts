@@ -3,6 +3,7 @@ import { allCapabilities } from "../driver/capabilities.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { TlsOptions } from "../driver/tls-options.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
+import { messageOf } from "../realm.ts";
 import { defaultTransport } from "../transport/default-transport.ts";
 import type { Transport } from "../transport/transport.ts";
 import { Connection } from "./connection.ts";
@@ -35,7 +36,7 @@ function checkTls(transport: Transport, options: TlsOptions): void {
   try {
     transport.checkTls?.(options);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new InvalidArgumentError(`option tls: ${reason}`, { op: "connect", cause: error });
   }
 }

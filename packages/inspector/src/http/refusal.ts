@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/core";
+import { messageOf } from "@quorate/core/recipe";
 
 /** A request that makes no sense or is not permitted. */
 export class Refusal extends Error {
@@ -36,5 +37,5 @@ export function statusOf(error: unknown): number {
 
 export function whatOf(error: unknown): { readonly code: string; readonly message: string } {
   const isKnown = error instanceof Refusal || QuorateError.isQuorateError(error);
-  return { code: isKnown ? error.code : "FAILED", message: error instanceof Error ? error.message : String(error) };
+  return { code: isKnown ? error.code : "FAILED", message: messageOf(error) };
 }

@@ -4,6 +4,7 @@ import {
   type Bounds,
   boundNames,
   callOptions,
+  checkClient,
   checkOptions,
   followNames,
   isWithin,
@@ -90,6 +91,7 @@ export class Inspection implements AsyncDisposable {
   static async open(client: Client, options: InspectionOptions = {}): Promise<Inspection> {
     const { path = "/", signal, timeoutMs } = options;
     const subject = { op: "inspect", path };
+    checkClient(client, subject);
     checkOptions(options, inspectionOptions, subject);
     validatePath(path, subject.op);
     await client.whenConnected({ signal, timeoutMs });

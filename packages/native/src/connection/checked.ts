@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { UnsupportedError } from "@quorate/core";
 import { errorFromServer, tooLarge } from "@quorate/core/driver";
 import { EncodingError, ErrorCode, type Operation, operations, Writer } from "@quorate/protocol";
@@ -19,7 +20,7 @@ export function check(operation: Operation, maxRequestBytes: number): Error | un
   if ("flags" in operation && !isInt32(operation.flags)) {
     return new EncodingError(`${op}: flags is not an int32`, subject);
   }
-  if ("data" in operation && operation.data !== null && !(operation.data instanceof Uint8Array)) {
+  if ("data" in operation && operation.data !== null && !types.isUint8Array(operation.data)) {
     return new EncodingError(`${op}: data is neither bytes nor null`, subject);
   }
   if (operation.op === "reconfig" && !Number.isSafeInteger(Number(operation.curConfigId))) {

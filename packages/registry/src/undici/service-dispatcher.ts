@@ -1,5 +1,5 @@
 import { ClosedError, InvalidArgumentError, type Logger, UnsupportedError } from "@quorate/core";
-import { checkOptions, guarded, isPromise, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, describeType, guarded, isPromise, type OptionNames, settings } from "@quorate/core/recipe";
 import * as undici from "undici";
 import { Agent, Dispatcher, fetch as undiciFetch } from "undici";
 import { NoInstanceError, resolve } from "../entry.ts";
@@ -55,6 +55,10 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   /** Use `createDispatcher()`. */
   constructor(registry: ServiceRegistry, options: DispatcherOptions) {
     super();
+    if (typeof registry?.discover !== "function") {
+      const message = `registry must be a ServiceRegistry, got ${describeType(registry)}`;
+      throw new InvalidArgumentError(message, { op: "createDispatcher" });
+    }
     checkOptions(options, dispatcherOptions, { op: "createDispatcher" });
     const { attempts = 3 } = options;
     if (!Number.isInteger(attempts) || attempts < 1) {

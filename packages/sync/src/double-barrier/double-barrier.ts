@@ -4,6 +4,7 @@ import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import {
   type Bounds,
   boundNames,
+  checkClient,
   checkOptions,
   deleteOwn,
   joinPath,
@@ -70,6 +71,7 @@ export class DoubleBarrier {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: DoubleBarrierOptions) {
+    checkClient(client, { op: "new DoubleBarrier", path });
     validatePath(path, "doubleBarrier");
     checkOptions(options, barrierOptions, { op: "new DoubleBarrier", path });
     const { members, id = `${pid}@${hostname()}` } = options;

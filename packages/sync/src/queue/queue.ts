@@ -4,6 +4,7 @@ import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
   type Bounds,
   boundNames,
+  checkClient,
   checkedSchema,
   checkOptions,
   codecOf,
@@ -69,6 +70,7 @@ export class Queue<Value = unknown, Input = Value> {
    * @throws InvalidArgumentError on a bad path or option; UnsupportedError if the driver has no transactions, or the server is older than 3.6
    */
   constructor(client: Client, path: string, options: QueueOptions<Value, Input> = {}) {
+    checkClient(client, { op: "new Queue", path });
     const subject = { op: "queue", path };
     validatePath(path, subject.op);
     checkOptions(options, queueOptions, { op: "new Queue", path });

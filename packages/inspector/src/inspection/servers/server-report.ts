@@ -1,4 +1,5 @@
 import { formatServer } from "@quorate/core";
+import { messageOf } from "@quorate/core/recipe";
 import { fourLetterWord, type Question, WordForbiddenError } from "./four-letter-word.ts";
 
 /** `silent`: the server answers, but may not report its mode. */
@@ -47,7 +48,7 @@ export async function reportOf(question: Question): Promise<ServerReport> {
     return { server, answerMs, ...parseSrvr(srvr), ...parseMntr(mntr) };
   } catch (error) {
     question.signal.throwIfAborted();
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = messageOf(error);
     return { server, mode: error instanceof WordForbiddenError ? "silent" : "unreachable", problem };
   }
 }

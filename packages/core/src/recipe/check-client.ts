@@ -1,0 +1,29 @@
+import type { Client } from "../client/client.ts";
+import { InvalidArgumentError } from "../errors/client-errors.ts";
+import { isPromise } from "../maybe-promise.ts";
+import { isPlainObject } from "../realm.ts";
+
+/**
+ * Checks a recipe's `client` argument for callers without a type checker. It checks the shape, not the class, so it accepts wrappers of a client
+ * and clients from another copy of this package.
+ *
+ * @throws InvalidArgumentError
+ */
+export function checkClient(
+  client: Client,
+  subject: { readonly op: string; readonly path?: string | undefined },
+): void {
+  if (typeof client?.whenConnected === "function") return;
+  const hint = typeof client === "string" ? ": pass a connect string to connect()" : "";
+  const message = `client must be a Quorate client from connect(), got ${describeType(client)}${hint}`;
+  throw new InvalidArgumentError(message, subject);
+}
+
+/** Names the type of an argument that should have been one of Quorate's objects. Never shows its content, which may hold credentials. */
+export function describeType(value: unknown): string {
+  if (value === undefined || value === null) return String(value);
+  if (isPromise(value)) return "a promise: await it first";
+  if (typeof value !== "object") return `a ${typeof value}`;
+  const name: unknown = isPlainObject(value) ? undefined : value.constructor?.name;
+  return typeof name === "string" && name !== "" ? `an instance of ${name}` : "an object";
+}

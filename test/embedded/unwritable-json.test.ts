@@ -1,0 +1,90 @@
+import { inspect } from "node:util";
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import { ServiceRegistry } from "@quorate/registry";
+import { Queue, SharedValue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { failureOf } from "../support/failures.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+let config: ConfigWatcher;
+
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  await client.create("/config", '{"order":{}}');
+  await client.create("/value", "{}");
+  config = await ConfigWatcher.open(client, "/config");
+});
+
+afterAll(async () => {
+  await client.close();
+  await server.close();
+});
+
+const fail = (): never => {
+  throw new Error("secret");
+};
+const circular = { order: { note: "secret", items: [] as unknown[] } };
+circular.order.items.push(circular.order);
+const shared = { note: "secret" };
+
+type Write = (value: unknown) => Promise<unknown>;
+
+const replacements: [string, string, Write][] = [
+  ["Queue.put()", "ITEM_INVALID", (value) => new Queue(client, "/queue").put(value)],
+  ["SharedValue.set()", "SHARED_VALUE_INVALID", (value) => new SharedValue(client, "/value").set(value)],
+  ["ConfigWatcher.set()", "CONFIG_INVALID", (value) => config.set(value)],
+];
+
+async function expectRejection(write: () => Promise<unknown>, code: string, reason: string): Promise<void> {
+  const { znodes } = server.snapshot();
+  const error = await failureOf(write);
+  expect(error).toMatchObject({ code, message: expect.stringContaining(reason) });
+  expect(inspect(error, { depth: null })).not.toMatch(/secret|424242/);
+  expect(server.snapshot().znodes).toEqual(znodes);
+}
+
+describe.each<[string, string, Write]>([
+  ...replacements,
+  ["SharedValue.update()", "SHARED_VALUE_INVALID", (value) => new SharedValue(client, "/value").update(() => value)],
+  ["ConfigWatcher.update()", "CONFIG_INVALID", (value) => config.update(() => value)],
+  ["register()", "INVALID_ARGUMENT", (payload) => new ServiceRegistry(client).register({ name: "a", payload })],
+])("%s", (_, code, write) => {
+  test.for<[string, unknown, string]>([
+    ["a bigint", { order: { ids: [1, 424242n] } }, "order.ids.1: cannot be written as JSON: it is a bigint"],
+    ["a boxed bigint", { id: Object(424242n) as object }, "id: cannot be written as JSON: it is a bigint"],
+    ["a bigint from toJSON()", { id: { toJSON: () => 424242n } }, "id: cannot be written as JSON: it is a bigint"],
+    ["a bigint after a repeated object", { a: shared, b: shared, c: 1n }, "c: cannot be written as JSON: it is a big"],
+    ["a cycle", circular, "order.items.0: cannot be written as JSON: it is a circular reference"],
+    ["a toJSON() that throws", { at: { toJSON: fail } }, "at: cannot be written as JSON: its toJSON() threw an error"],
+    [
+      "a getter that throws",
+      Object.defineProperty({}, "total", { get: fail, enumerable: true }),
+      "total: cannot be written as JSON: its getter threw an error",
+    ],
+  ])("rejects %s with the reason and the path, without data", ([, value, reason]) =>
+    expectRejection(() => write(value), code, reason),
+  );
+});
+
+describe.each(replacements)("%s", (_, code, write) => {
+  test.for<[string, unknown, string]>([
+    ["undefined", undefined, "it is undefined"],
+    ["a function", () => "secret", "it is a function"],
+    ["a symbol", Symbol("secret"), "it is a symbol"],
+    ["a toJSON() without a result", { toJSON: () => {} }, "its toJSON() returned undefined"],
+  ])("rejects %s as the whole value with the reason", ([, value, reason]) =>
+    expectRejection(() => write(value), code, `cannot be written as JSON: ${reason}`),
+  );
+});
+
+test("ConfigWatcher.update() rejects a function as the whole value with the reason", () =>
+  expectRejection(() => config.update(() => fail), "CONFIG_INVALID", "cannot be written as JSON: it is a function"));
+
+test("the error's issues hold the path as keys", async () => {
+  const error = await failureOf(() => new Queue(client, "/queue").put({ ids: [1n] }));
+  expect(error).toMatchObject({ reason: "unencodable", issues: [{ path: ["ids", 0] }] });
+});
