@@ -20,6 +20,7 @@ import {
   onceAborted,
   type Reading,
   stoppable,
+  timers,
   unknownStat,
   type ValueIssue,
   wallClockMs,
@@ -115,7 +116,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   get ageMs(): number {
     if (!this.isStale) return 0;
-    const now = performance.now();
+    const now = timers.performance.now();
     if (this.version.stale) return this.version.ageMs + now - this.#loadedAtMs;
     return now - (this.#awayAtMs ?? now);
   }
@@ -175,20 +176,20 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const opened = new Promise<void>((resolve, reject) => {
       this.#settleOpening = { resolve, reject };
     });
-    const timer = setTimeout(() => this.#serveSnapshot(), snapshotAfterMs);
+    const timer = timers.setTimeout(() => this.#serveSnapshot(), snapshotAfterMs);
     this.#following = this.#follow();
     void this.#watchConnection();
     try {
       await opened;
     } finally {
-      clearTimeout(timer);
+      timers.clearTimeout(timer);
       this.#settleOpening = undefined;
     }
   }
 
   async #loadSnapshot(snapshot: Snapshot): Promise<void> {
     const { standIn } = this.#options;
-    this.#loadedAtMs = performance.now();
+    this.#loadedAtMs = timers.performance.now();
     const ageMs = Math.max(0, wallClockMs() - snapshot.savedAtMs);
     const state = this.#options.fromSnapshot(snapshot, ageMs);
     const reading = await state.read();
@@ -278,7 +279,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     const isNews = this.unreadable.length === 0 && paths.length > 0;
     // Until now the held value was the newest, as far as is known.
     const wasCurrent = this.#latest.value !== undefined && !this.isStale;
-    if (isOutdated && wasCurrent) this.#awayAtMs = performance.now();
+    if (isOutdated && wasCurrent) this.#awayAtMs = timers.performance.now();
     this.#isOutdated = isOutdated;
     this.unreadable = paths;
     if (!isNews) return;
@@ -321,7 +322,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     let wasConnected = false;
     for await (const state of this.#options.client.states({ signal: this.#stop.signal })) {
       if (wasConnected && state !== "connected" && !this.#isOutdated) {
-        this.#awayAtMs = performance.now();
+        this.#awayAtMs = timers.performance.now();
         if (this.#latest.value?.stale === false) this.#snapshotFile?.confirm();
       }
       wasConnected = state === "connected";
@@ -390,7 +391,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
 
   #end(): void {
     this.#isEnded = true;
-    this.#awayAtMs ??= performance.now();
+    this.#awayAtMs ??= timers.performance.now();
     this.#next = undefined;
     this.#latest.end();
     this.#tellRead();
@@ -452,7 +453,7 @@ export function wasRead({ stat }: CachedNode): boolean {
 
 /** Lets the program handle all events that have arrived. */
 function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
+  return new Promise<void>((resolve) => timers.setImmediate(resolve));
 }
 
 /** Resolves when none of the caches has anything pending. Then they show one moment together. */

@@ -8,6 +8,7 @@ import {
   type OptionNames,
   parentPath,
   stoppable,
+  timers,
   unknownStat,
   validatePath,
 } from "@quorate/core/recipe";
@@ -61,14 +62,14 @@ async function* follow(
   // Nothing else would report in time on a node that may not be read.
   if (mode === "node" && cache.unreadable.length > 0) await client.children(parentPath(path), { signal });
   const lives = new Lives(graceMs);
-  for (const [seen, node] of cache.entries()) lives.seen(seen, statOf(node), performance.now());
-  if (mode === "node" && cache.size === 0) lives.gone(path, performance.now());
+  for (const [seen, node] of cache.entries()) lives.seen(seen, statOf(node), timers.performance.now());
+  if (mode === "node" && cache.size === 0) lives.gone(path, timers.performance.now());
 
   const bell = new Bell();
   const changes = new BackgroundReader(cache.changes({ signal }), (change) => record(change, lives), bell);
   const states = new BackgroundReader(client.states({ signal }), () => {}, bell);
   while (!changes.isOver) {
-    const now = performance.now();
+    const now = timers.performance.now();
     const isCurrent = client.state === "connected" && !cache.stale;
     lives.setCertain(isCurrent, now);
     const liveness = lives.next(now);
@@ -85,8 +86,8 @@ async function* follow(
 }
 
 function record(change: CacheChange, lives: Lives): void {
-  if (change.type === "removed") lives.gone(change.path, performance.now());
-  else lives.seen(change.path, statOf(change.node), performance.now());
+  if (change.type === "removed") lives.gone(change.path, timers.performance.now());
+  else lives.seen(change.path, statOf(change.node), timers.performance.now());
 }
 
 function statOf({ stat }: CachedNode): Stat | undefined {
@@ -114,9 +115,9 @@ class BackgroundReader<T> {
 }
 
 async function heardWithin(bell: Bell, timeoutMs: number): Promise<void> {
-  const timer = Number.isFinite(timeoutMs) ? setTimeout(() => bell.ring(), clampDelay(timeoutMs)) : undefined;
+  const timer = Number.isFinite(timeoutMs) ? timers.setTimeout(() => bell.ring(), clampDelay(timeoutMs)) : undefined;
   await bell.heard();
-  clearTimeout(timer);
+  timers.clearTimeout(timer);
 }
 
 function refused(path: string, option: string, value: unknown, wanted: string): InvalidArgumentError {

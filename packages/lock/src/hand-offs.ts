@@ -1,5 +1,5 @@
 import { type Client, type Lease, type LeaseTransaction, QuorateError, type Session } from "@quorate/core";
-import { LinkedQueue, type NodeLease, onAbort, onceAborted, throughSessions } from "@quorate/core/recipe";
+import { LinkedQueue, type NodeLease, onAbort, onceAborted, throughSessions, timers } from "@quorate/core/recipe";
 import type { MutexLine } from "./mutex-line.ts";
 import { Entry } from "./owner.ts";
 import { followRevocation } from "./revocation.ts";
@@ -176,7 +176,7 @@ export class HandOffs {
 }
 
 function isHeld({ isOver, lease }: HeldZnode): boolean {
-  return !isOver && performance.now() < lease.validUntil;
+  return !isOver && timers.performance.now() < lease.validUntil;
 }
 
 /** One task's hold of the common znode. */

@@ -15,6 +15,7 @@ import {
   settings,
   suspendedPolicy,
   tidyTime,
+  timers,
   traced,
   validatePath,
   type WaitingLine,
@@ -79,10 +80,10 @@ export abstract class Lock<Options extends Bounds = Bounds, Held extends Lease =
     const tidyMs = tidyTime(this.client);
     const acquiring = within(options, subject, ({ signal }) => this.take(options, signal), discard, tidyMs);
     if (options.timeoutMs === undefined) return acquiring;
-    const endsAt = performance.now() + options.timeoutMs;
+    const endsAt = timers.performance.now() + options.timeoutMs;
     return acquiring.catch(async (error: Error) => {
       if (!(error instanceof TimeoutError)) throw error;
-      const leftMs = endsAt + tidyMs() - performance.now();
+      const leftMs = endsAt + tidyMs() - timers.performance.now();
       const holder = leftMs > 0 ? await holderIn(this.client, this.lines, leftMs) : undefined;
       if (holder === undefined) throw error;
       const { op, path, outcome } = error;

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { type Bounds, isPromise, LinkedQueue, onAbort } from "@quorate/core/recipe";
+import { type Bounds, isPromise, LinkedQueue, onAbort, timers } from "@quorate/core/recipe";
 
 /** A call of `run()` whose callback is the owner of one lock. */
 interface Run {
@@ -164,7 +164,7 @@ export class SharedHold {
   }
 
   get isHeld(): boolean {
-    return !this.#isOver && performance.now() < this.#lease.validUntil;
+    return !this.#isOver && timers.performance.now() < this.#lease.validUntil;
   }
 
   enter(): Lease {
@@ -226,7 +226,7 @@ export class Entry implements Lease {
   }
 
   #end(giveBack: () => Promise<void>): Promise<void> {
-    this.#releasedAt = Math.min(this.#releasedAt, performance.now());
+    this.#releasedAt = Math.min(this.#releasedAt, timers.performance.now());
     this.#released ??= this.#leave() ? giveBack() : Promise.resolve();
     return this.#released;
   }

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Logger, type RandomSource } from "@quorate/core";
-import { checkOptions, guarded, isPlainObject, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, guarded, isPlainObject, type OptionNames, settings, timers } from "@quorate/core/recipe";
 import type { ServiceInstance } from "./service-instance.ts";
 import { narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
 
@@ -51,7 +51,7 @@ export class Picker<Payload> {
   pick(enabled: Enabled<Payload>, { key, filter }: PickOptions<Payload>): ServiceInstance<Payload> | undefined {
     const { strategy, records, logger, random } = this.#options;
     const context = this.#context(key);
-    const ejected = records.ejected(enabled.paths, performance.now());
+    const ejected = records.ejected(enabled.paths, timers.performance.now());
     let candidates = this.#wanted(this.#without(enabled.instances, ejected), filter, context);
     // An instance that may fail is better than none.
     if (candidates.length === 0 && ejected.size > 0) candidates = this.#wanted(enabled.instances, filter, context);

@@ -17,6 +17,7 @@ import {
   onAbort,
   type Subject,
   stoppable,
+  timers,
   within,
 } from "@quorate/core/recipe";
 import {
@@ -132,7 +133,12 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       throw new InvalidArgumentError(message, { op: "report", path: instance.path });
     }
     if (this.#cache.get(instance.path) === undefined) return;
-    const isEjected = this.#records.reported(instance.path, outcome, this.#current.enabled.paths, performance.now());
+    const isEjected = this.#records.reported(
+      instance.path,
+      outcome,
+      this.#current.enabled.paths,
+      timers.performance.now(),
+    );
     if (isEjected) this.#options.logger.warn(`${instance.path} keeps failing: it is left out for a while`);
   }
 

@@ -1,5 +1,5 @@
 import type { Lease } from "@quorate/core";
-import { type NodeLease, onAbort } from "@quorate/core/recipe";
+import { type NodeLease, onAbort, timers } from "@quorate/core/recipe";
 
 /** One run of the job. It proves that this process may do the run, and tells for how long. */
 export interface Fire extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
@@ -27,7 +27,7 @@ export interface CallbackResult {
 
 /** Calls the callback for one scheduled time. Never rejects. */
 export async function invoke(callback: (fire: Fire) => unknown, turn: NodeLease, at: Date): Promise<CallbackResult> {
-  const overdueMs = (): number => performance.now() - turn.validUntil;
+  const overdueMs = (): number => timers.performance.now() - turn.validUntil;
   let reportedAfterMs: number | undefined;
   let isFollowed = false;
   let isChecked = false;

@@ -11,6 +11,7 @@ import {
   ServerClock,
   throughSessions,
   tidyTime,
+  timers,
   within,
 } from "@quorate/core/recipe";
 import { type CallbackResult, type Fire, invoke } from "./fire.ts";
@@ -100,7 +101,7 @@ export class Participant {
   async #claim(turn: NodeLease): Promise<Date | undefined> {
     const { client, path, id, terms, signal } = this.#job;
     const clock = this.#clock;
-    const acquiredAt = performance.now();
+    const acquiredAt = timers.performance.now();
     const shouldPass = (): Promise<boolean> => this.#seniority.shouldPass(client.session, path);
     if (await shouldPass()) return undefined;
     // No local clock shows a pause of the virtual machine since the last turn.
@@ -135,9 +136,9 @@ export class Participant {
       this.#isExhausted = true;
       client.logger.warn(`schedule ${path}: the cron expression has no future time, so nothing will run`);
     }
-    const endsAt = performance.now() + recheckMs;
+    const endsAt = timers.performance.now() + recheckMs;
     for (;;) {
-      const leftMs = Math.min(time - this.#clock.earliestMs, endsAt - performance.now());
+      const leftMs = Math.min(time - this.#clock.earliestMs, endsAt - timers.performance.now());
       if (leftMs <= 0) return;
       await pause(Math.ceil(leftMs), signal, turn.signal);
       if (signal?.aborted === true || turn.signal.aborted) return;

@@ -1,5 +1,5 @@
 import type { Session } from "@quorate/core";
-import { elapsedSince, inOrder, overLoss } from "@quorate/core/recipe";
+import { elapsedSince, inOrder, overLoss, timers } from "@quorate/core/recipe";
 
 export const marker = "turn-";
 
@@ -11,7 +11,7 @@ const marginMs = 1_000;
  * so again and again. For its first session timeout a process therefore leaves the runs to older ones, and its znode's name states its age.
  */
 export class Seniority {
-  readonly #startedAt = performance.now();
+  readonly #startedAt = timers.performance.now();
 
   get ageMs(): number {
     return elapsedSince(this.#startedAt);

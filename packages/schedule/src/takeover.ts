@@ -8,6 +8,7 @@ import {
   type Place,
   pause,
   ServerClock,
+  timers,
   unlessMissing,
 } from "@quorate/core/recipe";
 import { pendingTimes } from "./next-step.ts";
@@ -73,7 +74,7 @@ async function evictIdle(
   signal: AbortSignal,
 ): Promise<void> {
   const { session, line, name } = place;
-  const startedAt = performance.now();
+  const startedAt = timers.performance.now();
   const node = await unlessMissing(session.get(store.path));
   const state = await store.observe(node);
   if (node === undefined || state === undefined) return;

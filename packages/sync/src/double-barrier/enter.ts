@@ -10,6 +10,7 @@ import {
   onAbort,
   overLoss,
   throughSessions,
+  timers,
   unlessMissing,
   unlessUnreadable,
   watchOnce,
@@ -147,9 +148,9 @@ async function arrive(barrier: Rendezvous, seat: Seat, signal: AbortSignal | und
       const isAnothers = step.kind === "open" && seen.membersChangedBy !== seat.czxid && !isOverdue;
       if (step.kind === "wait" || isAnothers) {
         const patienceMs = 200 + systemRandom.float() * 10 * seen.names.length;
-        const timer = isAnothers ? setTimeout(overdue, patienceMs) : undefined;
+        const timer = isAnothers ? timers.setTimeout(overdue, patienceMs) : undefined;
         await bell.heard();
-        clearTimeout(timer);
+        timers.clearTimeout(timer);
         continue;
       }
       signal?.throwIfAborted();

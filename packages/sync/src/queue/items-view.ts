@@ -7,6 +7,7 @@ import {
   parentPath,
   pause,
   throughSessions,
+  timers,
   unlessMissing,
 } from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
@@ -83,7 +84,7 @@ export class ItemsView {
       const leave = (): void => {
         unsubscribe();
         this.#waiters.delete(waiter);
-        if (this.#waiters.size === 0) clearTimeout(this.#timer);
+        if (this.#waiters.size === 0) timers.clearTimeout(this.#timer);
       };
       const waiter: Waiter = {
         choose,
@@ -122,7 +123,7 @@ export class ItemsView {
   }
 
   #dispatch(): void {
-    clearTimeout(this.#timer);
+    timers.clearTimeout(this.#timer);
     if (this.#failure !== undefined) for (const waiter of this.#waiters) waiter.reject(this.#failure);
     if (!this.#isListed || this.#waiters.size === 0) return;
     if (this.#index.nextDueMs !== undefined) {
@@ -142,7 +143,7 @@ export class ItemsView {
     const { nextDueMs } = this.#index;
     if (nextDueMs === undefined) return;
     const delayMs = Math.max(0, nextDueMs - this.#clock.earliestMs) + 1;
-    this.#timer = setTimeout(() => this.#dispatch(), Math.min(delayMs, longestSleepMs));
+    this.#timer = timers.setTimeout(() => this.#dispatch(), Math.min(delayMs, longestSleepMs));
   }
 
   async #readClock(): Promise<void> {

@@ -11,7 +11,16 @@ import {
   type TransactionResult,
   type Znode,
 } from "@quorate/core";
-import { deleteOwn, isPromise, isStoredIn, joinPath, overLoss, parentPath, unlessMissing } from "@quorate/core/recipe";
+import {
+  deleteOwn,
+  isPromise,
+  isStoredIn,
+  joinPath,
+  overLoss,
+  parentPath,
+  timers,
+  unlessMissing,
+} from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 import { determineOutcome, statAt } from "./results.ts";
 
@@ -181,7 +190,7 @@ export class MarkerPool {
   acquire(session: Session): Marker {
     for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop()) {
       if (idle.marker.session !== session || !idle.marker.isReusable) continue;
-      clearTimeout(idle.timer);
+      timers.clearTimeout(idle.timer);
       return idle.marker;
     }
     return new Marker(session, this.#layout, this.#prefix);
@@ -189,7 +198,7 @@ export class MarkerPool {
 
   release(marker: Marker): void {
     if (!marker.isReusable) return void this.#remove(marker);
-    const timer = setTimeout(() => void this.#remove(marker), lingerMs);
+    const timer = timers.setTimeout(() => void this.#remove(marker), lingerMs);
     timer.unref();
     this.#idle.push({ marker, timer });
   }

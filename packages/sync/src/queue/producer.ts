@@ -9,7 +9,7 @@ import {
   TooLargeError,
   type Transaction,
 } from "@quorate/core";
-import { asNotApplied, elapsedSince, joinPath, onAbort } from "@quorate/core/recipe";
+import { asNotApplied, elapsedSince, joinPath, onAbort, timers } from "@quorate/core/recipe";
 import type { Capacity, Vacancy } from "./capacity.ts";
 import type { QueueClock } from "./clock.ts";
 import type { ItemNamer } from "./item-name.ts";
@@ -167,7 +167,7 @@ export class Producer {
       return true;
     } catch (error) {
       if (error instanceof TooLargeError && batch.length > 1) {
-        this.#batchLimit = { bytes: bytes / 4, since: performance.now() };
+        this.#batchLimit = { bytes: bytes / 4, since: timers.performance.now() };
       } else if (!isConflict(error) || error.path === batch[0]?.replaces?.path) {
         throw error;
       }

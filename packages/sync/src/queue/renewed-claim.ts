@@ -1,5 +1,14 @@
 import { ConnectionLossError, type Session, type Stat, type Transaction } from "@quorate/core";
-import { elapsedSince, isOvertaken, isPromise, overLoss, pause, readNewest, unlessMissing } from "@quorate/core/recipe";
+import {
+  elapsedSince,
+  isOvertaken,
+  isPromise,
+  overLoss,
+  pause,
+  readNewest,
+  timers,
+  unlessMissing,
+} from "@quorate/core/recipe";
 import { type Claim, type Completion, claimPath, completionOf, type ReadItem } from "./claim.ts";
 import { attemptsSoFar } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -84,20 +93,20 @@ export class RenewedClaim implements Claim {
   }
 
   get #deadline(): number {
-    return performance.now() + leaseMs - elapsedSince(this.#renewal.sentAt);
+    return timers.performance.now() + leaseMs - elapsedSince(this.#renewal.sentAt);
   }
 
   async #keepRenewing(): Promise<void> {
     const { session, path } = this.#read;
     const { signal } = this.#ended;
     while (!signal.aborted && !session.signal.aborted) {
-      clearTimeout(this.#expiry);
-      this.#expiry = setTimeout(() => this.#expire(), Math.max(0, this.#deadline - performance.now()));
+      timers.clearTimeout(this.#expiry);
+      this.#expiry = timers.setTimeout(() => this.#expire(), Math.max(0, this.#deadline - timers.performance.now()));
       await pause(renewEveryMs, signal, session.signal);
       if (signal.aborted) return;
       // A failed renewal is retried until the deadline.
       const renewal = await renew(session, path, this.#stat).catch(() => this.#renewal);
-      if (renewal === undefined || performance.now() >= this.#deadline) return this.#expire();
+      if (renewal === undefined || timers.performance.now() >= this.#deadline) return this.#expire();
       this.#renewal = renewal;
     }
     this.#end();
@@ -110,7 +119,7 @@ export class RenewedClaim implements Claim {
   }
 
   #end(): void {
-    clearTimeout(this.#expiry);
+    timers.clearTimeout(this.#expiry);
     this.#ended.abort();
   }
 }
@@ -124,7 +133,7 @@ interface Renewal {
 async function renew(session: Session, path: string, expected: Stat): Promise<Renewal | undefined> {
   const found = await unlessMissing(session.getAcl(path));
   if (found?.stat.czxid !== expected.czxid || found.stat.version !== expected.version) return undefined;
-  const sentAt = performance.now();
+  const sentAt = timers.performance.now();
   return { sentAt, stat: await session.setAcl(path, found.acl, { version: found.stat.aversion }) };
 }
 
@@ -144,14 +153,14 @@ export class RenewalObserver {
   /** How long to leave the item alone, milliseconds; 0 if it has no renewed claim. */
   async waitMs({ session, path, znode }: ReadItem): Promise<number> {
     if (znode.stat.version === 0 || znode.stat.aversion === 0) return 0;
-    const askedAt = performance.now();
+    const askedAt = timers.performance.now();
     // A lagging server could hide a renewal.
     const stat = (await overLoss(() => readNewest(session, path, {})))?.stat;
     if (stat === undefined) return 0;
     const known = this.#observations.get(path);
     const isUnchanged = known?.stat.czxid === stat.czxid && known.stat.aversion === stat.aversion;
     if (isUnchanged) return Math.max(0, known.expiredAt - askedAt);
-    this.#record(path, { stat, expiredAt: performance.now() + observeMs });
+    this.#record(path, { stat, expiredAt: timers.performance.now() + observeMs });
     return observeMs;
   }
 
