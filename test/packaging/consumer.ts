@@ -41,9 +41,10 @@ export class Consumer implements AsyncDisposable {
   static async install(
     dependencies: Readonly<Record<string, string>>,
     environment: NodeJS.ProcessEnv = {},
+    type: "module" | "commonjs" = "module",
   ): Promise<Consumer> {
     const consumer = new Consumer(await mkdtemp(join(tmpdir(), "quorate-consumer-")));
-    await consumer.write("package.json", JSON.stringify({ private: true, type: "module", dependencies }));
+    await consumer.write("package.json", JSON.stringify({ private: true, type, dependencies }));
     await consumer.runWith(environment, "npm", "install", "--engine-strict");
     return consumer;
   }

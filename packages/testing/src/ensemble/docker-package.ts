@@ -1,29 +1,38 @@
 import { EnsembleError } from "../errors.ts";
 
-/** The package that speaks to Docker. It is larger than all the rest, so it is an optional peer for users who want containers. */
-const dockerPackage = "testcontainers";
+/** Testcontainers is larger than all of Quorate, so it is an optional peer. Its later versions do not load on Node.js 20. */
+const advice = "npm install testcontainers (on Node.js 20: npm install --save-exact testcontainers@12.0.1)";
 
-export const dockerPackageAdvice =
-  "install the npm package testcontainers beside this one (npm install testcontainers)";
+/** Why Testcontainers cannot be used, and how to fix that. */
+export interface DockerPackageProblem {
+  readonly cause: string;
+  readonly advice: string;
+  readonly isInstalled: boolean;
+  readonly error: unknown;
+}
 
-/** Loads a module that needs the package. Undefined if the package is not installed. */
-export async function ifDockerPackage<T>(load: () => Promise<T>): Promise<T | undefined> {
+/** Loads a module that imports Testcontainers. */
+export async function tryDockerPackage<T>(
+  load: () => Promise<T>,
+): Promise<{ readonly module: T } | { readonly problem: DockerPackageProblem }> {
   try {
-    return await load();
+    return { module: await load() };
   } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
+    const isInstalled = !isMissing(error);
+    const state = isInstalled ? `failed to load on Node.js ${process.versions.node}` : "is not installed";
+    return { problem: { cause: `the npm package testcontainers ${state}`, advice, isInstalled, error } };
   }
 }
 
-/** Loads a module that needs the package. @throws EnsembleError that says what to install if the package is missing */
+/** Loads a module that imports Testcontainers. @throws EnsembleError that says what to install */
 export async function withDockerPackage<T>(load: () => Promise<T>): Promise<T> {
-  const loaded = await ifDockerPackage(load);
-  if (loaded === undefined) throw new EnsembleError(`containers need testcontainers: ${dockerPackageAdvice}`);
-  return loaded;
+  const loaded = await tryDockerPackage(load);
+  if ("module" in loaded) return loaded.module;
+  throw new EnsembleError(`${loaded.problem.cause}: ${advice}`, { cause: loaded.problem.error });
 }
 
+/** `import()` and `require()` report a missing package with different codes. */
 function isMissing(error: unknown): boolean {
   const { code, message } = error as NodeJS.ErrnoException;
-  return code === "ERR_MODULE_NOT_FOUND" && message.includes(`'${dockerPackage}'`);
+  return (code === "ERR_MODULE_NOT_FOUND" || code === "MODULE_NOT_FOUND") && message.includes("'testcontainers'");
 }

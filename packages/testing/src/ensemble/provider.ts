@@ -1,13 +1,13 @@
 import { EnsembleError } from "../errors.ts";
 import type { Backend } from "./backend.ts";
-import { dockerPackageAdvice, ifDockerPackage } from "./docker-package.ts";
+import { tryDockerPackage } from "./docker-package.ts";
 import { findJavaRuntime, javaRuntime, processAdvice } from "./java-runtime.ts";
 import type { EnsemblePlan, EnsembleProvider } from "./options.ts";
 
 /** The provider that runs the members. */
 export interface ChosenProvider {
   readonly provider: EnsembleProvider;
-  /** Why the provider is not Docker, although Docker answers and was preferred. */
+  /** Why the provider is not Docker, although the user has set up containers. */
   readonly insteadOfDocker?: string;
 }
 
@@ -43,31 +43,32 @@ export async function chooseProvider({
   }
   const lack = await lackOfDocker(image);
   if (lack === undefined) return { provider: "docker" };
-  const { cause, advice, answers } = lack;
-  if (asked === "docker") throw new EnsembleError(`${cause}: ${advice}`);
+  const { cause, advice, isSurprising, error } = lack;
+  if (asked === "docker") throw new EnsembleError(`${cause}: ${advice}`, { cause: error });
   if ((await findJavaRuntime()) === undefined) {
     const local = `no Java with ZooKeeper's jars: ${processAdvice}`;
     throw new EnsembleError(`neither Docker nor a local ZooKeeper can serve: ${cause}: ${advice}; or ${local}`);
   }
-  return { provider: "process", ...(answers && { insteadOfDocker: `${cause}: Java processes serve instead` }) };
+  return { provider: "process", ...(isSurprising && { insteadOfDocker: `${cause}: Java processes serve instead` }) };
 }
 
 /** The reason why containers are not available, and the way to change that. */
 interface Lack {
   readonly cause: string;
   readonly advice: string;
-  /** Whether Docker answers, so that people expect containers. */
-  readonly answers: boolean;
+  /** Whether the user has set up containers, so that a fallback deserves a warning. */
+  readonly isSurprising: boolean;
+  readonly error?: unknown;
 }
 
 async function lackOfDocker(image: string): Promise<Lack | undefined> {
   // Testcontainers takes longer to load than the embedded server takes to start and serve, so only users of Docker wait for it.
-  const docker = await ifDockerPackage(() => import("./docker-backend.ts"));
-  if (docker === undefined) return { cause: "no Docker", advice: dockerPackageAdvice, answers: false };
-  if (!(await docker.dockerAnswers())) return { cause: "no Docker", advice: dockerAdvice, answers: false };
+  const docker = await tryDockerPackage(() => import("./docker-backend.ts"));
+  if ("problem" in docker) return { ...docker.problem, isSurprising: docker.problem.isInstalled };
+  if (!(await docker.module.dockerAnswers())) return { cause: "no Docker", advice: dockerAdvice, isSurprising: false };
   const { whyNoImage } = await import("./docker-image.ts");
   const reason = await whyNoImage(image);
   if (reason === undefined) return undefined;
   const advice = `try \`docker pull ${image}\`, or name another image by ZK_IMAGE`;
-  return { cause: `Docker has no image ${image} and cannot get it (${reason})`, advice, answers: true };
+  return { cause: `Docker has no image ${image} and cannot get it (${reason})`, advice, isSurprising: true };
 }
