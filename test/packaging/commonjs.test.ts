@@ -94,7 +94,12 @@ test("require() and import() load one copy in a bundle", async () => {
 });
 
 test("the CommonJS files of every subpath load without require(esm)", async () => {
-  await consumer.write("require.cjs", withoutVitest().map((specifier) => `require("${specifier}");`).join("\n"));
+  await consumer.write(
+    "require.cjs",
+    withoutVitest()
+      .map((specifier) => `require("${specifier}");`)
+      .join("\n"),
+  );
   const node = join(folderOf("node-22"), "bin/node");
   expect(await consumer.run(node, "--no-experimental-require-module", "require.cjs")).toBe("");
 });

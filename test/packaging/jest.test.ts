@@ -51,10 +51,13 @@ describe.for(["29.7.0", "30.5.2"])("in a CommonJS project with Jest %s", (versio
     return JSON.parse(await consumer.runWith(environment, process.execPath, ...jest));
   }
 
-  test.for(["ts-jest", "babel-jest"])("%s runs the recipes, the embedded server and simulate()", async (transformer) => {
-    const result = await runJest(transformer, "--testPathIgnorePatterns=node_modules|ensemble.spec");
-    expect(result).toMatchObject({ success: true, numPendingTests: 0 });
-  });
+  test.for(["ts-jest", "babel-jest"])(
+    "%s runs the recipes, the embedded server and simulate()",
+    async (transformer) => {
+      const result = await runJest(transformer, "--testPathIgnorePatterns=node_modules|ensemble.spec");
+      expect(result).toMatchObject({ success: true, numPendingTests: 0 });
+    },
+  );
 
   test("ZooKeeperEnsemble starts three real servers", async () => {
     expect(await runJest("babel-jest", "ensemble.spec")).toMatchObject({ success: true, numPassedTests: 1 });
