@@ -61,13 +61,16 @@ const assignments: Readonly<Record<string, Assignment>> = {
   "zookeeper-3.9": { tier: "extended" },
 };
 
-/** Narrows the projects to the tiers that vitest's `--mode` names, such as `cluster,extended`. Its default modes select all tiers. */
+/** The modes in which vitest and knip load the configuration without `--mode`. */
+const defaultModes = ["test", "development", "production"];
+
+/** Narrows the projects to the tiers that vitest's `--mode` names, such as `cluster,extended`. The default modes select all tiers. */
 export function selectTiers(
   mode: string,
   projects: readonly TestProjectInlineConfiguration[],
 ): TestProjectInlineConfiguration[] {
-  const selected = mode === "test" || mode === "benchmark" ? tiers : mode.split(",").map(parseTier);
-  return projects.flatMap((project) => {
+  const selected = defaultModes.includes(mode) ? tiers : mode.split(",").map(parseTier);
+  return projects.flatMap((project): TestProjectInlineConfiguration[] => {
     const { test = {} } = project;
     const { tier, deferred = [] } = assignmentOf(test.name);
     const hasDeferred = selected.includes("extended");
