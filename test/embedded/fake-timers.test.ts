@@ -1,5 +1,6 @@
 import { connect, wireDriver } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
+import { Schedule } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, describe, expect, test, vi } from "vitest";
 
@@ -52,6 +53,25 @@ describe.for(["before", "after"])("with fake timers installed %s connect()", (wh
     server.expireSession(client.session.id);
     await lost;
     await new Mutex(client, "/lock").run(() => expect(server.leaks().ephemerals).toHaveLength(1));
+  });
+
+  test("an owner acquires its reentrant lock again after time has advanced by an hour", async () => {
+    await using scene = await open();
+    const mutex = new Mutex(scene.client, "/lock", { reentrant: true });
+    await mutex.run(async () => {
+      vi.advanceTimersByTime(hourMs);
+      await mutex.run((inner) => inner.assertHeld());
+      expect(scene.server.leaks().ephemerals).toHaveLength(1);
+    });
+  });
+
+  test("a schedule runs in real time", async () => {
+    await using scene = await open();
+    vi.advanceTimersByTime(hourMs);
+    const stop = new AbortController();
+    const schedule = new Schedule(scene.client, "/schedule", { every: "1s" });
+    await schedule.run(() => stop.abort(), { signal: stop.signal });
+    expect(await schedule.history()).toHaveLength(1);
   });
 
   test("timeoutMs ends a call when the test advances past it, or else in real time", async () => {
