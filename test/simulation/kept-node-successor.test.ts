@@ -169,6 +169,52 @@ describe.each(["ephemeral", "persistent", "container"] as const)("a %s node", (m
   });
 });
 
+describe.each(["persistent", "container"] as const)("after two restores that repeat zxids, a %s node", (mode) => {
+  /** Leaves the keeper with a znode whose `czxid` is lower than that of its earlier znode in the returned backup. */
+  async function keepAcrossRestore({ world, zookeeper, connect: open }: Scene) {
+    const empty = zookeeper.snapshot();
+    for (let elections = 0; elections < 3; elections++) {
+      zookeeper.restart(1);
+      await world.run("2s");
+    }
+    let node: EphemeralNode | undefined;
+    const process = world.process("old", async () => {
+      node = await EphemeralNode.keep(await open(), "/node", "first", { mode });
+    });
+    await world.run("1s");
+    const backup = zookeeper.snapshot();
+    zookeeper.restore(empty);
+    await world.run("15s");
+    await node?.set("second");
+    await world.run("1s");
+    return { process, node: node as EphemeralNode, backup };
+  }
+
+  async function stored({ world, connect: open }: Scene): Promise<string> {
+    await world.run("15s");
+    await using client = await open();
+    return Buffer.from((await client.get("/node")).data ?? []).toString();
+  }
+
+  scenario("is rewritten by its keeper", async (scene) => {
+    const { node, backup } = await keepAcrossRestore(scene);
+    scene.zookeeper.restore(backup);
+    expect(await stored(scene)).toBe("second");
+    expect(node.isPresent).toBe(true);
+  });
+
+  scenario("stays with a later process that took the restored znode over", async (scene) => {
+    const { process, node, backup } = await keepAcrossRestore(scene);
+    process.pause();
+    scene.zookeeper.restore(backup);
+    await using client = await scene.connect();
+    await using next = await EphemeralNode.keep(client, "/node", "later", { mode, timeoutMs: 30_000 });
+    process.resume();
+    expect(await stored(scene)).toBe("later");
+    expect([node.isPresent, next.isPresent]).toEqual([false, true]);
+  });
+});
+
 scenario("a replaced ephemeral node has another version than its predecessor", async ({ connect: open, operator }) => {
   await using client = await open();
   const { stat } = await operator.create("/node", null, { mode: "ephemeral" });

@@ -11,6 +11,9 @@ import { isStoredIn } from "./write-over.ts";
 /** The owner of the znode at a keeper's path. `other`: a later process, or a znode of another kind. */
 type Owner = "self" | "predecessor" | "other";
 
+/** The number of fingerprints that a keeper remembers. A container adds one with each write, other znodes with each creation or takeover. */
+const maxFingerprints = 256;
+
 /**
  * Decides which of several processes that keep one path owns it: the one that started later.
  *
@@ -29,6 +32,8 @@ export class Ownership {
   /** The data of a write whose response was lost. */
   #unconfirmed: { readonly data: Data } | undefined;
   #hasYielded = false;
+  /** The znodes that this keeper wrote or took over, oldest first. Zxids repeat after a restore, so their order cannot identify these. */
+  readonly #fingerprints = new Set<string>();
 
   constructor(creation: Creation) {
     this.#creation = creation;
@@ -71,6 +76,7 @@ export class Ownership {
     this.#isStarting = false;
     this.#unconfirmed = undefined;
     this.#written = stat;
+    this.#remember(stat);
   }
 
   yield(): void {
@@ -99,6 +105,12 @@ export class Ownership {
   }
 
   async ownerOf(session: Session, stat: Stat): Promise<Owner> {
+    const owner = await this.#identify(session, stat);
+    if (owner === "predecessor") this.#remember(stat);
+    return owner;
+  }
+
+  async #identify(session: Session, stat: Stat): Promise<Owner> {
     const { ephemeralOwner } = stat;
     // Servers do not tell persistent znodes, containers and TTL nodes apart (org.apache.zookeeper.server.DataNode).
     if (isSessionBound(this.#creation) !== (ephemeralOwner !== 0n)) return "other";
@@ -110,9 +122,23 @@ export class Ownership {
       return isEarlier ? "predecessor" : "other";
     }
     if (await this.isOwn(session, stat)) return "self";
+    // A restore has brought it back. If there is a later process, that one takes it over.
+    if (!this.#hasYielded && this.#fingerprints.has(this.#fingerprintOf(stat))) return "predecessor";
     const isEarlier =
       (this.#predecessor !== undefined && this.#isUnchanged(this.#predecessor, stat)) || this.#precedesClaim(stat);
     return isEarlier ? "predecessor" : "other";
+  }
+
+  #remember(stat: Stat): void {
+    if (isSessionBound(this.#creation)) return;
+    const [oldest] = this.#fingerprints.add(this.#fingerprintOf(stat));
+    if (this.#fingerprints.size > maxFingerprints) this.#fingerprints.delete(oldest as string);
+  }
+
+  /** Identifies a znode until another process takes it over. Times are only compared for equality, so the servers' clocks may be wrong. */
+  #fingerprintOf({ czxid, ctime, pzxid, cversion, mzxid, mtime, version }: Stat): string {
+    const claim = isMarkable(this.#creation) ? [pzxid, cversion] : [mzxid, mtime, version];
+    return [czxid, ctime, ...claim].join();
   }
 
   /** Whether a restore from a backup has undone this keeper's creation or takeover of the znode. */
