@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
-import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
+import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Schedule } from "@quorate/schedule";
@@ -46,11 +46,6 @@ const disconnected =
 
 type Acquirable = Pick<Lock, "acquire" | "run">;
 
-function striped(client: Client): Acquirable {
-  const lock = new StripedLock(client, path, { stripes: 2 });
-  return { acquire: (options) => lock.acquire("key", options), run: (body, options) => lock.run("key", body, options) };
-}
-
 /** Each kind of lock, with the lock that excludes it. */
 const locks: readonly (readonly [lock: (client: Client) => Acquirable, blocker?: (client: Client) => Acquirable])[] = [
   [(client) => new Mutex(client, path)],
@@ -59,7 +54,6 @@ const locks: readonly (readonly [lock: (client: Client) => Acquirable, blocker?:
   [(client) => new ReadWriteLock(client, path).read, (client) => new ReadWriteLock(client, path).write],
   [(client) => new Semaphore(client, path, { limit: 1 })],
   [(client) => new MultiLock(client, [`${path}/a`, `${path}/b`])],
-  [striped],
 ];
 
 const blocked = (start: (lock: Acquirable, context: Context) => Promise<unknown>): Call[] =>
