@@ -29,7 +29,7 @@ export function currentVersion() {
 
 /**
  * The dependencies of a package on the other packages, with the range that each must have. A peer range also accepts later compatible
- * versions: before 1.0 those are the patches of one minor version.
+ * versions: before 1.0 those are the patches of one minor version. Prereleases need not be compatible with each other, so theirs is exact.
  *
  * @param {Manifest} manifest
  * @param {string} version
@@ -42,7 +42,7 @@ export function internalRanges(manifest, version) {
         field,
         name,
         actual,
-        expected: field === "peerDependencies" ? `^${version}` : version,
+        expected: field === "peerDependencies" && !version.includes("-") ? `^${version}` : version,
       })),
   );
 }

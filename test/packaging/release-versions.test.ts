@@ -8,10 +8,14 @@ let checkout: Checkout;
 /** Every test starts from a published 0.1.0, whatever the repository's version is. */
 beforeEach(async () => {
   checkout = await Checkout.create({ npm_config_offline: "true" });
-  const own = /("(?:quorate|@quorate\/[\w-]+)": "\^?|^ {2}"version": ")\d[^"]*/gm;
+  const own = /("@quorate\/[\w-]+": "|^ {2}"version": ")\^?\d[^"]*/gm;
   const manifests = await checkout.run("git", "ls-files", "--others", "packages/*/package.json");
   for (const file of manifests.trim().split("\n")) {
-    await checkout.edit(file, (text) => text.replace(own, (_, prefix) => `${prefix}0.1.0`));
+    await checkout.edit(file, (text) =>
+      text
+        .replace(own, (_, prefix) => `${prefix}0.1.0`)
+        .replace(/"peerDependencies": \{[^}]*/, (peers) => peers.replace(own, (_, prefix) => `${prefix}^0.1.0`)),
+    );
   }
   await checkout.edit("packages/otel/src/version.ts", (text) => text.replace(currentVersion, "0.1.0"));
   await checkout.edit("CHANGELOG.md", () => "# Changelog\n\n## 0.1.0\n\nThe first version.\n");
@@ -22,11 +26,11 @@ afterEach(() => checkout[Symbol.asyncDispose]());
 
 const check = (): Promise<string> => checkout.run("node", "scripts/checks/release-plan.mjs");
 
-async function expectNextVersion(version: string): Promise<void> {
+async function expectNextVersion(version: string, peerRange = `^${version}`): Promise<void> {
   await checkout.run("node", "scripts/set-version.mjs");
   const manifests = await checkout.manifests();
   expect(new Set(manifests.map((manifest) => manifest.version))).toEqual(new Set([version]));
-  const lock = { peerDependencies: { "@quorate/core": `^${version}` } };
+  const lock = { peerDependencies: { "@quorate/core": peerRange } };
   expect(manifests.find(({ name }) => name === "@quorate/lock")).toMatchObject(lock);
   expect(manifests.find(({ name }) => name === "quorate")).toMatchObject({
     dependencies: { "@quorate/core": version },
@@ -55,9 +59,9 @@ test.for([
 test("set-version goes through 0.2.0-rc.0 and 0.2.0-rc.1 to 0.2.0 in prerelease mode", async () => {
   await checkout.run("npx", "--no", "changeset", "pre", "enter", "rc");
   await checkout.addChangeset("@quorate/core", "minor", "A feature.");
-  await expectNextVersion("0.2.0-rc.0");
+  await expectNextVersion("0.2.0-rc.0", "0.2.0-rc.0");
   await checkout.addChangeset("@quorate/lock", "patch", "A fix.");
-  await expectNextVersion("0.2.0-rc.1");
+  await expectNextVersion("0.2.0-rc.1", "0.2.0-rc.1");
   await checkout.run("npx", "--no", "changeset", "pre", "exit");
   await expectNextVersion("0.2.0");
   const [feature, fix] = ["- `@quorate/core`: A feature.\n", "- `@quorate/lock`: A fix.\n"];
