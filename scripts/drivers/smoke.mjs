@@ -32,7 +32,7 @@ lease.assertHeld();
 await lease.release();
 await client.delete("/a");
 await client.close();
-await server.stop();
+await server.close();
 
 /** The one in this repository is compiled for the Node.js it was installed with. @param {string} place */
 function useBindingOf(place) {

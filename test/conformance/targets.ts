@@ -52,7 +52,7 @@ const embeddedServer: Target = {
   features: new Set<Feature>(["sasl"]),
   async start() {
     const server = await EmbeddedServer.start(options);
-    return { servers: [server.connectString], [Symbol.asyncDispose]: () => server.stop() };
+    return { servers: [server.connectString], [Symbol.asyncDispose]: () => server.close() };
   },
 };
 

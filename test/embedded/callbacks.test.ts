@@ -18,7 +18,7 @@ afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
 });
 
-afterAll(() => server.stop());
+afterAll(() => server.close());
 
 async function open(options: { readonly logger?: Logger; readonly random?: RandomSource } = {}): Promise<Client> {
   const client = await connect(server.connectString, options);

@@ -26,7 +26,7 @@ async function start({ version, ...options }: ConnectOptions & { readonly versio
   const client = await connect(server.connectString + chroot, { maxRequestBytes, ...options });
   onTestFinished(async () => {
     await Promise.all([client.close(), other.close()]);
-    await server.stop();
+    await server.close();
   });
   const usedBytes = (): number =>
     server

@@ -16,7 +16,7 @@ async function start(version?: string): Promise<{ server: EmbeddedServer; client
   const client = await connect(server.connectString, { logger });
   onTestFinished(async () => {
     await client.close();
-    await server.stop();
+    await server.close();
   });
   await client.create("/l/locks", null, { parents: true });
   return { server, client, warnings };

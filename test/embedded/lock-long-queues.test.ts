@@ -36,7 +36,7 @@ async function start(): Promise<Scene> {
   const other = await connect(server.connectString);
   onTestFinished(async () => {
     await Promise.all([client.close(), other.close()]);
-    await server.stop();
+    await server.close();
   });
   await client.create("/l/locks", null, { parents: true });
   return { server, client, other, work: () => work };

@@ -13,7 +13,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 type Reentrant = Pick<Mutex, "run" | "tryAcquire">;

@@ -21,7 +21,7 @@ afterEach(() => names.services.clear());
 afterAll(async () => {
   dns.setServers(before);
   await names[Symbol.asyncDispose]();
-  await server.stop();
+  await server.close();
 });
 
 const named = (connectString: string): string => connectString.replace("127.0.0.1", "localhost");

@@ -36,7 +36,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
-  await server.stop();
+  await server.close();
 });
 
 /** One leads by its own word, and it is the first in line by the server's. */
@@ -65,7 +65,7 @@ test("all data lost: one is elected again, members are back, locks can be had", 
   const waiting = new Mutex(two, "/lock").acquire();
   await lined(one, "/lock", 2);
   const { port } = server;
-  await server.stop();
+  await server.close();
   server = await EmbeddedServer.start({ port, tickTimeMs: 200 });
   await eventually(() => lease.signal.aborted);
   await (await waiting).release();
@@ -86,7 +86,7 @@ test("all data lost and other data written: a configuration and a shared value f
   })();
   await eventually(() => values.length === 1);
   const { port } = server;
-  await server.stop();
+  await server.close();
   server = await EmbeddedServer.start({ port, tickTimeMs: 200 });
   await using another = await connect(server.connectString);
   // Its zxids count from the beginning again.

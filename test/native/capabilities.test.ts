@@ -31,7 +31,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await client?.close();
-  await server?.stop();
+  await server?.close();
 });
 
 const refused = { code: "UNSUPPORTED", message: expect.stringContaining("the default driver") };

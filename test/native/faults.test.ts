@@ -16,7 +16,7 @@ interface Running extends AsyncDisposable {
 
 async function embedded(): Promise<Running> {
   const server = await EmbeddedServer.start();
-  return { connectString: server.connectString, [Symbol.asyncDispose]: () => server.stop() };
+  return { connectString: server.connectString, [Symbol.asyncDispose]: () => server.close() };
 }
 
 const freezingBytes = 10_000;

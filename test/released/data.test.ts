@@ -26,7 +26,7 @@ async function open(data: string): Promise<void> {
 
 afterEach(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 function storedZnodes(data: string): TreeSnapshot {

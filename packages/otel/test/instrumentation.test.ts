@@ -27,7 +27,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await client.close();
   await exported[Symbol.asyncDispose]();
-  await server.stop();
+  await server.close();
 });
 
 /** Runs the body in a span of its own; the id of that span. */
@@ -171,7 +171,7 @@ it("clients count by the state of their connection", async () => {
   expect(await inState("connected")).toBe(2);
   await other.close();
   expect(await inState("connected")).toBe(1);
-  await server.stop();
+  await server.close();
   await eventually(async () => (await inState("suspended")) === 1);
   expect(await inState("connected")).toBe(0);
 });

@@ -14,7 +14,7 @@ beforeAll(async () => {
   await client.create("/config/app", '{"limit":10}', { parents: true });
 });
 
-afterAll(() => server.stop());
+afterAll(() => server.close());
 
 async function arranged(line: string): Promise<string> {
   const words = line.split(" ");

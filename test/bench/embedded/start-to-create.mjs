@@ -10,5 +10,5 @@ for (let round = 0; round < Number(process.argv[2]); round++) {
   await client.create("/first");
   console.log(performance.now() - start);
   await client.close();
-  await server.stop();
+  await server.close();
 }

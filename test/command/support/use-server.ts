@@ -22,7 +22,7 @@ export function useServer(arrange: (scene: ServerScene) => void): void {
     arrange(scene);
   });
   afterAll(async () => {
-    await scene?.server.stop();
+    await scene?.server.close();
     if (scene !== undefined) await rm(scene.directory, { recursive: true, force: true });
   });
 }

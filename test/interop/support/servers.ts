@@ -43,7 +43,7 @@ const kinds: readonly ServerKind[] = [
             // Some peers go without waiting for the answer to their last request.
             await eventually(() => expect(server.leaks()).toEqual({ sessions: [], watches: [], ephemerals: [] }));
           } finally {
-            await server.stop();
+            await server.close();
           }
         },
       };

@@ -28,6 +28,6 @@ try {
 console.log(JSON.stringify(answers));
 
 await client.close();
-await server.stop();
+await server.close();
 http.closeAllConnections();
 http.close();

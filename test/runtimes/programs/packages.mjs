@@ -55,7 +55,7 @@ const parts = {
     await trusting.create("/a");
     await trusting.close();
     await assert.rejects(connect(secure.connectString, { tls: true, connectTimeoutMs: 1_000 }));
-    await secure.stop();
+    await secure.close();
   },
   async "@quorate/lock"() {
     const other = await connect(server.connectString);
@@ -175,7 +175,7 @@ for (const [part, use] of Object.entries(parts)) {
 
 current = "end";
 await client.close();
-await server.stop();
+await server.close();
 http.closeAllConnections();
 http.close();
 console.log(JSON.stringify(outcomes));

@@ -24,7 +24,7 @@ afterEach(async () => {
 
 afterAll(async () => {
   await client.close();
-  await zookeeper.stop();
+  await zookeeper.close();
 });
 
 /** A web server, closed after the test. */

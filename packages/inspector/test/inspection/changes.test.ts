@@ -25,7 +25,7 @@ afterEach(async () => {
   await reader[Symbol.asyncDispose]();
   await inspection.close();
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 async function textAt(path: string): Promise<string> {

@@ -27,7 +27,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await inspection.close();
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 async function stored(): Promise<string> {

@@ -31,7 +31,7 @@ afterEach(async () => {
   await client.close();
   // Nothing is left: no session, no watch.
   expect(server.stats).toMatchObject({ sessions: 0, watches: 0 });
-  await server.stop();
+  await server.close();
 });
 
 test("a lock appears with its holder and the line behind it, changes hands and goes", async () => {

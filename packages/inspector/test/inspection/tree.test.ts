@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await inspection.close();
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 async function viewOf(data: Uint8Array | string): Promise<object> {

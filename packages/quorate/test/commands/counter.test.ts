@@ -12,7 +12,7 @@ beforeAll(async () => {
   server = await EmbeddedServer.start();
 });
 
-afterAll(() => server.stop());
+afterAll(() => server.close());
 
 test("numbers of 64 bits come and go exactly", async () => {
   await using client = await connect(server.connectString);

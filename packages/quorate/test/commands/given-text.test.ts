@@ -24,7 +24,7 @@ afterEach(() => {
 
 afterAll(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
   await rm(directory, { recursive: true, force: true });
 });
 

@@ -22,7 +22,7 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.unstubAllEnvs();
   await client.close();
-  await server.stop();
+  await server.close();
   await rm(directory, { recursive: true, force: true });
 });
 

@@ -16,7 +16,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 async function locksJson(...args: string[]): Promise<unknown> {

@@ -10,7 +10,7 @@ beforeAll(async () => {
   server = await EmbeddedServer.start();
 });
 
-afterAll(() => server.stop());
+afterAll(() => server.close());
 
 test("services tells an address of IPv6 from its port, and --watch begins with what is there", async () => {
   await using client = await connect(server.connectString);

@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await server.stop();
+  await server.close();
   await rm(directory, { recursive: true, force: true });
 });
 

@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await client.close();
-  await server.stop();
+  await server.close();
   await rm(directory, { recursive: true, force: true });
 });
 

@@ -14,7 +14,7 @@ beforeAll(async () => {
   server = await EmbeddedServer.start();
 });
 
-afterAll(() => server.stop());
+afterAll(() => server.close());
 
 interface Answer {
   readonly status: number | undefined;

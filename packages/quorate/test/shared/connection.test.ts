@@ -10,7 +10,7 @@ test("what goes on for long tells when no server answers", async () => {
   await using server = await EmbeddedServer.start();
   const watching = new Call(["watch", "/"], server);
   await watching.says("watching /");
-  await server.stop();
+  await server.close();
   await watching.says(`no answer from ${server.connectString}, still trying ...`);
   watching.interrupt();
   expect(await watching.result).toMatchObject({ status: 130 });

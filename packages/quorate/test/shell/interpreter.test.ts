@@ -14,7 +14,7 @@ beforeAll(async () => {
   server = await EmbeddedServer.start();
 });
 
-afterAll(() => server.stop());
+afterAll(() => server.close());
 
 beforeEach(async () => {
   client = await connect(server.connectString);

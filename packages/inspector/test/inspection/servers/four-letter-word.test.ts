@@ -15,7 +15,7 @@ test("servers asked at the same time are each told apart", async () => {
     for (let round = 0; round < 20; round++)
       expect(await Promise.all(servers.map(znodesOf))).toEqual(servers.map((_, index) => first + index));
   } finally {
-    await Promise.all(servers.map((server) => server.stop()));
+    await Promise.all(servers.map((server) => server.close()));
   }
 });
 
