@@ -1,0 +1,59 @@
+/** Everything that this package needs from Nest's injector beyond providers and lifecycle hooks. */
+import { Scope, type Type } from "@nestjs/common";
+import type { ModulesContainer } from "@nestjs/core";
+import { pause } from "@quorate/core/recipe";
+
+export interface Component {
+  /** For a provider that is not a singleton, an object that only has the class's prototype. */
+  readonly instance: object;
+  readonly isSingleton: boolean;
+}
+
+/** The providers, controllers and enhancers of the application. An instance that has several tokens appears once. */
+export function componentsOf(modules: ModulesContainer): Component[] {
+  const components = new Map<object, Component>();
+  for (const { providers, controllers, injectables } of modules.values()) {
+    for (const wrapper of [...providers.values(), ...controllers.values(), ...injectables.values()]) {
+      const isSingleton = wrapper.isDependencyTreeStatic() && !wrapper.isTransient;
+      const instance: unknown = isSingleton ? wrapper.instance : (wrapper.instance ?? wrapper.metatype?.prototype);
+      if (typeof instance === "object" && instance !== null) components.set(instance, { instance, isSingleton });
+    }
+  }
+  return [...components.values()];
+}
+
+/** The number of modules that provide this token. */
+export function countProviders(modules: ModulesContainer, token: string | symbol): number {
+  return [...modules.values()].filter(({ providers }) => providers.has(token)).length;
+}
+
+/**
+ * Makes Nest initialize one module before all others, and another module after all others.
+ *
+ * Nest orders lifecycle hooks by each module's distance from the root, and has no option for that order. Without this, the order of the imports
+ * would decide whether the client is still open in a provider's shutdown hook.
+ */
+export function pinHookOrder(modules: ModulesContainer, first: Type, last: Type): void {
+  for (const module of modules.values()) {
+    if (module.metatype === first) module.distance = Number.POSITIVE_INFINITY;
+    if (module.metatype === last) module.distance = -1;
+  }
+}
+
+/** Calls `listener` if Nest fails to create a provider or controller. Nest then runs no hook and returns no application to close. */
+export function onCreationFailure(modules: ModulesContainer, listener: () => void): void {
+  const watch = async ({ providers, injectables, controllers }: Module): Promise<void> => {
+    for (const wrappers of [providers, injectables, controllers]) {
+      // Nest starts to create each group when the previous group is complete.
+      await pause(0);
+      const singletons = [...wrappers.values()].filter(({ scope = Scope.DEFAULT }) => scope === Scope.DEFAULT);
+      const created = singletons.map(async ({ settlementSignal }) => {
+        if ((await settlementSignal?.asPromise()) !== undefined) listener();
+      });
+      await Promise.all(created);
+    }
+  };
+  for (const module of modules.values()) void watch(module);
+}
+
+type Module = NonNullable<ReturnType<ModulesContainer["get"]>>;

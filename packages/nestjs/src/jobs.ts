@@ -1,0 +1,110 @@
+import type { Client } from "@quorate/core";
+import { pause, validatePath } from "@quorate/core/recipe";
+import { LeaderLatch, type LeaderLatchOptions } from "@quorate/leader";
+import { Schedule, type ScheduleOptions } from "@quorate/schedule";
+import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
+
+/** A method that the module calls by itself, bound to its instance. */
+export interface Job {
+  readonly name: string;
+  /** Runs until `signal` aborts or the client is closed. Never rejects. */
+  run(signal: AbortSignal): Promise<void>;
+}
+
+/** Creates the recipe, which checks its options. The returned function runs the recipe until the signal aborts or an error occurs. */
+type JobDefinition = (client: Client, callback: (lease: unknown) => Promise<unknown>) => Job["run"];
+
+/** The metadata is on the prototype, not on the function, so other decorators can replace the method. */
+const jobsKey = Symbol("Quorate jobs");
+
+/**
+ * Calls the method, with the `Term`, each time this process becomes the leader of `path`. The method must end when `term.signal` aborts: the
+ * leadership was lost, or the application is shutting down. If it returns earlier, the process stays the leader.
+ *
+ * If the method throws, the module logs the error, resigns, and contends again after a delay that doubles from 1 s to 30 s.
+ *
+ * @throws InvalidArgumentError on an invalid path; an invalid option fails the application's start
+ */
+export function RunAsLeader(path: string, options: LeaderLatchOptions = {}): MethodDecorator {
+  return jobDecorator("RunAsLeader", path, (client, callback) => {
+    const latch = new LeaderLatch(client, path, options);
+    return async (signal) => {
+      for await (const term of latch.terms({ signal })) {
+        try {
+          await callback(term);
+        } catch (error) {
+          if (!term.signal.aborted) throw error;
+          // Throwing is the usual reaction to an aborted signal.
+          client.logger.debug(`leadership ${path}: the method failed after its term`, { error });
+        }
+      }
+    };
+  });
+}
+
+/**
+ * Calls the method, with the `Fire`, at each scheduled time in one of the processes that share `path`. If the method throws, the error is logged
+ * and the run is recorded as `failed`. Shutdown waits for a run in progress.
+ *
+ * @throws InvalidArgumentError on an invalid path; an invalid option fails the application's start
+ */
+export function RunOnSchedule(path: string, options: ScheduleOptions): MethodDecorator {
+  return jobDecorator("RunOnSchedule", path, (client, callback) => {
+    const schedule = new Schedule(client, path, options);
+    return (signal) => schedule.run(callback, { signal });
+  });
+}
+
+function jobDecorator(decorator: string, path: string, definition: JobDefinition): MethodDecorator {
+  validatePath(path, decorator);
+  return (target, key, descriptor) => {
+    instanceMethod(decorator, target, key, descriptor);
+    const own: Definitions = Reflect.getOwnMetadata(jobsKey, target) ?? new Map();
+    Reflect.defineMetadata(jobsKey, own.set(key, [...(own.get(key) ?? []), definition]), target);
+  };
+}
+
+type Definitions = Map<string | symbol, readonly JobDefinition[]>;
+
+/** Includes inherited methods. The decorators of an overriding method replace those of the base class. */
+function definitionsOf(target: object | null): Definitions {
+  if (target === null) return new Map();
+  const own: Definitions | undefined = Reflect.getOwnMetadata(jobsKey, target);
+  return new Map([...definitionsOf(Object.getPrototypeOf(target)), ...(own ?? [])]);
+}
+
+/**
+ * The jobs of a provider or controller, not yet started.
+ *
+ * @throws InvalidArgumentError on an invalid option of a decorator
+ */
+export function jobsOf(instance: object, client: Client): Job[] {
+  return [...definitionsOf(instance)].flatMap(([key, definitions]) => {
+    const name = methodName(instance, key);
+    const callback = async (lease: unknown): Promise<unknown> =>
+      eagerResult(name, await (Reflect.get(instance, key) as Method).call(instance, lease));
+    return definitions.map((define) => withRestarts(name, client, define(client, callback)));
+  });
+}
+
+const firstDelayMs = 1_000;
+const maxDelayMs = 30_000;
+
+function withRestarts(name: string, client: Client, attempt: Job["run"]): Job {
+  const run: Job["run"] = async (signal) => {
+    const isStopped = (): boolean => signal.aborted || client.state === "closed";
+    for (let delayMs = firstDelayMs; !isStopped(); delayMs = Math.min(2 * delayMs, maxDelayMs)) {
+      const startedAt = performance.now();
+      try {
+        await attempt(signal);
+      } catch (error) {
+        if (isStopped()) break;
+        if (performance.now() - startedAt > maxDelayMs) delayMs = firstDelayMs;
+        client.logger.error(`${name} failed and restarts in ${delayMs} ms`, { error });
+        await pause(delayMs, signal);
+      }
+    }
+    if (!signal.aborted) client.logger.error(`${name} stopped: the client is closed`, { error: await client.closed });
+  };
+  return { name, run };
+}

@@ -1,0 +1,68 @@
+import { Logger as NestLogger } from "@nestjs/common";
+import { type ConnectOptions, InvalidArgumentError, type Logger } from "@quorate/core";
+import { shown } from "@quorate/core/recipe";
+
+/** The options of `connect()`, and those of the module. */
+export interface QuorateModuleOptions extends ConnectOptions {
+  /** The connect string: `host:port,host:port/chroot`. */
+  readonly servers: string;
+  /**
+   * How long shutdown waits in total for decorated methods that are still running, milliseconds. After that the module logs their names and
+   * closes the client, which aborts their leases. Default 10 000.
+   */
+  readonly shutdownTimeoutMs?: number | undefined;
+  /** Default: Nest's `Logger`, with the context `Quorate`. */
+  readonly logger?: Logger | undefined;
+}
+
+/** The class for `useClass` and `useExisting` of `QuorateModule.forRootAsync()`. */
+export interface QuorateOptionsFactory {
+  createQuorateOptions(): QuorateModuleOptions | Promise<QuorateModuleOptions>;
+}
+
+export interface ResolvedOptions {
+  readonly servers: string;
+  readonly shutdownTimeoutMs: number;
+  readonly connectOptions: ConnectOptions;
+}
+
+/**
+ * Checks the module's own options; `connect()` checks the others.
+ *
+ * @throws InvalidArgumentError
+ */
+export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
+  // The value is not shown: a connect string that was passed by mistake may contain a secret.
+  if (typeof options !== "object" || options === null) throw invalid("options", "an object", typeof options);
+  const { servers, shutdownTimeoutMs = 10_000, logger = nestLogger(), ...others } = options;
+  if (typeof servers !== "string") throw invalid("servers", "a connect string", shown(servers));
+  if (typeof shutdownTimeoutMs !== "number" || !(shutdownTimeoutMs >= 0)) {
+    throw invalid("shutdownTimeoutMs", "a number of at least 0", shown(shutdownTimeoutMs));
+  }
+  return { servers, shutdownTimeoutMs, connectOptions: { ...others, logger } };
+}
+
+function invalid(option: string, rule: string, value: string): InvalidArgumentError {
+  return new InvalidArgumentError(`${option} must be ${rule}, got ${value}`, { op: "QuorateModule" });
+}
+
+/** Nest's logger prints each further argument as a message of its own, so the error among the details becomes part of the message. */
+function nestLogger(): Logger {
+  const logger = new NestLogger("Quorate");
+  return {
+    debug: (message, details) => logger.debug(withCause(message, details)),
+    info: (message, details) => logger.log(withCause(message, details)),
+    warn: (message, details) => logger.warn(withCause(message, details)),
+    error: (message, details) => logger.error(withCause(message, details), causeIn(details)?.stack),
+  };
+}
+
+function withCause(message: string, details: object | undefined): string {
+  const cause = causeIn(details);
+  return cause === undefined ? message : `${message}: ${String(cause)}`;
+}
+
+/** A method can throw any value, and `instanceof Error` fails across Jest's contexts: the key identifies the error. */
+function causeIn(details: { error?: Error; cause?: Error; reason?: Error } = {}): Error | undefined {
+  return details.error ?? details.cause ?? details.reason;
+}

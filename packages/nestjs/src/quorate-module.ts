@@ -1,0 +1,112 @@
+import {
+  type ConfigurableModuleAsyncOptions,
+  ConfigurableModuleBuilder,
+  type DynamicModule,
+  Inject,
+  type Provider,
+} from "@nestjs/common";
+import { ModulesContainer } from "@nestjs/core";
+import { Client, connect, InvalidArgumentError } from "@quorate/core";
+import { countProviders, onCreationFailure, pinHookOrder } from "./container.ts";
+import { QuorateHealthIndicator } from "./health-indicator.ts";
+import { Lifecycle } from "./lifecycle.ts";
+import { type QuorateModuleOptions, type ResolvedOptions, resolveOptions } from "./options.ts";
+import { LockRunner, lockRunner } from "./with-lock.ts";
+
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<QuorateModuleOptions>()
+  .setClassMethodName("forRoot")
+  .setFactoryMethodName("createQuorateOptions")
+  .build();
+
+const resolvedOptions = Symbol("Quorate options");
+const hooks = Symbol("Quorate hooks");
+
+/**
+ * Connects one `Client` and provides it, and `QuorateHealthIndicator`, to all modules. Import it once, in the root module.
+ *
+ * Methods with `@RunAsLeader()` and `@RunOnSchedule()` start after all `onApplicationBootstrap()` hooks. They stop after the HTTP server has
+ * closed, before the `onApplicationShutdown()` hooks. The client closes after those hooks.
+ */
+// oxlint-disable-next-line typescript/no-extraneous-class -- Nest identifies a module by its class.
+export class QuorateModule {
+  /** The application fails to start with the errors of `connect()`. */
+  static forRoot(options: QuorateModuleOptions): DynamicModule {
+    // Not `useValue`: Nest 10 serializes a module's metadata, and the options can contain a whole logger or driver.
+    return QuorateModule.forRootAsync({ useFactory: () => options });
+  }
+
+  /** As `forRoot()`, with options from `useFactory`, or from a {@link QuorateOptionsFactory} in `useClass` or `useExisting`. */
+  static forRootAsync(
+    options: ConfigurableModuleAsyncOptions<QuorateModuleOptions, "createQuorateOptions">,
+  ): DynamicModule {
+    const { imports = [], providers: optionProviders = [] } = ConfigurableModuleClass.forRootAsync(options);
+    return {
+      module: QuorateModule,
+      global: true,
+      imports: [...imports, { module: QuorateJobsModule, providers: [lastHooks] }],
+      providers: [...optionProviders, ...providers, firstHooks],
+      exports: [Client, QuorateHealthIndicator, lockRunner, Lifecycle],
+    };
+  }
+}
+
+/** Injects the `Client`. A parameter of that type needs no decorator if the compiler emits decorator metadata. */
+export function InjectQuorate(): PropertyDecorator & ParameterDecorator {
+  return Inject(Client);
+}
+
+/** Nest initializes this module after all others. */
+// oxlint-disable-next-line typescript/no-extraneous-class -- Nest identifies a module by its class.
+class QuorateJobsModule {}
+
+const providers: Provider[] = [
+  {
+    provide: resolvedOptions,
+    inject: [MODULE_OPTIONS_TOKEN, ModulesContainer],
+    useFactory(options: QuorateModuleOptions, modules: ModulesContainer) {
+      const count = countProviders(modules, resolvedOptions);
+      if (count === 1) return resolveOptions(options);
+      const message = `QuorateModule must be configured once in an application, got ${count} calls of forRoot() or forRootAsync()`;
+      throw new InvalidArgumentError(message, { op: "QuorateModule" });
+    },
+  },
+  {
+    provide: Client,
+    inject: [resolvedOptions],
+    useFactory: ({ servers, connectOptions }: ResolvedOptions) => connect(servers, connectOptions),
+  },
+  {
+    provide: QuorateHealthIndicator,
+    inject: [Client],
+    useFactory: (client: Client) => new QuorateHealthIndicator(client),
+  },
+  { provide: lockRunner, inject: [Client], useFactory: (client: Client) => new LockRunner(client) },
+  {
+    provide: Lifecycle,
+    inject: [Client, lockRunner, resolvedOptions, ModulesContainer],
+    useFactory(client: Client, locks: LockRunner, options: ResolvedOptions, modules: ModulesContainer) {
+      const lifecycle = new Lifecycle(client, locks, options.shutdownTimeoutMs);
+      pinHookOrder(modules, QuorateModule, QuorateJobsModule);
+      onCreationFailure(modules, () => lifecycle.abandon());
+      return lifecycle;
+    },
+  },
+];
+
+const firstHooks: Provider = {
+  provide: hooks,
+  inject: [Lifecycle, ModulesContainer],
+  useFactory: (lifecycle: Lifecycle, modules: ModulesContainer) => ({
+    onModuleInit: () => lifecycle.discover(modules),
+    onApplicationShutdown: () => lifecycle.shutDown(QuorateModule),
+  }),
+};
+
+const lastHooks: Provider = {
+  provide: hooks,
+  inject: [Lifecycle],
+  useFactory: (lifecycle: Lifecycle) => ({
+    onApplicationBootstrap: () => lifecycle.start(),
+    onApplicationShutdown: () => lifecycle.shutDown(QuorateJobsModule),
+  }),
+};
