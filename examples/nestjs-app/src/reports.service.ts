@@ -1,0 +1,30 @@
+import { once } from "node:events";
+import { Injectable, Logger, type OnApplicationShutdown } from "@nestjs/common";
+import { Client } from "@quorate/core";
+import type { Term } from "@quorate/leader";
+import { RunAsLeader, RunOnSchedule } from "@quorate/nestjs";
+import type { Fire } from "@quorate/schedule";
+
+@Injectable()
+export class ReportsService implements OnApplicationShutdown {
+  private readonly logger = new Logger(ReportsService.name);
+
+  constructor(private readonly client: Client) {}
+
+  @RunAsLeader("/leaders/reports")
+  async lead(term: Term): Promise<void> {
+    this.logger.log(`leading with token ${term.fencingToken}`);
+    if (!term.signal.aborted) await once(term.signal, "abort");
+    this.logger.log("no longer leading");
+  }
+
+  @RunOnSchedule("/schedules/report", { every: "1s" })
+  report(run: Fire): void {
+    this.logger.log(`report for ${run.at.toISOString()}`);
+  }
+
+  /** The jobs have stopped, and the client is still open. */
+  async onApplicationShutdown(): Promise<void> {
+    await this.client.create("/shutdown-", null, { mode: "persistent-sequential" });
+  }
+}

@@ -1,0 +1,159 @@
+import { Controller, Global, Injectable, Module, type ModuleMetadata } from "@nestjs/common";
+import { Client } from "@quorate/core";
+import type { Term } from "@quorate/leader";
+import {
+  InjectQuorate,
+  QuorateHealthIndicator,
+  QuorateModule,
+  type QuorateOptionsFactory,
+  RunAsLeader,
+  RunOnSchedule,
+  WithLock,
+} from "@quorate/nestjs";
+import { contenders, eventually, gate, logged, observer, quorate, server, start } from "./support";
+
+@Injectable()
+class Settings implements QuorateOptionsFactory {
+  async createQuorateOptions() {
+    return { servers: server.connectString };
+  }
+}
+
+@Module({ providers: [Settings], exports: [Settings] })
+class SettingsModule {}
+
+describe("start-up", () => {
+  test.each(
+    Object.entries({
+      useFactory: {
+        imports: [SettingsModule],
+        inject: [Settings],
+        useFactory: (settings: Settings) => settings.createQuorateOptions(),
+      },
+      useClass: { useClass: Settings },
+      useExisting: { imports: [SettingsModule], useExisting: Settings },
+    }),
+  )("forRootAsync() with %s provides a connected client to other modules", async (_, options) => {
+    @Injectable()
+    class Consumer {
+      constructor(
+        readonly byType: Client,
+        @InjectQuorate() readonly byDecorator: unknown,
+      ) {}
+    }
+    @Module({ providers: [Consumer] })
+    class Feature {}
+
+    const app = await start({ imports: [Feature, QuorateModule.forRootAsync(options)] });
+    const { byType, byDecorator } = app.get(Consumer);
+    expect(byDecorator).toBe(byType);
+    expect(server.leaks().sessions).toContain(byType.session.id);
+  });
+
+  test("waitForSession: false starts without a server, and the indicator reports down", async () => {
+    server.freeze();
+    const app = await start({ imports: [quorate({ waitForSession: false })] });
+    const indicator = app.get(QuorateHealthIndicator);
+    expect(indicator.check("zk")).toEqual({ zk: { status: "down", state: "connecting", readOnly: false } });
+    server.thaw();
+    await eventually(() => expect(indicator.check().zookeeper.status).toBe("up"));
+  });
+
+  class BadSchedule {
+    @RunOnSchedule("/schedule", { cron: "never" })
+    run() {}
+  }
+  @Controller()
+  class Unresolvable {
+    constructor(readonly missing: Settings) {}
+  }
+  const failingFactory = { provide: "x", inject: [Client], useFactory: () => Promise.reject(new Error("no database")) };
+
+  test.each<[string, () => ModuleMetadata, RegExp]>([
+    ["missing servers", () => ({ imports: [quorate({ servers: undefined })] }), /servers must be .*, got undefined/],
+    ["a negative timeout", () => ({ imports: [quorate({ shutdownTimeoutMs: -1 })] }), /shutdownTimeoutMs must be/],
+    ["an unknown option", () => ({ imports: [quorate({ sessionTimeout: 1 } as object)] }), /sessionTimeoutMs/],
+    ["a second forRoot()", () => ({ imports: [quorate(), quorate()] }), /must be configured once/],
+    ["an invalid schedule", () => ({ providers: [BadSchedule] }), /cron/],
+    ["another provider's error", () => ({ providers: [failingFactory] }), /no database/],
+    ["a controller's missing dependency", () => ({ controllers: [Unresolvable] }), /Unresolvable/],
+  ])("%s fails the start and leaves no session", async (_, metadata, message) => {
+    await expect(start(metadata())).rejects.toThrow(message);
+    await eventually(() => expect(server.leaks().sessions).toEqual([observer.session.id]));
+  });
+});
+
+describe("shutdown", () => {
+  test("jobs stop before, and the client closes after, the onApplicationShutdown() hooks of all modules", async () => {
+    const seen: string[] = [];
+    @Injectable()
+    class Hooks {
+      @WithLock("/lock")
+      async note(hook: string) {
+        seen.push(`${hook}: ${contenders("/leader").length} leader`);
+      }
+      onModuleDestroy = () => this.note("destroy");
+      beforeApplicationShutdown = () => this.note("before");
+      onApplicationShutdown = () => this.note("shutdown");
+    }
+    class Leader {
+      @RunAsLeader("/leader")
+      lead(term: Term) {
+        return term.ended;
+      }
+    }
+    @Module({ providers: [Hooks] })
+    class Deep {}
+    @Module({ imports: [Deep], providers: [Leader] })
+    class Feature {}
+    @Global()
+    @Module({ providers: [Hooks] })
+    class Shared {}
+
+    const app = await start({ imports: [Shared, quorate(), Feature], providers: [Hooks] });
+    await eventually(() => expect(contenders("/leader")).toHaveLength(1));
+    await app.close();
+
+    const expected = ["destroy: 1 leader", "before: 1 leader", "shutdown: 0 leader"];
+    expect(seen).toEqual(expected.flatMap((line) => [line, line, line]));
+    expect(server.leaks().sessions).toEqual([observer.session.id]);
+  });
+
+  test("close() waits for a call that holds a lock, and aborts a call that waits for it", async () => {
+    const work = gate();
+    class Service {
+      @WithLock("/lock")
+      async run() {
+        await work.opened;
+        return "done";
+      }
+    }
+    const app = await start({ providers: [Service] });
+    const holding = app.get(Service).run();
+    const waiting = app.get(Service).run();
+    await eventually(() => expect(contenders("/lock")).toHaveLength(2));
+
+    const closed = app.close();
+    await expect(waiting).rejects.toMatchObject({ name: "AbortedError" });
+    expect(contenders("/lock")).toHaveLength(1);
+    work.open();
+    expect(await holding).toBe("done");
+    await closed;
+  });
+
+  test("close() logs a method that outlasts shutdownTimeoutMs, and closes the client", async () => {
+    const entered = gate();
+    class Stuck {
+      @RunAsLeader("/leader")
+      lead() {
+        entered.open();
+        return new Promise(() => {});
+      }
+    }
+    const app = await start({ imports: [quorate({ shutdownTimeoutMs: 20 })], providers: [Stuck] });
+    await entered.opened;
+    await app.close();
+    expect(logged).toEqual([expect.stringContaining("still running: Stuck.lead")]);
+    expect(server.leaks().sessions).toEqual([observer.session.id]);
+  });
+});
