@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { Mutex } from "@quorate/lock";
 import { contenders, eventually, observer, server } from "./support";
@@ -10,6 +11,13 @@ let output: string;
 let url: string;
 
 const count = (text: string): number => output.split(text).length - 1;
+
+/** Not `fetch()`: a server that is closing still serves the connections that are kept alive. */
+async function connectOnce(): Promise<void> {
+  const socket = connect(Number(new URL(url).port), "127.0.0.1");
+  await once(socket, "connect");
+  socket.destroy();
+}
 
 describe("the compiled application in a child process", () => {
   beforeEach(async () => {
@@ -34,7 +42,7 @@ describe("the compiled application in a child process", () => {
     await eventually(() => expect(contenders("/locks/order-7")).toHaveLength(2));
 
     child.kill("SIGTERM");
-    await eventually(() => expect(fetch(`${url}/health`)).rejects.toThrow());
+    await eventually(() => expect(connectOnce()).rejects.toMatchObject({ code: "ECONNREFUSED" }));
     expect(contenders("/leaders/reports")).toHaveLength(1);
     await lease.release();
 

@@ -73,7 +73,7 @@ describe("start-up", () => {
     ["missing servers", () => ({ imports: [quorate({ servers: undefined })] }), /servers must be .*, got undefined/],
     ["a negative timeout", () => ({ imports: [quorate({ shutdownTimeoutMs: -1 })] }), /shutdownTimeoutMs must be/],
     ["an unknown option", () => ({ imports: [quorate({ sessionTimeout: 1 } as object)] }), /sessionTimeoutMs/],
-    ["a second forRoot()", () => ({ imports: [quorate(), quorate()] }), /must be configured once/],
+    ["a second forRoot()", () => ({ imports: [quorate(), quorate({ readOnly: true })] }), /must be configured once/],
     ["an invalid schedule", () => ({ providers: [BadSchedule] }), /cron/],
     ["another provider's error", () => ({ providers: [failingFactory] }), /no database/],
     ["a controller's missing dependency", () => ({ controllers: [Unresolvable] }), /Unresolvable/],
@@ -130,6 +130,7 @@ describe("shutdown", () => {
     }
     const app = await start({ providers: [Service] });
     const holding = app.get(Service).run();
+    await eventually(() => expect(contenders("/lock")).toHaveLength(1));
     const waiting = app.get(Service).run();
     await eventually(() => expect(contenders("/lock")).toHaveLength(2));
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { INestApplication, LoggerService, ModuleMetadata } from "@nestjs/common";
 import { Test } from "@nestjs/testing";
-import { type Client, connect } from "@quorate/core";
+import { Client, connect } from "@quorate/core";
 import { QuorateModule, type QuorateModuleOptions } from "@quorate/nestjs";
 import { EmbeddedServer } from "@quorate/testing";
 
@@ -20,11 +20,14 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  for (const app of apps) await app.close();
-  await observer.close();
-  const leaks = server.leaks();
-  await server.close();
-  expect(leaks).toEqual({ sessions: [], watches: [], ephemerals: [] });
+  try {
+    // Nest would run all shutdown hooks again for an application that the test has closed.
+    for (const app of apps) if (app.get(Client).state !== "closed") await app.close();
+    await observer.close();
+    expect(server.leaks()).toEqual({ sessions: [], watches: [], ephemerals: [] });
+  } finally {
+    await server.close();
+  }
 });
 
 const logger: LoggerService = {

@@ -31,23 +31,26 @@ const hooks = Symbol("Quorate hooks");
 export class QuorateModule {
   /** The application fails to start with the errors of `connect()`. */
   static forRoot(options: QuorateModuleOptions): DynamicModule {
-    // Not `useValue`: Nest 10 serializes a module's metadata, and the options can contain a whole logger or driver.
-    return QuorateModule.forRootAsync({ useFactory: () => options });
+    return quorateModule(ConfigurableModuleClass.forRoot(options));
   }
 
   /** As `forRoot()`, with options from `useFactory`, or from a {@link QuorateOptionsFactory} in `useClass` or `useExisting`. */
   static forRootAsync(
     options: ConfigurableModuleAsyncOptions<QuorateModuleOptions, "createQuorateOptions">,
   ): DynamicModule {
-    const { imports = [], providers: optionProviders = [] } = ConfigurableModuleClass.forRootAsync(options);
-    return {
-      module: QuorateModule,
-      global: true,
-      imports: [...imports, { module: QuorateJobsModule, providers: [lastHooks] }],
-      providers: [...optionProviders, ...providers, firstHooks],
-      exports: [Client, QuorateHealthIndicator, lockRunner, Lifecycle],
-    };
+    return quorateModule(ConfigurableModuleClass.forRootAsync(options));
   }
+}
+
+/** Adds the module's providers to those that supply its options. */
+function quorateModule({ imports = [], providers: optionProviders = [] }: DynamicModule): DynamicModule {
+  return {
+    module: QuorateModule,
+    global: true,
+    imports: [...imports, { module: QuorateJobsModule, providers: [lastHooks] }],
+    providers: [...optionProviders, ...providers, firstHooks],
+    exports: [Client, QuorateHealthIndicator, lockRunner, Lifecycle],
+  };
 }
 
 /** Injects the `Client`. A parameter of that type needs no decorator if the compiler emits decorator metadata. */

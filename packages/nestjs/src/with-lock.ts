@@ -54,7 +54,10 @@ export function WithLock<Args extends unknown[]>(
     for (const metadataKey of Reflect.getOwnMetadataKeys(method)) {
       Reflect.defineMetadata(metadataKey, Reflect.getOwnMetadata(metadataKey, method), locked);
     }
-    descriptor.value = Object.defineProperties(locked, { name: { value: method.name }, length: { value: method.length } });
+    descriptor.value = Object.defineProperties(locked, {
+      name: { value: method.name },
+      length: { value: method.length },
+    });
     // Property injection gives each instance, of any scope, the client of its own application.
     if (Reflect.hasMetadata(lockRunner, target)) return;
     Reflect.defineMetadata(lockRunner, true, target);

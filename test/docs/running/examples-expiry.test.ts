@@ -22,6 +22,7 @@ const shortLived = ["box-office", "exclusive-job", "jvm-lock", "service-tests"];
 const testedElsewhere: Readonly<Record<string, string>> = {
   // Its services are the processes of http-services.
   compose: "test/docs/running/examples-expiry.test.ts",
+  "nestjs-app": "examples/nestjs-app/test/app.spec.ts",
 };
 
 /** Work that is still in flight when its lease is lost. */
