@@ -49,7 +49,7 @@ describe("the compiled application in a child process", () => {
     expect(await (await response).text()).toBe("order 7 is confirmed");
     expect(await exited).toEqual([null, "SIGTERM"]);
     expect(output).toContain("no longer leading");
-    expect(output).not.toContain("WARN");
+    expect(output).not.toMatch(/(WARN|ERROR) \[Quorate\]/);
     expect(server.leaks()).toMatchObject({ sessions: [observer.session.id], ephemerals: [] });
     expect(await observer.children("/")).toContainEqual(expect.stringMatching(/^shutdown-/));
   });

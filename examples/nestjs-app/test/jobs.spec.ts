@@ -19,7 +19,7 @@ class Leader {
 }
 
 const outcomes = async (): Promise<string[] | undefined> =>
-  (await readSchedule(observer, "/schedule"))?.history.map(({ outcome }) => outcome).reverse();
+  (await readSchedule(observer, "/schedule"))?.history.map(({ outcome }) => outcome);
 
 describe("@RunAsLeader()", () => {
   test("one of two applications leads, and the other takes over when it closes", async () => {

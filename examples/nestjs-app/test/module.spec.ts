@@ -67,6 +67,7 @@ describe("start-up", () => {
   class Unresolvable {
     constructor(readonly missing: Settings) {}
   }
+  const afterConnect = { provide: "x", inject: [Client], useFactory: () => "connected" };
   const failingFactory = { provide: "x", inject: [Client], useFactory: () => Promise.reject(new Error("no database")) };
 
   test.each<[string, () => ModuleMetadata, RegExp]>([
@@ -76,9 +77,23 @@ describe("start-up", () => {
     ["a second forRoot()", () => ({ imports: [quorate(), quorate({ readOnly: true })] }), /must be configured once/],
     ["an invalid schedule", () => ({ providers: [BadSchedule] }), /cron/],
     ["another provider's error", () => ({ providers: [failingFactory] }), /no database/],
-    ["a controller's missing dependency", () => ({ controllers: [Unresolvable] }), /Unresolvable/],
+    [
+      "a controller's missing dependency",
+      () => ({ providers: [afterConnect], controllers: [Unresolvable] }),
+      /Unresolvable/,
+    ],
   ])("%s fails the start and leaves no session", async (_, metadata, message) => {
     await expect(start(metadata())).rejects.toThrow(message);
+    await eventually(() => expect(server.leaks().sessions).toEqual([observer.session.id]));
+  });
+
+  test("a failed start cancels a connect() that is still waiting for a server", async () => {
+    server.freeze();
+    const logger = { debug: jest.fn(), info() {}, warn() {}, error() {} };
+    const imports = [quorate({ logger, connectTimeoutMs: 600_000 })];
+    await expect(start({ imports, controllers: [Unresolvable] })).rejects.toThrow("Unresolvable");
+    await eventually(() => expect(logger.debug).toHaveBeenCalledWith("connection connecting -> closed"));
+    server.thaw();
     await eventually(() => expect(server.leaks().sessions).toEqual([observer.session.id]));
   });
 });

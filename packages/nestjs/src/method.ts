@@ -30,7 +30,7 @@ export function instanceMethod(
  */
 export function eagerResult(name: string, result: unknown): unknown {
   const { subscribe, next } = (result ?? {}) as { subscribe?: unknown; next?: unknown };
-  const isGenerator = typeof next === "function" && /Generator\]$/.test(Object.prototype.toString.call(result));
+  const isGenerator = typeof next === "function" && Object.prototype.toString.call(result).endsWith("Generator]");
   if (typeof subscribe !== "function" && !isGenerator) return result;
   const got = isGenerator ? "a generator" : "an Observable; use lastValueFrom()";
   throw new InvalidArgumentError(`the result of ${name} must be a value or a promise, got ${got}`, { op: name });

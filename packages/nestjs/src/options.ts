@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { Logger as NestLogger } from "@nestjs/common";
 import { type ConnectOptions, InvalidArgumentError, type Logger } from "@quorate/core";
 import { shown } from "@quorate/core/recipe";
@@ -46,20 +47,21 @@ function invalid(option: string, rule: string, value: string): InvalidArgumentEr
   return new InvalidArgumentError(`${option} must be ${rule}, got ${value}`, { op: "QuorateModule" });
 }
 
-/** Nest's logger prints each further argument as a message of its own, so the error among the details becomes part of the message. */
+/** Nest's logger prints each further argument as a message of its own, so the details become part of the message. */
 function nestLogger(): Logger {
   const logger = new NestLogger("Quorate");
   return {
-    debug: (message, details) => logger.debug(withCause(message, details)),
-    info: (message, details) => logger.log(withCause(message, details)),
-    warn: (message, details) => logger.warn(withCause(message, details)),
-    error: (message, details) => logger.error(withCause(message, details), causeIn(details)?.stack),
+    debug: (message, details) => logger.debug(withDetails(message, details)),
+    info: (message, details) => logger.log(withDetails(message, details)),
+    warn: (message, details) => logger.warn(withDetails(message, details)),
+    error: (message, details) => logger.error(withDetails(message, details), causeIn(details)?.stack),
   };
 }
 
-function withCause(message: string, details: object | undefined): string {
+function withDetails(message: string, details: object | undefined): string {
   const cause = causeIn(details);
-  return cause === undefined ? message : `${message}: ${String(cause)}`;
+  if (cause !== undefined) return `${message}: ${String(cause)}`;
+  return details === undefined ? message : `${message} ${inspect(details, { breakLength: Number.POSITIVE_INFINITY })}`;
 }
 
 /** A method can throw any value, and `instanceof Error` fails across Jest's contexts: the key identifies the error. */

@@ -75,8 +75,13 @@ const providers: Provider[] = [
   },
   {
     provide: Client,
-    inject: [resolvedOptions],
-    useFactory: ({ servers, connectOptions }: ResolvedOptions) => connect(servers, connectOptions),
+    inject: [resolvedOptions, ModulesContainer],
+    useFactory({ servers, connectOptions }: ResolvedOptions, modules: ModulesContainer) {
+      const failed = new AbortController();
+      onCreationFailure(modules, () => failed.abort());
+      const signal = AbortSignal.any([failed.signal, connectOptions.signal ?? failed.signal]);
+      return connect(servers, { ...connectOptions, signal });
+    },
   },
   {
     provide: QuorateHealthIndicator,

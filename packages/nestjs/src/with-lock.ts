@@ -32,8 +32,8 @@ export const lockRunner: unique symbol = Symbol("QuorateModule.forRoot(), for @W
  * @param path the lock's path, or a function that computes it from the method's arguments
  * @throws InvalidArgumentError on an invalid path or an unknown option
  */
-export function WithLock<Args extends unknown[]>(
-  path: string | ((...args: Args) => string),
+export function WithLock(
+  path: string | ((...args: never[]) => string),
   options: WithLockOptions = {},
 ): MethodDecorator {
   if (typeof path !== "function") validatePath(path, "WithLock");
@@ -41,7 +41,10 @@ export function WithLock<Args extends unknown[]>(
   return (target, key, descriptor: PropertyDescriptor) => {
     const method = instanceMethod("WithLock", target, key, descriptor);
     const name = methodName(target, key);
-    async function locked(this: { readonly [lockRunner]?: LockRunner } | undefined, ...args: Args): Promise<unknown> {
+    async function locked(
+      this: { readonly [lockRunner]?: LockRunner } | undefined,
+      ...args: never[]
+    ): Promise<unknown> {
       const runner = this?.[lockRunner];
       if (runner === undefined) {
         const message = `${name} has @WithLock() and must be called on an instance that Nest provides, after its constructor`;

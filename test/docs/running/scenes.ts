@@ -121,7 +121,11 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/drivers.md#drivers": { shows: /^false\n$/ },
   "docs/errors.md#troubleshooting-by-error-code": { before: znodes("/orders") },
-  "docs/frameworks.md#nestjs": { shows: /^serving at port \d+\n$/, meanwhile: leaveUnderLoad },
+  // Nest's logger prints the registry's warning about the stage's loopback address.
+  "docs/frameworks.md#nestjs": {
+    shows: /^(.*registers 127\.0\.0\.1.*\n)?serving at port \d+\n$/,
+    meanwhile: leaveUnderLoad,
+  },
   "docs/frameworks.md#fastify": { shows: /^serving at \S+\n$/, meanwhile: leaveUnderLoad },
   "docs/getting-started.md#connect": { shows: /^connected \d+n\n$/ },
   "docs/getting-started.md#when-the-connection-breaks": {
