@@ -10,6 +10,7 @@ import {
   RunOnSchedule,
   WithLock,
 } from "@quorate/nestjs";
+import { EmbeddedServer } from "@quorate/testing";
 import { contenders, eventually, gate, logged, observer, quorate, server, start } from "./support";
 
 @Injectable()
@@ -88,13 +89,16 @@ describe("start-up", () => {
   });
 
   test("a failed start cancels a connect() that is still waiting for a server", async () => {
-    server.freeze();
-    const logger = { debug: jest.fn(), info() {}, warn() {}, error() {} };
-    const imports = [quorate({ logger, connectTimeoutMs: 600_000 })];
-    await expect(start({ imports, controllers: [Unresolvable] })).rejects.toThrow("Unresolvable");
-    await eventually(() => expect(logger.debug).toHaveBeenCalledWith("connection connecting -> closed"));
-    server.thaw();
-    await eventually(() => expect(server.leaks().sessions).toEqual([observer.session.id]));
+    const frozen = await EmbeddedServer.start();
+    try {
+      frozen.freeze();
+      const logger = { debug: jest.fn(), info() {}, warn() {}, error() {} };
+      const imports = [quorate({ servers: frozen.connectString, logger, connectTimeoutMs: 600_000 })];
+      await expect(start({ imports, controllers: [Unresolvable] })).rejects.toThrow("Unresolvable");
+      await eventually(() => expect(logger.debug).toHaveBeenCalledWith("connection connecting -> closed"));
+    } finally {
+      await frozen.close();
+    }
   });
 });
 

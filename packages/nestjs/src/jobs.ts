@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { pause, validatePath } from "@quorate/core/recipe";
+import { pause, timers, validatePath } from "@quorate/core/recipe";
 import { LeaderLatch, type LeaderLatchOptions } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
 import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
@@ -94,12 +94,12 @@ function withRestarts(name: string, client: Client, attempt: Job["run"]): Job {
   const run: Job["run"] = async (signal) => {
     const isStopped = (): boolean => signal.aborted || client.state === "closed";
     for (let delayMs = firstDelayMs; !isStopped(); delayMs = Math.min(2 * delayMs, maxDelayMs)) {
-      const startedAt = performance.now();
+      const startedAt = timers.performance.now();
       try {
         await attempt(signal);
       } catch (error) {
         if (isStopped()) break;
-        if (performance.now() - startedAt > maxDelayMs) delayMs = firstDelayMs;
+        if (timers.performance.now() - startedAt > maxDelayMs) delayMs = firstDelayMs;
         client.logger.error(`${name} failed and restarts in ${delayMs} ms`, { error });
         await pause(delayMs, signal);
       }

@@ -1,5 +1,6 @@
 import type { ModulesContainer } from "@nestjs/core";
 import { type Client, InvalidArgumentError } from "@quorate/core";
+import { timers } from "@quorate/core/recipe";
 import { componentsOf } from "./container.ts";
 import { type Job, jobsOf } from "./jobs.ts";
 import { RunningCalls } from "./running-calls.ts";
@@ -78,8 +79,8 @@ export class Lifecycle {
   }
 
   async #waitFor(calls: RunningCalls): Promise<void> {
-    const startedAt = performance.now();
+    const startedAt = timers.performance.now();
     await calls.waitForAll(this.#remainingMs);
-    this.#remainingMs = Math.max(0, this.#remainingMs - (performance.now() - startedAt));
+    this.#remainingMs = Math.max(0, this.#remainingMs - (timers.performance.now() - startedAt));
   }
 }
