@@ -24,7 +24,7 @@ describe.for(["before", "after"])("with fake timers installed %s connect()", (wh
     const mutex = new Mutex(client, "/lock");
     const lease = await mutex.acquire();
     await using _cache = await client.cache("/lock");
-    const steps = [
+    const steps: (() => unknown)[] = [
       () => vi.advanceTimersByTime(hourMs),
       () => vi.advanceTimersByTimeAsync(hourMs),
       () => vi.setSystemTime(Date.now() + 24 * hourMs),

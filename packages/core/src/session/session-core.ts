@@ -108,7 +108,10 @@ export class SessionCore implements Route, SessionLink {
    * answer, the moment is earlier by that time, which the servers have counted.
    */
   get validUntil(): number {
-    if (this.#isCalledBySimulation) return outsideSimulation(() => this.validUntil);
+    return this.#isCalledBySimulation ? outsideSimulation(() => this.#deadline()) : this.#deadline();
+  }
+
+  #deadline(): number {
     if (this.#endedAt !== undefined) return this.#endedAt;
     if (this.#info === undefined) return Number.NEGATIVE_INFINITY;
     const { negotiatedTimeoutMs } = this.#info;
@@ -118,7 +121,7 @@ export class SessionCore implements Route, SessionLink {
 
   /** The current time on the clock of `validUntil`, milliseconds. */
   get nowMs(): number {
-    return this.#isCalledBySimulation ? outsideSimulation(() => this.nowMs) : timers.performance.now();
+    return this.#isCalledBySimulation ? outsideSimulation(() => timers.performance.now()) : timers.performance.now();
   }
 
   /** A real session must not take its timestamps and timers from a simulation. */

@@ -29,7 +29,7 @@ async function as(auth?: ConnectOptions["auth"]): Promise<Client> {
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
-  await server.stop();
+  await server.close();
 });
 
 const alice = { scheme: "digest", credential: "alice:secret" } as const;

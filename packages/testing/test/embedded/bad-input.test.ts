@@ -33,7 +33,7 @@ afterEach(async () => {
   await client.create("/still-served");
   expect(client.state).toBe("connected");
   await client.close();
-  await server.stop();
+  await server.close();
 });
 
 const int = (value: number): Buffer => {
@@ -123,7 +123,7 @@ describe("a session's frame that is none", () => {
 describe("half-open clients", () => {
   it("are dropped when they say nothing in time, or only half of something", async () => {
     await client.close();
-    await server.stop();
+    await server.close();
     await start({ handshakeTimeoutMs: 200 });
     // On a busy machine the client itself may have taken too long at first.
     const before = server.stats.dropped["half-open"];
@@ -163,7 +163,7 @@ describe("slow readers", () => {
 
   it("are dropped when events pile up", async () => {
     await client.close();
-    await server.stop();
+    await server.close();
     await start({ maxQueuedBytes: 50_000 });
     const slow = await session(30_000);
     await slow.request("addWatch", { path: "/", mode: 1 });

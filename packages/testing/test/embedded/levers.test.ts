@@ -19,7 +19,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((each) => each.close()));
-  await server.stop();
+  await server.close();
 });
 
 describe("expireSession", () => {
@@ -152,7 +152,7 @@ describe("failNext", () => {
     await client.create("/n");
     expect(await failure.settled).toBe("cancelled");
     const left = server.failNext({ when: "before", op: "multi" });
-    await server.stop();
+    await server.close();
     expect(await left.settled).toBe("cancelled");
   });
 });

@@ -12,7 +12,7 @@ async function start(options: EmbeddedServerOptions = {}): Promise<{ server: Emb
   const client = await connect(server.connectString, { driver: wireDriver({ transport: server.transport }) });
   onTestFinished(async () => {
     await client.close();
-    await server.stop().catch(() => {});
+    await server.close().catch(() => {});
   });
   return { server, client };
 }
@@ -104,13 +104,13 @@ describe("a session whose ephemeral paths exceed twice jute.maxbuffer", () => {
     await own(client, 5);
     server.expireSession(client.session?.id ?? 0n);
     expect(server.fourLetterWord("srvr")).toContain("not currently serving");
-    await expect(server.stop()).rejects.toThrow("owns 5 ephemeral znodes");
+    await expect(server.close()).rejects.toThrow("owns 5 ephemeral znodes");
   });
 
   it("makes stop() reject while it is still open", async () => {
     const { server, client } = await start({ maxRequestBytes });
     await own(client, 5);
-    await expect(server.stop()).rejects.toThrow("ZOOKEEPER-4306");
+    await expect(server.close()).rejects.toThrow("ZOOKEEPER-4306");
   });
 
   it("is harmless after it has deleted enough of them", async () => {
@@ -118,7 +118,7 @@ describe("a session whose ephemeral paths exceed twice jute.maxbuffer", () => {
     await own(client, 5);
     await client.delete(`/0${"x".repeat(900)}`);
     await client.close();
-    await expect(server.stop()).resolves.toBeUndefined();
+    await expect(server.close()).resolves.toBeUndefined();
   });
 
   it("fails a simulation", async () => {

@@ -15,7 +15,7 @@ describe.each(["tcp", "memory"] as const)("over %s", (way) => {
   });
   afterEach(async () => {
     await client.close();
-    await server.stop();
+    await server.close();
   });
 
   it("keeps what clients write", async () => {
@@ -90,7 +90,7 @@ describe("EmbeddedServer", () => {
     const half = await RawConnection.open(server.port);
     half.write(Buffer.from([0x16, 0x03, 0x01]));
     await new Promise((resolve) => setTimeout(resolve, 20));
-    await server.stop();
+    await server.close();
     await half.closed();
   });
 
@@ -128,7 +128,7 @@ describe("EmbeddedServer", () => {
   it("cuts everybody off when it stops, and stays down", async () => {
     const server = await EmbeddedServer.start();
     const client = await connect(server.connectString, { sessionTimeoutMs: 4000 });
-    await Promise.all([server.stop(), server.stop()]);
+    await Promise.all([server.close(), server.close()]);
     await expect.poll(() => client.state).not.toBe("connected");
     await expect(server.restart()).rejects.toThrow(EmbeddedServerError);
     await client.close();

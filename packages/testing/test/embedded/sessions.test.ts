@@ -9,7 +9,7 @@ describe("sessions", () => {
   beforeEach(async () => {
     server = await EmbeddedServer.start({ tickTimeMs: 100, maxSessionTimeoutMs: 60_000 });
   });
-  afterEach(() => server.stop());
+  afterEach(() => server.close());
 
   it.each([
     [1, 200],

@@ -9,7 +9,7 @@ const sessions: RawSession[] = [];
 beforeAll(async () => {
   server = await EmbeddedServer.start();
 });
-afterAll(() => server.stop());
+afterAll(() => server.close());
 afterEach(() => {
   for (const session of sessions.splice(0)) session.socket.destroy();
 });

@@ -104,7 +104,7 @@ export class TestZooKeeper implements AsyncDisposable {
 
   async #close(): Promise<void> {
     await Promise.all([...this.#clients].map((client) => client.close()));
-    if (this.#own !== undefined) return this.#own.stop();
+    if (this.#own !== undefined) return this.#own.close();
     await this.#administer((admin) => admin.delete(this.#chroot, { recursive: true }));
   }
 
