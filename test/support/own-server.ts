@@ -18,7 +18,7 @@ export async function ownServer(options: EmbeddedServerOptions = {}): Promise<Ow
   const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
   onTestFinished(async () => {
     await Promise.all(clients.map((client) => client.close()));
-    await server.stop();
+    await server.close();
   });
   const open = async (more: ConnectOptions = {}): Promise<Client> => {
     const driver = wireDriver({ transport: server.transport });

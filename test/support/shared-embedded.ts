@@ -9,5 +9,5 @@ export default async function setup(project: TestProject): Promise<() => Promise
   const server = await EmbeddedServer.start(version === undefined ? {} : { version });
   const { connectString } = server;
   project.provide("zookeeper", { connectString, members: [connectString, connectString, connectString] });
-  return () => server.stop();
+  return () => server.close();
 }
