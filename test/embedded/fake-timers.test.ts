@@ -10,8 +10,8 @@ afterEach(() => void vi.useRealTimers());
 
 describe.for(["before", "after"])("with fake timers installed %s connect()", (when) => {
   async function open() {
-    if (when === "before") vi.useFakeTimers();
     const server = await EmbeddedServer.start();
+    if (when === "before") vi.useFakeTimers();
     const client = await connect(server.connectString);
     if (when === "after") vi.useFakeTimers();
     return { server, client, [Symbol.asyncDispose]: () => client.close().then(() => server.close()) };
@@ -83,6 +83,18 @@ describe.for(["before", "after"])("with fake timers installed %s connect()", (wh
     await vi.advanceTimersByTimeAsync(hourMs);
     expect(await acquiring).toMatchObject({ code: "TIMEOUT" });
   });
+});
+
+test("fake timers that are installed before EmbeddedServer.start() expire its sessions and end leases", async () => {
+  vi.useFakeTimers();
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { sessionTimeoutMs: 10_000 });
+  const lease = await new Mutex(client, "/lock").acquire();
+  await using _cache = await client.cache("/lock");
+  vi.advanceTimersByTime(60_000);
+  expect(lease.signal.aborted).toBe(true);
+  expect(server.leaks().ephemerals).toEqual([]);
+  vi.useRealTimers();
 });
 
 test("connect() succeeds if fake time advances by an hour meanwhile", async () => {

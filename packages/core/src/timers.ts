@@ -50,13 +50,36 @@ export function holdRealTime(): () => void {
   return () => void realTimeHolders.delete(holder);
 }
 
-function source(): Omit<Timers, "nextTick"> {
+const fakeTimeHolders = sharedState("fake-time-holders", () => new Set<symbol>());
+
+/**
+ * If fake timers are installed now, lets them drive the clock and the timeouts despite {@link holdRealTime}. This is for an embedded server that starts
+ * under fake timers: both ends of its sockets are in this process, so they can share the fake clock.
+ *
+ * @returns a function that ends this hold; idempotent
+ */
+export function followFakeTimers(): () => void {
+  const holder = Symbol();
+  if (hasFakeTimers()) fakeTimeHolders.add(holder);
+  return () => void fakeTimeHolders.delete(holder);
+}
+
+function hasFakeTimers(): boolean {
+  return Object.hasOwn(globalThis.setTimeout, "clock");
+}
+
+/** The source of immediates. They stay real while sockets are in use, so that calls complete while fake time stands still. */
+function immediateSource(): Omit<Timers, "nextTick"> {
   return realTimeHolders.size === 0 || isSimulated() ? globalThis : realTimers;
+}
+
+function source(): Omit<Timers, "nextTick"> {
+  return fakeTimeHolders.size > 0 ? globalThis : immediateSource();
 }
 
 /** Whether a test has faked `setTimeout`, and {@link timers} ignores the fake. */
 export function ignoresFakeTimers(): boolean {
-  return source() === realTimers && Object.hasOwn(globalThis.setTimeout, "clock");
+  return source() === realTimers && hasFakeTimers();
 }
 
 /** A test can install or remove fake timers while a timer is pending, so the handle decides which function clears it. */
@@ -77,7 +100,7 @@ export const timers: Timers = {
   // Intervals only poll, and no deadline depends on them: a test that fakes `setInterval` alone may drive them.
   setInterval: (run, intervalMs) => (ignoresFakeTimers() ? realTimers : globalThis).setInterval(run, intervalMs),
   clearInterval: (timer) => timer && ownerOf(timer).clearInterval(timer),
-  setImmediate: (run) => source().setImmediate(run),
+  setImmediate: (run) => immediateSource().setImmediate(run),
   clearImmediate: (immediate) => immediate && ownerOf(immediate).clearImmediate(immediate),
   // Jest fakes `process.nextTick`, although no time passes before a tick.
   nextTick: realTimers.nextTick,

@@ -22,8 +22,9 @@ describe.each(["import", "connect()", "acquire()"])("with fake timers installed 
   beforeEach(async () => {
     if (moment === "import") jest.useFakeTimers();
     quorate = await load();
-    if (moment === "connect()") jest.useFakeTimers();
+    jest.useRealTimers();
     server = await quorate.EmbeddedServer.start();
+    if (moment !== "acquire()") jest.useFakeTimers();
     client = await quorate.connect(server.connectString);
     if (moment === "acquire()") jest.useFakeTimers();
   });
@@ -78,6 +79,17 @@ describe.each(["import", "connect()", "acquire()"])("with fake timers installed 
     });
     expect(server.leaks().ephemerals).toHaveLength(0);
   });
+});
+
+test("calls complete while time stands still if fake timers are installed before the server starts", async () => {
+  jest.useFakeTimers();
+  const { connect, Mutex, EmbeddedServer } = await load();
+  const server = await EmbeddedServer.start();
+  const client = await connect(server.connectString);
+  expect(await Promise.all([1, 2].map((n) => new Mutex(client, "/lock").run(() => n)))).toEqual([1, 2]);
+  await client.close();
+  expect(server.leaks().sessions).toHaveLength(0);
+  await server.close();
 });
 
 test("fake timers drive a client and a server without sockets", async () => {

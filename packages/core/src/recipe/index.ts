@@ -35,7 +35,7 @@ export type { Chroot } from "../operations/caller.ts";
 export { isWithin, joinPath, nodeName, parentPath } from "../path.ts";
 export { isError, isPlainObject, messageOf } from "../realm.ts";
 export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "../simulation-scope.ts";
-export { holdRealTime, realTimers, type Timers, timers } from "../timers.ts";
+export { followFakeTimers, holdRealTime, realTimers, type Timers, timers } from "../timers.ts";
 export { type LeasedResource, traced, type WaitTrace, waitChannel } from "../tracing.ts";
 export { replaceDefaultTransport } from "../transport/default-transport.ts";
 export type { OneShot, OneShotKind, OneShotReplies } from "../watch/one-shots.ts";

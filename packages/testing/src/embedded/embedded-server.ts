@@ -1,4 +1,5 @@
 import type { Transport } from "@quorate/core";
+import { followFakeTimers } from "@quorate/core/recipe";
 import type { ReplyDrop } from "../proxy/reply-drop.ts";
 import type { DropReason } from "./connection/drop-reason.ts";
 import { Listener } from "./connection/listener.ts";
@@ -25,6 +26,7 @@ import { type TreeSnapshot, takeSnapshot } from "./tree/snapshot.ts";
  */
 export class EmbeddedServer implements AsyncDisposable {
   readonly #options: ResolvedServerOptions;
+  readonly #unfollowFakeTimers: (() => void) | undefined;
   readonly #core: ServerCore;
   #listener: Listener | undefined;
   #state: "up" | "down" | "stopped" = "down";
@@ -38,6 +40,7 @@ export class EmbeddedServer implements AsyncDisposable {
 
   private constructor(options: ResolvedServerOptions) {
     this.#options = options;
+    this.#unfollowFakeTimers = options.listen ? followFakeTimers() : undefined;
     this.#core = new ServerCore(options);
     this.transport = new MemoryTransport((stream) => (this.#state === "up" ? this.#core.accept(stream) : undefined));
   }
@@ -49,7 +52,12 @@ export class EmbeddedServer implements AsyncDisposable {
    */
   static async start(options: EmbeddedServerOptions = {}): Promise<EmbeddedServer> {
     const server = new EmbeddedServer(resolveServerOptions(options));
-    await server.#listen(server.#options.port);
+    try {
+      await server.#listen(server.#options.port);
+    } catch (error) {
+      await server.close();
+      throw error;
+    }
     return server;
   }
 
@@ -222,6 +230,7 @@ export class EmbeddedServer implements AsyncDisposable {
     for (const sessionId of state.sessions.all.keys()) error ??= ephemeralOverflow(state, sessionId);
     this.#core.stop();
     await this.#listener?.close();
+    this.#unfollowFakeTimers?.();
     if (error !== undefined) throw error;
   }
 
