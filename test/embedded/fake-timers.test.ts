@@ -91,8 +91,10 @@ test("fake timers that are installed before EmbeddedServer.start() expire its se
   await using client = await connect(server.connectString, { sessionTimeoutMs: 10_000 });
   const lease = await new Mutex(client, "/lock").acquire();
   await using _cache = await client.cache("/lock");
-  vi.advanceTimersByTime(60_000);
+  server.freeze();
+  await vi.advanceTimersByTimeAsync(60_000);
   expect(lease.signal.aborted).toBe(true);
+  server.thaw();
   expect(server.leaks().ephemerals).toEqual([]);
   vi.useRealTimers();
 });
