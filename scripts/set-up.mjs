@@ -25,7 +25,7 @@ if (!isCurrent || wantsAll !== hasAll) {
   const { status } = spawnSync("npm", ["ci", ...(wantsAll ? [] : some)], {
     // What npm prints is no output of the command that follows.
     stdio: ["ignore", 2, 2],
-    // See docs/drivers.md.
+    // See docs/reference/drivers.md.
     env: { ...process.env, with_sock_cloexec: "yes" },
     // On Windows npm is a script.
     shell: process.platform === "win32",

@@ -14,7 +14,7 @@ import { argv, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "@quorate/core";
-import { watchOnce } from "@quorate/core/recipe";
+import { watchOnce } from "@quorate/core/internal";
 import { ZooKeeperEnsemble } from "@quorate/testing";
 import { markdownTable } from "markdown-table";
 import { measureExpiry } from "./embedded/expiry.ts";

@@ -1,6 +1,6 @@
 /**
  * The long form: `npm run chaos -- --minutes 30 --seed 7`. Rounds of two minutes of faults, each with the seed after the one before, until
- * there were so many minutes; ends with status 1 at the first violation. See docs/chaos.md.
+ * there were so many minutes; ends with status 1 at the first violation. See docs/internals/chaos.md.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

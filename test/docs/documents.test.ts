@@ -41,7 +41,7 @@ test("every error code has its place in the troubleshooting page", () => {
   );
   expect(own).toContain("LEASE_LOST");
   const codes = new Set([...own, ...Object.keys(ErrorCode)].map((code) => code.toLowerCase()));
-  const described = anchors(readFileSync("docs/errors.md", "utf8"));
+  const described = anchors(readFileSync("docs/reference/errors.md", "utf8"));
   expect([...codes].filter((code) => !described.includes(code))).toEqual([]);
 });
 

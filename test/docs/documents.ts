@@ -8,7 +8,7 @@ export interface Document {
 
 export interface CodeBlock {
   readonly path: string;
-  /** The document and the heading it stands under, with a number from the second one on: `docs/locks.md#fencing 2`. */
+  /** The document and the heading it stands under, with a number from the second one on: `docs/recipes/locks.md#fencing 2`. */
   readonly name: string;
   /** Of the first line of code, counted from 1. */
   readonly line: number;

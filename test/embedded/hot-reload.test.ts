@@ -7,7 +7,8 @@ import { expect, onTestFinished, test } from "vitest";
 
 test("the manual's module for hot reload leaves one session and frees the old locks when it is evaluated again", async () => {
   await using server = await EmbeddedServer.start();
-  const [, sample = ""] = /## Hot reload\n.*?```ts\n(.*?)```/s.exec(await readFile("docs/testing.md", "utf8")) ?? [];
+  const [, sample = ""] =
+    /## Hot reload\n.*?```ts\n(.*?)```/s.exec(await readFile("docs/testing/test-kit.md", "utf8")) ?? [];
   await mkdir("test-results", { recursive: true });
   const directory = await mkdtemp(resolve("test-results", "hot-reload-"));
   onTestFinished(async () => {

@@ -1,5 +1,5 @@
 import { type Client, connect } from "@quorate/core";
-import { beforeClose, NodeLease, type NodeLeaseOptions } from "@quorate/core/recipe";
+import { beforeClose, NodeLease, type NodeLeaseOptions } from "@quorate/core/internal";
 import { native } from "@quorate/native";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";

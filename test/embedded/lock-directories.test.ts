@@ -1,5 +1,5 @@
 import { type Client, connect, SequenceExhaustedError } from "@quorate/core";
-import { inOrder } from "@quorate/core/recipe";
+import { sortContenders } from "@quorate/core/recipe";
 import { LeaderLatch } from "@quorate/leader";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
@@ -97,7 +97,7 @@ test("the contenders of Curator, kazoo, the Go client and the command line count
     "lock-0000000003",
     `${hex}lock-0000000004`,
   ];
-  expect(inOrder(names, "lock-", "__lock__").map(({ name }) => name)).toEqual(names);
+  expect(sortContenders(names, "lock-", "__lock__").map(({ name }) => name)).toEqual(names);
 });
 
 test("run() of a latch rejects at a stuck sequence counter", async () => {

@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
-import { DecodedSize } from "@quorate/core/recipe";
+import { DecodedSize } from "@quorate/core/internal";
 import { SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";

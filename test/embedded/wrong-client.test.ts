@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { ConfigTree, ConfigWatcher, restoreConfigVersion } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
-import { keep, throughSessions, writeOver } from "@quorate/core/recipe";
+import { compareAndSet, keepAlive, retryAcrossSessions } from "@quorate/core/recipe";
 import { createInspector } from "@quorate/inspector";
 import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
@@ -21,9 +21,9 @@ const calls: Readonly<Record<string, (client: Client) => unknown>> = {
   "ConfigTree.open": (client) => ConfigTree.open(client, path),
   "ConfigWatcher.open": (client) => ConfigWatcher.open(client, path),
   restoreConfigVersion: (client) => restoreConfigVersion(client, path),
-  keep: (client) => keep(client, path),
-  throughSessions: (client) => throughSessions(client, undefined, async () => true),
-  writeOver: (client) => writeOver(client, path, undefined, new Uint8Array()),
+  keep: (client) => keepAlive(client, path),
+  throughSessions: (client) => retryAcrossSessions(client, undefined, async () => true),
+  writeOver: (client) => compareAndSet(client, path, undefined, new Uint8Array()),
   createInspector: (client) => createInspector(client),
   LeaderLatch: (client) => new LeaderLatch(client, path),
   "EphemeralNode.keep": (client) => EphemeralNode.keep(client, path),

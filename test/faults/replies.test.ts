@@ -1,5 +1,5 @@
 import { type Client, connect, openAcl, type Stat } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import { Mutex } from "@quorate/lock";
 import type { ReplyMatch } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -62,7 +62,7 @@ async function losing<T>(matches: readonly ReplyMatch[], run: () => Promise<T>):
 /** Names below `path` as another member knows them. None where it is gone, as a container is some time after its last child. */
 async function children(path: string): Promise<readonly string[]> {
   await observer.sync(path, { quorum: true });
-  return (await unlessMissing(observer.children(path))) ?? [];
+  return (await ignoreNoNode(observer.children(path))) ?? [];
 }
 
 async function newestStat(path: string): Promise<Stat | undefined> {

@@ -1,5 +1,5 @@
 import { type Client, connect } from "@quorate/core";
-import { watchOnce } from "@quorate/core/recipe";
+import { watchOnce } from "@quorate/core/internal";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { type Client, connect } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import { type Leader, LeaderLatch, type LeaderLatchOptions, type Term } from "@quorate/leader";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
@@ -37,9 +37,9 @@ async function latchOf(id: string, options: LeaderLatchOptions = {}): Promise<Le
 /** The nodes as another member has them, in their order. */
 async function nodes(): Promise<{ name: string; id: string; czxid: bigint }[]> {
   await observer.sync(path, { quorum: true });
-  const names = (await unlessMissing(observer.children(path))) ?? [];
+  const names = (await ignoreNoNode(observer.children(path))) ?? [];
   const found = names.map(async (name) => {
-    const node = await unlessMissing(observer.get(`${path}/${name}`));
+    const node = await ignoreNoNode(observer.get(`${path}/${name}`));
     return node && { name, id: Buffer.from(node.data ?? []).toString(), czxid: node.stat.czxid };
   });
   const there = (await Promise.all(found)).filter((node) => node !== undefined);

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { type Client, connect } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import {
   type InvalidEntry,
   leastLoaded,
@@ -255,7 +255,7 @@ describe("discover", () => {
     await eventually(() => expect(list.names).toEqual(["a", "b"]));
     await b.close();
     // The servers may have removed it, empty as it is.
-    await unlessMissing(other.delete(`${basePath}/b`));
+    await ignoreNoNode(other.delete(`${basePath}/b`));
     await eventually(() => expect(words).toEqual(["snapshot ", "added b", "added a", "removed b"]));
     controller.abort();
     await reading;

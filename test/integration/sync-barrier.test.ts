@@ -1,5 +1,5 @@
 import { type Client, connect } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import { Barrier, CountDownLatch, DoubleBarrier } from "@quorate/sync";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
@@ -111,7 +111,7 @@ describe("a double barrier", () => {
     );
     await observer.sync(`${root}/gate`, { quorum: true });
     // The servers may have removed it, empty as it is.
-    expect((await unlessMissing(observer.children(`${root}/gate`))) ?? []).toEqual([]);
+    expect((await ignoreNoNode(observer.children(`${root}/gate`))) ?? []).toEqual([]);
     await unwatched();
   });
 

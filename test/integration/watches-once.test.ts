@@ -1,5 +1,5 @@
 import { type Client, connect } from "@quorate/core";
-import { watchOnce } from "@quorate/core/recipe";
+import { watchOnce } from "@quorate/core/internal";
 import { afterEach, beforeEach, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { observing } from "../support/observing.ts";

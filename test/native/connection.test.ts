@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { connect, type Transport } from "@quorate/core";
 import { netTransport } from "@quorate/core/driver";
-import { watchOnce } from "@quorate/core/recipe";
+import { watchOnce } from "@quorate/core/internal";
 import { native } from "@quorate/native";
 import { ErrorCode, OpCode } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";

@@ -10,12 +10,12 @@ import { folderOf, type Runtime, runOn } from "./support/runtimes.ts";
 
 type Outcomes = Readonly<Record<string, string>>;
 
-/** The columns of the table in docs/runtimes.md, in their order. */
+/** The columns of the table in docs/reference/runtimes.md, in their order. */
 const columns: readonly Runtime[] = ["node-20", "node-22", "node-24", "node-26", "bun", "deno"];
 
 /** What the table says of a runtime: the first word of each cell, by the row's package. */
 async function told(runtime: Runtime): Promise<Outcomes> {
-  const page = await readFile("docs/runtimes.md", "utf8");
+  const page = await readFile("docs/reference/runtimes.md", "utf8");
   const rows = page.split("\n").filter((line) => line.startsWith("| `"));
   return Object.fromEntries(
     rows.map((row) => {
@@ -43,7 +43,7 @@ async function useCommand(runtime: Runtime): Promise<string> {
   return "yes";
 }
 
-test.for(columns)("docs/runtimes.md tells what works on %s", async (runtime) => {
+test.for(columns)("docs/reference/runtimes.md tells what works on %s", async (runtime) => {
   // Where the binding was not installed there is nothing to compile.
   const { "@quorate/native": native, ...others } = await found(runtime);
   const { "@quorate/native": nativeTold, ...othersTold } = await told(runtime);

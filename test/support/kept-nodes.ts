@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import type { NodeState } from "@quorate/liveness";
 
 export interface SeenNode {
@@ -14,7 +14,7 @@ export interface SeenNode {
 /** The node by the servers' word, at the member that the observer is connected to. */
 export async function seenBy(observer: Client, path: string): Promise<SeenNode | undefined> {
   await observer.sync(path, { quorum: true });
-  const node = await unlessMissing(observer.get(path));
+  const node = await ignoreNoNode(observer.get(path));
   if (node === undefined) return undefined;
   const { ephemeralOwner: owner, version, czxid, mzxid } = node.stat;
   return { data: Buffer.from(node.data ?? []).toString(), owner, version, czxid, mzxid };

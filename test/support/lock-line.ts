@@ -1,11 +1,11 @@
 import type { Client } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 import { eventually } from "./eventually.ts";
 
 /** What is in a recipe's directory by the servers' word. Once it is empty they may remove it at any moment. */
 export async function allAt(observer: Client, path: string): Promise<readonly string[]> {
   await observer.sync(path, { quorum: true });
-  return (await unlessMissing(observer.children(path))) ?? [];
+  return (await ignoreNoNode(observer.children(path))) ?? [];
 }
 
 /** Who stands in a lock's directory, in the order of their numbers. */

@@ -5,7 +5,7 @@ import {
   codecOf,
   type LoadedCodec,
   utf8,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
 import { json } from "./editing/json.ts";
 import { propertiesSyntax } from "./editing/properties.ts";
 import type { Syntax } from "./editing/syntax.ts";
@@ -23,10 +23,10 @@ export interface ConfigCodec extends LoadedCodec {
 /** @throws InvalidArgumentError, MissingPackageError */
 export async function loadCodec(
   codec: CodecName | Codec,
-  subject: { readonly op: string; readonly path: string },
+  context: { readonly op: string; readonly path: string },
 ): Promise<ConfigCodec> {
   if (isParsed(codec)) return parsedCodecs[codec]();
-  const loaded = codecOf(codec, subject, Object.keys(parsedCodecs));
+  const loaded = codecOf(codec, context, Object.keys(parsedCodecs));
   return codec === "json" ? { ...loaded, syntax: json } : loaded;
 }
 

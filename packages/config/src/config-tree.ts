@@ -15,18 +15,18 @@ import {
   checkedSchema,
   checkOptions,
   DecodedSize,
+  type DecodeResult,
   Format,
-  followNames,
   isPlainObject,
   LimitError,
   nodeName,
   parentPath,
-  type Reading,
+  signalOptionNames,
   sizes,
   slotBytes,
   stoppable,
   type ValueIssue,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName, loadCodec } from "./codecs.ts";
 import { checkedOpening, type OpenOptions, treeOptions } from "./config-watcher.ts";
@@ -107,14 +107,14 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
     const paths = typeof path === "string" ? [path] : [...path];
     const [first] = paths;
     if (first === undefined) throw new InvalidArgumentError("there is no path", { op: "open" });
-    const subject = { op: "open", path: first };
-    checkOptions(options, treeOptions, subject);
+    const context = { op: "open", path: first };
+    checkOptions(options, treeOptions, context);
     const openings = paths.map((one) => checkedOpening(one, options));
-    const schema = checkedSchema(options.schema, subject) as StandardSchemaV1<unknown, TreeValue> | undefined;
+    const schema = checkedSchema(options.schema, context) as StandardSchemaV1<unknown, TreeValue> | undefined;
     if (options.default !== undefined && (typeof options.default !== "object" || options.default === null)) {
-      throw new InvalidArgumentError("default is no object", subject);
+      throw new InvalidArgumentError("default is no object", context);
     }
-    const format = new Format<TreeValue>(await loadCodec(options.codec ?? "json", subject), schema);
+    const format = new Format<TreeValue>(await loadCodec(options.codec ?? "json", context), schema);
     const source = new TreeSource<TreeValue>(paths, format, options.default, schema !== undefined);
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({
       client,
@@ -181,7 +181,7 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<TreeVersion<Value>, void, undefined> {
-    checkOptions(options, followNames, { op: "watch" });
+    checkOptions(options, signalOptionNames, { op: "watch" });
     return stoppable(options.signal, (signal) => this.#versions(signal));
   }
 
@@ -260,7 +260,7 @@ class TreeSource<Value> {
   readonly #format: Format<Value>;
   readonly #standIn: unknown;
   /** The decoded znodes, so that an unchanged znode is not decoded again. */
-  #decoded = new WeakMap<Node, { readonly data: Reading<unknown>; readonly bytes: number }>();
+  #decoded = new WeakMap<Node, { readonly data: DecodeResult<unknown>; readonly bytes: number }>();
   readonly #hasSchema: boolean;
   /** Znodes of the snapshot that stand in for those that could not be read since. */
   #standsIn: readonly SnapshotNode[] = [];
@@ -325,7 +325,7 @@ class TreeSource<Value> {
     };
   }
 
-  async #read(layers: readonly (readonly Node[])[]): Promise<Reading<Value>> {
+  async #read(layers: readonly (readonly Node[])[]): Promise<DecodeResult<Value>> {
     if (this.#standIn === undefined && layers.every((nodes) => nodes.length === 0)) return { kind: "missing" };
     try {
       const reading = await this.#merge(layers);
@@ -339,7 +339,7 @@ class TreeSource<Value> {
   }
 
   /** One size limit applies to all znodes of all layers together. @throws LimitError */
-  async #merge(layers: readonly (readonly Node[])[]): Promise<Reading<unknown>> {
+  async #merge(layers: readonly (readonly Node[])[]): Promise<DecodeResult<unknown>> {
     const issues: ValueIssue[] = [];
     const values: unknown[] = [this.#standIn];
     const total = new DecodedSize();
@@ -347,7 +347,7 @@ class TreeSource<Value> {
     const known = this.#decoded;
     this.#decoded = new WeakMap();
     for (const [index, root] of this.#roots.entries()) {
-      const nodes = new Map<string, { readonly node: Node; readonly data: Reading<unknown> }>();
+      const nodes = new Map<string, { readonly node: Node; readonly data: DecodeResult<unknown> }>();
       for (const node of layers[index] ?? []) {
         assertDepth(node.path.slice(root.length).split("/").length - 1);
         const decoded = known.get(node) ?? (await this.#decode(node));
@@ -365,7 +365,7 @@ class TreeSource<Value> {
     return { kind: "value", value };
   }
 
-  async #decode(node: Node): Promise<{ readonly data: Reading<unknown>; readonly bytes: number }> {
+  async #decode(node: Node): Promise<{ readonly data: DecodeResult<unknown>; readonly bytes: number }> {
     const size = new DecodedSize(Number.POSITIVE_INFINITY);
     const data = await this.#format.decode(node.data, size);
     return { data, bytes: size.bytes };
@@ -405,7 +405,7 @@ export function isConfig(root: string, path: string): boolean {
 /** The znodes of one layer by path, each with its decoded data. */
 export type DecodedNodes = ReadonlyMap<
   string,
-  { readonly node: SnapshotNode | CachedNode; readonly data: Reading<unknown> }
+  { readonly node: SnapshotNode | CachedNode; readonly data: DecodeResult<unknown> }
 >;
 
 /**

@@ -12,24 +12,23 @@ import {
   type Znode,
 } from "@quorate/core";
 import {
-  type Bounds,
   type Codec,
-  callOptions,
   checkClient,
   checkedSchema,
   checkOptions,
+  defineCallOptions,
+  defineOptions,
+  describeValue,
+  type EncodedValue,
   exceededLimit,
   Format,
-  followNames,
   type OptionNames,
   readBase,
   requireCapability,
-  settings,
-  shown,
-  TypedValue,
+  signalOptionNames,
   validatePath,
-  type Written,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, TypedValue } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName, type CodecValue, loadCodec } from "./codecs.ts";
 import { edited } from "./editing/edited.ts";
@@ -55,7 +54,7 @@ import {
 import type { Snapshot, SnapshotNode } from "./snapshot.ts";
 import { copyOf, dateOf, treeOf } from "./values.ts";
 
-export interface SetOptions extends Bounds {
+export interface SetOptions extends CallOptions {
   /**
    * Writes only if the znode still has this version. Pass `config.version` itself, or an entry of `history()`: it matches only that very write. A
    * number can also match a recreated znode, unless it is the number that this watcher returned last. Default: writes over any version.
@@ -72,7 +71,7 @@ export interface ExpectedVersion {
   readonly time?: Date | undefined;
 }
 
-const setOptions: OptionNames<SetOptions> = callOptions({
+const setOptions: OptionNames<SetOptions> = defineCallOptions({
   version: true,
   ifVersion: true,
   signal: true,
@@ -86,15 +85,21 @@ function expectedVersion(options: SetOptions, path: string): Expected | undefine
   // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
   const { ifVersion, version = ifVersion } = options;
   if (version === undefined) return undefined;
-  const subject = { op: "set", path };
+  const context = { op: "set", path };
   const isObject = typeof (version as Partial<ExpectedVersion> | null)?.mzxid === "bigint";
   const expected = isObject ? (version as ExpectedVersion) : { version: version as number };
   if (!Number.isInteger(expected.version) || expected.version < 0) {
     const name = options.version === undefined ? "ifVersion" : "version";
-    throw new InvalidArgumentError(`${name} must be a non-negative integer, got ${shown(expected.version)}`, subject);
+    throw new InvalidArgumentError(
+      `${name} must be a non-negative integer, got ${describeValue(expected.version)}`,
+      context,
+    );
   }
   if (ifVersion !== undefined && ifVersion !== expected.version) {
-    throw new InvalidArgumentError(`version ${expected.version} conflicts with ifVersion ${shown(ifVersion)}`, subject);
+    throw new InvalidArgumentError(
+      `version ${expected.version} conflicts with ifVersion ${describeValue(ifVersion)}`,
+      context,
+    );
   }
   return expected;
 }
@@ -155,14 +160,14 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     path: string,
     options: WatcherOptions & { readonly schema?: StandardSchemaV1 | undefined; readonly default?: unknown } = {},
   ): Promise<ConfigWatcher> {
-    const subject = { op: "open", path };
-    checkClient(client, subject);
-    checkOptions(options, watcherOptions, subject);
+    const context = { op: "open", path };
+    checkClient(client, context);
+    checkOptions(options, watcherOptions, context);
     const { snapshotFile, snapshotAfterMs } = checkedOpening(path, options);
     const history = checkedHistory(path, options.history);
     if (history !== undefined) requireCapability(client, "transactions", { op: "open with history", path });
-    const schema = checkedSchema(options.schema, subject);
-    const codec = await loadCodec(options.codec ?? "json", subject);
+    const schema = checkedSchema(options.schema, context);
+    const codec = await loadCodec(options.codec ?? "json", context);
     const { author, acl, default: standIn } = options;
     const format = new Format<unknown>(codec, schema);
     const typed = new TypedValue(client, path, {
@@ -257,7 +262,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ConfigVersion<Value>, void, undefined> {
-    checkOptions(options, followNames, { op: "watch", path: this.path });
+    checkOptions(options, signalOptionNames, { op: "watch", path: this.path });
     return this.#parts.live.watch(options.signal);
   }
 
@@ -288,10 +293,10 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
    */
   async update(
     change: (draft: Value) => Input | void | Promise<Input | void>,
-    bounds: Bounds = {},
+    callOptions: CallOptions = {},
   ): Promise<ConfigVersion<Value>> {
     const { typed, syntax } = this.#parts;
-    return this.#change("update", bounds, async (node, write) => {
+    return this.#change("update", callOptions, async (node, write) => {
       const planned = await planUpdate(typed, syntax, node, change);
       return planned.kind === "keep" ? planned : write(planned.written);
     });
@@ -306,7 +311,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     checkOptions(options, setOptions, { op: "set", path: this.path });
     const { signal, timeoutMs } = options;
     const { typed, client } = this.#parts;
-    const subject = { op: "set", path: this.path };
+    const context = { op: "set", path: this.path };
     this.#assertOpen("set");
     let expected = expectedVersion(options, this.path);
     if (expected !== undefined && expected.version === this.#lastReturned?.version) {
@@ -325,15 +330,15 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
       // The cache and the connected server may be older than the version that the caller knows.
       await client.sync(this.path, { ...inner, quorum: true });
       const stat = await client.exists(this.path, inner);
-      if (stat === undefined) throw new NoNodeError(noNodeCode, subject);
-      if (!hasVersion(stat, expected)) throw new BadVersionError(badVersionCode, subject);
+      if (stat === undefined) throw new NoNodeError(noNodeCode, context);
+      if (!hasVersion(stat, expected)) throw new BadVersionError(badVersionCode, context);
       return undefined;
     });
   }
 
   /** The kept versions, newest first, the present one included. Needs the option `history`. */
-  async history(bounds: Bounds = {}): Promise<KeptVersion<Value>[]> {
-    return keptVersions(this.#history("history"), this.#parts.typed.format, this.path, bounds);
+  async history(callOptions: CallOptions = {}): Promise<KeptVersion<Value>[]> {
+    return keptVersions(this.#history("history"), this.#parts.typed.format, this.path, callOptions);
   }
 
   /**
@@ -342,11 +347,11 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
    * @param version a znode version (the newest kept one with this number), a mzxid, or an entry of `history()`
    * @throws VersionNotKeptError; ConfigInvalidError if it does not fit the schema any more; as `update()`
    */
-  async rollback(version: VersionReference, bounds: Bounds = {}): Promise<ConfigVersion<Value>> {
+  async rollback(version: VersionReference, callOptions: CallOptions = {}): Promise<ConfigVersion<Value>> {
     const history = this.#history("rollback");
     this.#assertOpen("rollback");
     const { typed } = this.#parts;
-    const changed = await typed.change<Changed<Value>>("rollback", bounds, async (write, inner) => {
+    const changed = await typed.change<Changed<Value>>("rollback", callOptions, async (write, inner) => {
       const base = await history.load(inner);
       const { data, mzxid, isNewest } = await history.find(base, version, inner);
       const reading = await typed.format.read(data);
@@ -358,7 +363,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
       const stat = await write(base.node, data, { transaction: history.transactionOver(base, inner, mzxid) });
       return stat && { value, stat };
     });
-    return this.#finished(changed, bounds);
+    return this.#finished(changed, callOptions);
   }
 
   /** Stops following. Writes that are under way go on, and the snapshot is written to the end. Idempotent; never rejects. */
@@ -373,18 +378,18 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   /** Compares and sets until nobody else wrote in between. `attempt` gets the znode and writes over it. */
   async #change(
     op: string,
-    bounds: Bounds,
+    callOptions: CallOptions,
     attempt: (
       node: Znode | undefined,
-      write: (written: Written<Value>, isUnconditional?: boolean) => Promise<Changed<Value> | undefined>,
-      inner: Bounds,
+      write: (written: EncodedValue<Value>, isUnconditional?: boolean) => Promise<Changed<Value> | undefined>,
+      inner: CallOptions,
     ) => Promise<Changed<Value> | undefined>,
   ): Promise<ConfigVersion<Value>> {
     this.#assertOpen(op);
     const { typed, history } = this.#parts;
     // The cache does not have the writes of concurrent calls yet.
     const isAlone = this.#writers++ === 0;
-    const changing = typed.change<Changed<Value>>(op, bounds, async (write, inner, overtaken) => {
+    const changing = typed.change<Changed<Value>>(op, callOptions, async (write, inner, overtaken) => {
       const mayBeCached = overtaken === 0 && isAlone;
       const base = await history?.load(inner);
       const node = base === undefined ? await this.#znode(mayBeCached, inner) : base.node;
@@ -404,21 +409,21 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
       );
     });
     try {
-      return await this.#finished(await changing, bounds);
+      return await this.#finished(await changing, callOptions);
     } finally {
       this.#writers--;
     }
   }
 
   /** The cache's znode saves reading the data. If it is out of date, the write over it is a conflict. */
-  async #znode(mayBeCached: boolean, bounds: Bounds): Promise<Znode | undefined> {
+  async #znode(mayBeCached: boolean, callOptions: CallOptions): Promise<Znode | undefined> {
     const { client, live } = this.#parts;
     if (mayBeCached && !live.isStale) return nodesIn(live.caches)[0];
-    return readBase(client, this.path, bounds);
+    return readBase(client, this.path, callOptions);
   }
 
   /** Resolves when `value` is the written value or a newer one. */
-  async #finished({ value, stat }: Changed<Value>, { signal }: Bounds): Promise<ConfigVersion<Value>> {
+  async #finished({ value, stat }: Changed<Value>, { signal }: CallOptions): Promise<ConfigVersion<Value>> {
     const { live, history, author } = this.#parts;
     await live.caughtUp(() => (nodesIn(live.caches)[0]?.stat.mzxid ?? -1n) >= stat.mzxid, signal);
     return this.#returned(published(value, originOf(stat, history && author)));
@@ -463,7 +468,7 @@ export async function planUpdate<Value>(
   node: Znode | undefined,
   change: (draft: Value) => unknown,
 ): Promise<
-  { readonly kind: "write"; readonly written: Written<Value> } | ({ readonly kind: "keep" } & Changed<Value>)
+  { readonly kind: "write"; readonly written: EncodedValue<Value> } | ({ readonly kind: "keep" } & Changed<Value>)
 > {
   const { value, isStored } = await typed.valueIn(node, "update");
   // Parts of a schema's output may belong to the schema, such as its defaults.
@@ -495,7 +500,7 @@ function headOf(path: string, { path: place = historyPathOf(path) }: HistorySett
 }
 
 /** The options for opening both kinds of configuration. The bounds are for the opening alone. */
-export interface OpenOptions<Codecs extends CodecName | Codec> extends Bounds {
+export interface OpenOptions<Codecs extends CodecName | Codec> extends CallOptions {
   /** Default `"json"`. */
   readonly codec?: Codecs | undefined;
   /**
@@ -517,7 +522,7 @@ export interface HistorySettings {
   readonly path?: string | undefined;
 }
 
-const historyNames: OptionNames<HistorySettings> = settings({ keep: true, path: true });
+const historyNames: OptionNames<HistorySettings> = defineOptions({ keep: true, path: true });
 
 export interface WatcherOptions<Codecs extends CodecName | Codec = CodecName | Codec> extends OpenOptions<Codecs> {
   /** Keeps this many last versions beside the znode, or as the settings say. Default: none. */
@@ -545,7 +550,7 @@ export interface WithoutSchema<Value> {
 
 type ValueOptions = { readonly schema?: unknown; readonly default?: unknown };
 
-const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = callOptions({
+const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = defineCallOptions({
   ...openNames,
   ...valueNames,
   history: true,
@@ -553,7 +558,7 @@ const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = callOptions({
   acl: true,
 });
 
-export const treeOptions: OptionNames<OpenOptions<CodecName | Codec> & ValueOptions> = callOptions({
+export const treeOptions: OptionNames<OpenOptions<CodecName | Codec> & ValueOptions> = defineCallOptions({
   ...openNames,
   ...valueNames,
 });

@@ -1,5 +1,6 @@
 import { QuorateError, type QuorateErrorDetails } from "@quorate/core";
-import { type InvalidValueDetails, InvalidValueError } from "@quorate/core/recipe";
+import { type InvalidValueDetails } from "@quorate/core/internal";
+import { InvalidValueError } from "@quorate/core/recipe";
 
 /** A value does not fit: either the server's stored value, or a new one that was refused before anything was sent. */
 export class ConfigInvalidError extends InvalidValueError {

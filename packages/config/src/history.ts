@@ -10,28 +10,26 @@ import {
   type Znode,
 } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  type CompareAndSetTransaction,
+  callOptionNames,
   checkClient,
   DecodedSize,
-  type Fate,
+  type DecodeResult,
   type Format,
   isFresh,
   isSameWrite,
   isStoredIn,
   joinPath,
   nodeName,
-  type OverTransaction,
   parentPath,
   parseJson,
-  type Reading,
   readBase,
   unknownStat,
-  unlessMissing,
   type ValueIssue,
   valueLimits,
-  within,
-} from "@quorate/core/recipe";
+  type WriteOutcome,
+} from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { VersionNotKeptError } from "./errors.ts";
 import { copyOf, dateOf } from "./values.ts";
 import { setAtVersion } from "./version-gap.ts";
@@ -79,24 +77,24 @@ export class HistoryStore {
     return this.#options.keep;
   }
 
-  async load(bounds: Bounds): Promise<HistoryBase> {
+  async load(callOptions: CallOptions): Promise<HistoryBase> {
     const { path, head: headPath } = this.#options;
     // The znode comes last, so that it is fresh enough to write over without another read.
     const [head, entries, acl, node] = await Promise.all([
-      unlessMissing(this.#client.get(headPath, bounds)),
-      this.#client.children(headPath, bounds).catch(noneIfMissing),
-      this.#aclOf(path, bounds),
-      readBase(this.#client, path, bounds),
+      ignoreNoNode(this.#client.get(headPath, callOptions)),
+      this.#client.children(headPath, callOptions).catch(noneIfMissing),
+      this.#aclOf(path, callOptions),
+      readBase(this.#client, path, callOptions),
     ]);
     // A znode that was deleted must not come back more readable than its history.
-    const aclOfHead = node === undefined && head !== undefined ? await this.#aclOf(headPath, bounds) : undefined;
+    const aclOfHead = node === undefined && head !== undefined ? await this.#aclOf(headPath, callOptions) : undefined;
     return { node, head, records: recordsIn(head?.data ?? null) ?? [], entries, acl: acl ?? aclOfHead };
   }
 
   /** Whether the index has changed since a base was read. Its version alone would not show that it was recreated. */
-  async isOutdated({ node, head }: HistoryBase, bounds: Bounds): Promise<boolean> {
+  async isOutdated({ node, head }: HistoryBase, callOptions: CallOptions): Promise<boolean> {
     if (head === undefined || (node !== undefined && isFresh(node))) return false;
-    return !isSameWrite(await this.#client.exists(this.#options.head, bounds), head.stat);
+    return !isSameWrite(await this.#client.exists(this.#options.head, callOptions), head.stat);
   }
 
   /**
@@ -104,15 +102,16 @@ export class HistoryStore {
    *
    * @param rollbackOf mzxid of the version whose bytes are written
    */
-  transactionOver(base: HistoryBase, bounds: Bounds, rollbackOf?: string): OverTransaction {
+  transactionOver(base: HistoryBase, callOptions: CallOptions, rollbackOf?: string): CompareAndSetTransaction {
     const id = systemRandom.uuid();
     let seen = base;
     return {
       // A retry does not skip versions: the size of that request may be the reason why the server closed the connection.
-      commit: (data, writing) => this.#commit(seen, data, { id, rollbackOf, maySkip: seen === base }, bounds, writing),
+      commit: (data, writing) =>
+        this.#commit(seen, data, { id, rollbackOf, maySkip: seen === base }, callOptions, writing),
       fate: async () => {
         const before = seen;
-        seen = await this.load(bounds);
+        seen = await this.load(callOptions);
         return this.#fateOf(id, before, seen);
       },
     };
@@ -126,12 +125,12 @@ export class HistoryStore {
       rollbackOf,
       maySkip,
     }: { readonly id: string; readonly rollbackOf: string | undefined; readonly maySkip: boolean },
-    bounds: Bounds,
-    writing: Bounds,
+    callOptions: CallOptions,
+    writing: CallOptions,
   ): Promise<Stat> {
     const { path, head: headPath, keep, author } = this.#options;
     const { node, head, acl } = base;
-    await this.#makeParents(base, bounds);
+    await this.#makeParents(base, callOptions);
     const options = acl === undefined ? {} : { acl };
     const transaction = this.#client.transaction();
     if (node === undefined) transaction.create(path, data, options);
@@ -172,7 +171,7 @@ export class HistoryStore {
     const stat = result !== undefined && "stat" in result ? result.stat : undefined;
     if (stat !== undefined) return stat;
     // The servers do not return the stat of a znode that a transaction created. The history has it, even if the znode has changed since.
-    const own = await this.load(bounds).then(
+    const own = await this.load(callOptions).then(
       (now) => this.#fateOf(id, base, now),
       (cause: unknown) => {
         throw new ConnectionLossError(`the stat of ${path} cannot be read`, { path, cause, outcome: "unknown" });
@@ -182,7 +181,7 @@ export class HistoryStore {
   }
 
   /** The history identifies each write by its id, for as long as it keeps the version. */
-  #fateOf(id: string, before: HistoryBase, now: HistoryBase): Fate {
+  #fateOf(id: string, before: HistoryBase, now: HistoryBase): WriteOutcome {
     const own = completed(now).find((record) => record.id === id);
     if (own !== undefined) {
       const { version, mzxid = 0, time = 0 } = own;
@@ -205,33 +204,37 @@ export class HistoryStore {
   async find(
     base: HistoryBase,
     wanted: VersionReference,
-    bounds: Bounds,
+    callOptions: CallOptions,
   ): Promise<{ readonly data: Uint8Array; readonly mzxid: string | undefined; readonly isNewest: boolean }> {
     const record = completed(base).findLast((one) => isMeant(one, wanted));
-    const data = record && (await this.bytesOf(base, record, bounds));
+    const data = record && (await this.bytesOf(base, record, callOptions));
     if (record === undefined || data === undefined) throw this.notKept(wanted);
     const isNewest = isRecorded(base) && record.entry === base.records.at(-1)?.entry;
     return { data, mzxid: record.mzxid, isNewest };
   }
 
   notKept(wanted: VersionReference): VersionNotKeptError {
-    const subject = { op: "rollback", path: this.#options.path };
-    return new VersionNotKeptError(`rollback ${subject.path}: version ${inWords(wanted)} is not kept`, subject);
+    const context = { op: "rollback", path: this.#options.path };
+    return new VersionNotKeptError(`rollback ${context.path}: version ${inWords(wanted)} is not kept`, context);
   }
 
   /** The bytes of a version; undefined if its entry is gone. */
-  async bytesOf({ head }: HistoryBase, { entry }: HistoryRecord, bounds: Bounds): Promise<Uint8Array | undefined> {
-    const node = await unlessMissing(this.#client.get(joinPath(this.#options.head, entry), bounds));
+  async bytesOf(
+    { head }: HistoryBase,
+    { entry }: HistoryRecord,
+    callOptions: CallOptions,
+  ): Promise<Uint8Array | undefined> {
+    const node = await ignoreNoNode(this.#client.get(joinPath(this.#options.head, entry), callOptions));
     // An entry that was created after the index was read belongs to a recreated history, and only has the same name.
     if (node === undefined || head === undefined || node.stat.czxid > head.stat.pzxid) return undefined;
     return node.data ?? new Uint8Array();
   }
 
   /** An ACL that protects the znode must protect its older versions too. */
-  async #aclOf(path: string, bounds: Bounds): Promise<readonly Acl[] | undefined> {
+  async #aclOf(path: string, callOptions: CallOptions): Promise<readonly Acl[] | undefined> {
     if (this.#options.acl !== undefined) return this.#options.acl;
     try {
-      const { acl } = await this.#client.getAcl(path, bounds);
+      const { acl } = await this.#client.getAcl(path, callOptions);
       if (!acl.some(({ id }) => id.scheme === "digest" && id.id.endsWith(":x"))) return acl;
     } catch (error) {
       if (error instanceof NoNodeError) return undefined;
@@ -242,14 +245,14 @@ export class HistoryStore {
     throw new InvalidArgumentError(message, { op: "history", path });
   }
 
-  async #makeParents({ node, head }: HistoryBase, bounds: Bounds): Promise<void> {
+  async #makeParents({ node, head }: HistoryBase, callOptions: CallOptions): Promise<void> {
     const missing = [
       ...(node === undefined ? [parentPath(this.#options.path)] : []),
       ...(head === undefined ? [parentPath(this.#options.head)] : []),
     ];
     for (const path of missing) {
       if (path === "/") continue;
-      await this.#client.create(path, null, { ...bounds, parents: true }).catch((error: unknown) => {
+      await this.#client.create(path, null, { ...callOptions, parents: true }).catch((error: unknown) => {
         if (!(error instanceof NodeExistsError)) throw error;
       });
     }
@@ -263,11 +266,11 @@ export class HistoryStore {
  * @returns false if the version could not be restored: later versions restart at a lower number
  * @throws the errors of reading and writing; BadVersionError if another client writes meanwhile
  */
-export async function restoreConfigVersion(client: Client, path: string, options: Bounds = {}): Promise<boolean> {
+export async function restoreConfigVersion(client: Client, path: string, options: CallOptions = {}): Promise<boolean> {
   checkClient(client, { op: "restoreConfigVersion", path });
-  return within(options, { op: "restoreConfigVersion", path, options: boundNames }, async (bounds) => {
+  return withDeadline(options, { op: "restoreConfigVersion", path, options: callOptionNames }, async (callOptions) => {
     const headPath = historyPathOf(path);
-    const read = (at: string): Promise<Znode | undefined> => unlessMissing(client.get(at, bounds));
+    const read = (at: string): Promise<Znode | undefined> => ignoreNoNode(client.get(at, callOptions));
     const [node, head] = await Promise.all([read(path), read(headPath)]);
     const newest = recordsIn(head?.data ?? null)?.at(-1);
     if (node === undefined || head === undefined || newest === undefined) return true;
@@ -279,7 +282,7 @@ export async function restoreConfigVersion(client: Client, path: string, options
     if (setAtVersion(transaction, path, data, { from, to }).version !== to) return false;
     // The same mzxid marks the value as recorded.
     if (isNewest) transaction.set(headPath, head.data, { version: head.stat.version });
-    await transaction.commit(bounds);
+    await transaction.commit(callOptions);
     return true;
   });
 }
@@ -330,9 +333,9 @@ export function keptVersions<Value>(
   history: HistoryStore,
   format: Format<Value>,
   path: string,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<KeptVersion<Value>[]> {
-  return within(bounds, { op: "history", path, options: boundNames }, async (inner) => {
+  return withDeadline(callOptions, { op: "history", path, options: callOptionNames }, async (inner) => {
     const base = await history.load(inner);
     const { node } = base;
     const stored = completed(base).map(async (record) => ({
@@ -354,7 +357,7 @@ export function keptVersions<Value>(
 
 /** The decoded size of all versions together. Older versions are listed without their values, and `rollback()` still restores them. */
 const maxHistoryBytes = valueLimits.decodedBytes;
-const tooLarge: Reading<never> = {
+const tooLarge: DecodeResult<never> = {
   kind: "invalid",
   reason: "undecodable",
   issues: [{ message: `exceeds the decoded size limit of ${maxHistoryBytes} bytes`, path: [] }],
@@ -371,7 +374,7 @@ function inWords(wanted: VersionReference): string {
   return typeof wanted === "object" ? `of mzxid ${wanted.mzxid}` : String(wanted);
 }
 
-function keptVersion<Value>(record: Omit<HistoryRecord, "entry">, reading: Reading<Value>): KeptVersion<Value> {
+function keptVersion<Value>(record: Omit<HistoryRecord, "entry">, reading: DecodeResult<Value>): KeptVersion<Value> {
   const { version, mzxid = "0", time = 0, author, rollbackOf } = record;
   return {
     version,

@@ -1,4 +1,4 @@
-export type { Codec, InvalidReason, ValueIssue as ConfigIssue } from "@quorate/core/recipe";
+export type { Codec, InvalidReason, ValueIssue as ConfigIssue } from "@quorate/core/internal";
 export type { CodecName, CodecValue } from "./codecs.ts";
 export { codecNamed } from "./codecs.ts";
 export type { TreeChange } from "./config-tree.ts";

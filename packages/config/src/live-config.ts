@@ -9,22 +9,22 @@ import {
   type TreeCache,
 } from "@quorate/core";
 import {
-  type Bounds,
-  bounded,
+  type DecodeResult,
   guarded,
   type Invalid,
   type InvalidReason,
   isPromise,
-  Latest,
+  LatestValue,
   type MaybePromise,
   onceAborted,
-  type Reading,
   stoppable,
   timers,
   unknownStat,
   type ValueIssue,
   wallClockMs,
-} from "@quorate/core/recipe";
+  withDeadlineSignal,
+} from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
 import { ConfigInvalidError, type ConfigSnapshotError } from "./errors.ts";
 import { type Binding, type Snapshot, SnapshotFile, type SnapshotNode } from "./snapshot.ts";
 import { sharedValue } from "./values.ts";
@@ -58,12 +58,12 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   unreadable: readonly string[] = [];
   snapshotError: ConfigSnapshotError | undefined;
   readonly #options: LiveConfigOptions<Value, From>;
-  readonly #latest: Latest<Published<Value, From> | undefined> = new Latest<Published<Value, From> | undefined>(
-    undefined,
-  );
+  readonly #latest: LatestValue<Published<Value, From> | undefined> = new LatestValue<
+    Published<Value, From> | undefined
+  >(undefined);
   readonly #snapshotFile: SnapshotFile | undefined;
   readonly #stop = new AbortController();
-  readonly #changes = new Latest(0);
+  readonly #changes = new LatestValue(0);
   #caches: readonly (NodeCache | TreeCache)[] | undefined;
   #isBehind = false;
   #isOutdated = false;
@@ -122,11 +122,13 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
   }
 
   /** Resolves with the first value. Rejects if there will be none, or none in time; nothing is left behind then. */
-  async open(bounds: Bounds, snapshotAfterMs: number): Promise<void> {
+  async open(callOptions: CallOptions, snapshotAfterMs: number): Promise<void> {
     // This comes before the time counts: a slow disk must not hide a value that is at hand.
     const snapshot = await this.#snapshotFile?.read();
     try {
-      await bounded(bounds, { op: "open", path: this.#path }, () => this.#open(snapshot, snapshotAfterMs));
+      await withDeadlineSignal(callOptions, { op: "open", path: this.#path }, () =>
+        this.#open(snapshot, snapshotAfterMs),
+      );
     } catch (error) {
       if (error instanceof TimeoutError) this.#serveSnapshot();
       if (error instanceof TimeoutError && this.#latest.value !== undefined) return;
@@ -338,7 +340,7 @@ export class LiveConfig<Value, From extends Origin & { readonly version?: number
     this.events.emit("change", version);
   }
 
-  #conclude({ from, nodes }: ConfigState<Value, From>, read: Reading<Value>): void {
+  #conclude({ from, nodes }: ConfigState<Value, From>, read: DecodeResult<Value>): void {
     if (this.#isEnded) return;
     const reading = read.kind === "value" ? publishable(read.value, from) : read;
     if (reading.kind === "value") this.#publish(reading.value);
@@ -469,7 +471,7 @@ export type Published<Value, From extends Origin> = From & { readonly value: Val
 /** A state of the server, or of the snapshot, that waits to be read. */
 export interface ConfigState<Value, From extends Origin> {
   /** Never throws or rejects. */
-  read(): MaybePromise<Reading<Value>>;
+  read(): MaybePromise<DecodeResult<Value>>;
   readonly from: From;
   /** Stays the same as long as nothing has changed. */
   readonly key: string;
@@ -495,7 +497,7 @@ export function published<Value, From extends Origin>(value: Value, from: From):
 function publishable<Value, From extends Origin>(
   value: Value,
   from: From,
-): Exclude<Reading<Published<Value, From>>, { readonly kind: "missing" }> {
+): Exclude<DecodeResult<Published<Value, From>>, { readonly kind: "missing" }> {
   try {
     return { kind: "value", value: published(value, from) };
   } catch {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { mkdir, open, readFile, rename, rm, stat as statOf } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { type CachedNode, systemRandom } from "@quorate/core";
-import { LimitError, parseJson, wallClockMs } from "@quorate/core/recipe";
+import { LimitError, parseJson, wallClockMs } from "@quorate/core/internal";
 import { ConfigSnapshotError } from "./errors.ts";
 import { dateOf } from "./values.ts";
 

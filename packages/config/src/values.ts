@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { isPlainObject } from "@quorate/core/recipe";
+import { isPlainObject } from "@quorate/core/internal";
 
 /**
  * An independent copy: it copies plain objects, arrays, maps, sets, dates and bytes at any depth. Other objects, such as instances of classes,

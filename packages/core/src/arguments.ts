@@ -7,7 +7,7 @@ interface Subject {
   readonly path?: string | undefined;
 }
 
-/** The options that a call takes. {@link settings} and {@link callOptions} make it. */
+/** The options that a call takes. {@link defineOptions} and {@link defineCallOptions} make it. */
 export interface OptionNames<Options extends object> {
   readonly names: NameTable<Options>;
   /** Whether `signal` and `timeoutMs` are among them. */
@@ -20,7 +20,7 @@ export interface OptionNames<Options extends object> {
 type NameTable<Options extends object> = { readonly [Name in keyof Options]-?: true };
 
 /** The options of a constructor, or of another one-time setup. */
-export function settings<Options extends object>(names: NameTable<Options>): OptionNames<Options> {
+export function defineOptions<Options extends object>(names: NameTable<Options>): OptionNames<Options> {
   return { names, isBounded: false, isShared: false };
 }
 
@@ -28,18 +28,19 @@ export function settings<Options extends object>(names: NameTable<Options>): Opt
  * The options of a call with bounds. Programs make one object of options and pass it on from call to call, so a call with a bound also accepts the
  * options of other calls, except safety options that it would have to ignore: see `foreign-options.ts`.
  */
-export function callOptions<Options extends object>(names: NameTable<Options>): OptionNames<Options> {
+export function defineCallOptions<Options extends object>(names: NameTable<Options>): OptionNames<Options> {
   return { names, isBounded: "signal" in names && "timeoutMs" in names, isShared: true };
 }
 
 /** For calls that take `signal` and `timeoutMs` alone. */
-export const boundNames: OptionNames<{ readonly signal?: unknown; readonly timeoutMs?: unknown }> = callOptions({
-  signal: true,
-  timeoutMs: true,
-});
+export const callOptionNames: OptionNames<{ readonly signal?: unknown; readonly timeoutMs?: unknown }> =
+  defineCallOptions({
+    signal: true,
+    timeoutMs: true,
+  });
 
 /** For iterations, which take a `signal` alone. */
-export const followNames: OptionNames<{ readonly signal?: unknown }> = callOptions({ signal: true });
+export const signalOptionNames: OptionNames<{ readonly signal?: unknown }> = defineCallOptions({ signal: true });
 
 /**
  * Checks options for callers without a type checker. It accepts undefined values. Inherited properties and the fields of class instances have purposes
@@ -47,16 +48,16 @@ export const followNames: OptionNames<{ readonly signal?: unknown }> = callOptio
  *
  * @throws InvalidArgumentError if the options are not an object, and on an option that the call does not have
  */
-export function checkOptions(options: object, known: OptionNames<object>, subject: Subject): void {
-  checkObject(options, subject);
+export function checkOptions(options: object, known: OptionNames<object>, context: Subject): void {
+  checkObject(options, context);
   if (!isPlain(options)) {
-    checkInstance(options, known, subject);
+    checkInstance(options, known, context);
     return;
   }
   for (const name in options) {
     // Nearly every read passes here, and this line is several times as quick as the table.
     if (known.isBounded && (name === "signal" || name === "timeoutMs")) continue;
-    if ((known.names as Fields)[name] !== true) checkForeign(options, name, known, subject);
+    if ((known.names as Fields)[name] !== true) checkForeign(options, name, known, context);
     else if (isRemembered(options, name)) usedOptions.set(options, [...(usedOptions.get(options) ?? []), name]);
   }
 }
@@ -82,28 +83,28 @@ function wasUsed(options: object, name: string): boolean {
 /**
  * @throws InvalidArgumentError
  */
-export function checkObject(options: unknown, subject: Subject): void {
+export function checkObject(options: unknown, context: Subject): void {
   if (typeof options === "object" && options !== null) return;
   throw new InvalidArgumentError(
-    `the options of ${subject.op} are not an object but ${options === null ? "null" : typeof options}`,
-    subject,
+    `the options of ${context.op} are not an object but ${options === null ? "null" : typeof options}`,
+    context,
   );
 }
 
-function checkForeign(options: object, name: string, known: OptionNames<object>, subject: Subject): void {
+function checkForeign(options: object, name: string, known: OptionNames<object>, context: Subject): void {
   if ((options as Fields)[name] === undefined) return;
   const safety = safetyOptions.get(name);
   if (safety === undefined && !Object.hasOwn(options, name)) return;
-  const isIgnorable = ignorableOptions.has(name) || safety?.isIrrelevantTo(subject.op) || wasUsed(options, name);
-  if (isIgnorable && known.isShared && (known === boundNames || hasBound(options, known))) return;
-  throw unknownOption(name, known, subject);
+  const isIgnorable = ignorableOptions.has(name) || safety?.isIrrelevantTo(context.op) || wasUsed(options, name);
+  if (isIgnorable && known.isShared && (known === callOptionNames || hasBound(options, known))) return;
+  throw unknownOption(name, known, context);
 }
 
 /** Reads each safety option by name, because `for...in` skips the getters of a class. */
-function checkInstance(options: object, known: OptionNames<object>, subject: Subject): void {
+function checkInstance(options: object, known: OptionNames<object>, context: Subject): void {
   for (const [name, { matches, isIrrelevantTo }] of safetyOptions) {
-    if (name in known.names || isIrrelevantTo(subject.op)) continue;
-    if (matches((options as Fields)[name])) throw unknownOption(name, known, subject);
+    if (name in known.names || isIrrelevantTo(context.op)) continue;
+    if (matches((options as Fields)[name])) throw unknownOption(name, known, context);
   }
 }
 
@@ -111,7 +112,7 @@ function unknownOption(name: string, known: OptionNames<object>, { op, path }: S
   const names = Object.keys(known.names);
   const nearest = nearestName(name, names);
   const help = nearest === undefined ? `it takes ${names.join(", ")}` : `did you mean ${nearest}?`;
-  return new InvalidArgumentError(`${op} has no option ${shown(name)}: ${help}`, { op, path });
+  return new InvalidArgumentError(`${op} has no option ${describeValue(name)}: ${help}`, { op, path });
 }
 
 /** Checks the prototype, not the constructor: plain objects may come from another realm. */
@@ -128,13 +129,13 @@ function hasBound(options: object, { names }: OptionNames<object>): boolean {
 /**
  * @throws InvalidArgumentError
  */
-export function checkedFlag(name: string, value: boolean | undefined, subject: Subject): boolean {
+export function checkedFlag(name: string, value: boolean | undefined, context: Subject): boolean {
   if (value === undefined || typeof value === "boolean") return value ?? false;
-  throw new InvalidArgumentError(`${name} ${shown(value)} is not a boolean`, subject);
+  throw new InvalidArgumentError(`${name} ${describeValue(value)} is not a boolean`, context);
 }
 
 /** Enough of a value to recognise it by. Do not pass values that may hold secrets. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (typeof value === "object" && value !== null) return "an object";
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length <= maxShown ? text : `${text.slice(0, maxShown)}... (${text.length} characters)`;
@@ -178,11 +179,11 @@ export type Data = Uint8Array | string | null | undefined;
 /**
  * @throws InvalidArgumentError
  */
-export function bytesOf(data: Data, subject: { readonly op: string; readonly path?: string }): Uint8Array | null {
+export function bytesOf(data: Data, context: { readonly op: string; readonly path?: string }): Uint8Array | null {
   if (data === null || data === undefined) return null;
   if (typeof data === "string") return Buffer.from(data);
   if (types.isUint8Array(data)) return data;
-  throw new InvalidArgumentError(`data is neither a Uint8Array nor a string nor null but ${typeof data}`, subject);
+  throw new InvalidArgumentError(`data is neither a Uint8Array nor a string nor null but ${typeof data}`, context);
 }
 
 /**
@@ -192,11 +193,11 @@ export function bytesOf(data: Data, subject: { readonly op: string; readonly pat
  */
 export function checkedVersion(
   version: number | undefined,
-  subject: { readonly op: string; readonly path?: string },
+  context: { readonly op: string; readonly path?: string },
 ): number {
   if (version === undefined) return -1;
   if (!Number.isInteger(version) || version < -1 || version > 2 ** 31 - 1) {
-    throw new InvalidArgumentError(`version ${shown(version)} is not a whole number from -1 up`, subject);
+    throw new InvalidArgumentError(`version ${describeValue(version)} is not a whole number from -1 up`, context);
   }
   return version;
 }
@@ -211,7 +212,7 @@ export function validatePath(path: string, op?: string): void {
   if (typeof path !== "string") throw new InvalidArgumentError(`path is not a string but ${typeof path}`, { op });
   const offence = pathOffence(path);
   if (offence !== undefined) {
-    throw new InvalidArgumentError(`path ${shown(path)} ${offence}`, { op, path });
+    throw new InvalidArgumentError(`path ${describeValue(path)} ${offence}`, { op, path });
   }
 }
 

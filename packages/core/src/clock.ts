@@ -85,14 +85,14 @@ export function elapsedBetween(from: number, to: number): number {
 }
 
 /** Forgets all readings. Call it after clocks were replaced or restored: readings of the old clocks say nothing about the new ones. */
-export function beginAnew(): void {
-  remember(undefined);
+export function resetClock(): void {
+  swapClockMemory(undefined);
 }
 
 /**
  * Switches to another machine in a simulation of several, whose clocks stand still and run on their own. @returns the memory of the machine before
  */
-export function remember(next: ClockMemory | undefined): ClockMemory {
+export function swapClockMemory(next: ClockMemory | undefined): ClockMemory {
   const before = currentMemory();
   memories[isSimulated() ? "simulated" : "real"] = next ?? firstLook();
   return before;

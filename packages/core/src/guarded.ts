@@ -19,7 +19,7 @@ export function guarded<T>(logger: Logger, name: string, call: () => T, instead:
  * The same source with a fallback. If it fails, the log says so, and the system's source replaces it: a session must not be lost for want of a
  * number.
  */
-export function unfailingRandom(random: RandomSource, logger: Logger): RandomSource {
+export function guardedRandom(random: RandomSource, logger: Logger): RandomSource {
   return {
     float: () => guarded(logger, "random.float()", () => random.float(), systemRandom.float),
     uuid: () => guarded(logger, "random.uuid()", () => random.uuid(), systemRandom.uuid),

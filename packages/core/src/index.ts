@@ -12,7 +12,7 @@ export {
 } from "@quorate/protocol";
 export { creatorAcl, type DigestAclOptions, digestAcl, openAcl, readAcl } from "./acl/acl.ts";
 export type { Data } from "./arguments.ts";
-export type { Bounds } from "./bounds/bounded.ts";
+export type { CallOptions } from "./async/deadline.ts";
 export type { CacheChange, CachedNode, KeptData } from "./cache/cached-node.ts";
 export type { CacheMode, CacheOptions, CacheTypes, ChangesOptions } from "./cache/znode-cache.ts";
 export { ChildrenCache, NodeCache, TreeCache } from "./cache/znode-cache.ts";
@@ -22,6 +22,7 @@ export { connect } from "./client/connect.ts";
 export { type ConnectString, formatServer, parseConnectString } from "./client/connect-string.ts";
 export type { ConnectionState } from "./client/connection-state.ts";
 export type { ConnectOptions } from "./client/options.ts";
+export * from "./deprecated.ts";
 export type { Capability } from "./driver/capability.ts";
 export type { Credential, SaslCredential } from "./driver/credentials.ts";
 export type {

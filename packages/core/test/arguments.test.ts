@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { boundNames, callOptions, checkOptions, type OptionNames, settings } from "../src/arguments.ts";
+import { callOptionNames, checkOptions, defineCallOptions, defineOptions, type OptionNames } from "../src/arguments.ts";
 
 interface Own {
   readonly signal?: AbortSignal;
@@ -7,9 +7,9 @@ interface Own {
   readonly version?: number;
 }
 
-const ownNames: OptionNames<Own> = callOptions({ signal: true, timeoutMs: true, version: true });
-const follow: OptionNames<Pick<Own, "signal">> = callOptions({ signal: true });
-const setUp: OptionNames<{ readonly signal?: AbortSignal; readonly connectTimeoutMs?: number }> = settings({
+const ownNames: OptionNames<Own> = defineCallOptions({ signal: true, timeoutMs: true, version: true });
+const follow: OptionNames<Pick<Own, "signal">> = defineCallOptions({ signal: true });
+const setUp: OptionNames<{ readonly signal?: AbortSignal; readonly connectTimeoutMs?: number }> = defineOptions({
   connectTimeoutMs: true,
   signal: true,
 });
@@ -31,11 +31,11 @@ describe("what is let through", () => {
     ["a name without a value", { flavour: undefined }, ownNames],
     ["what another call takes, beside a bound", { signal, owner: "me" }, ownNames],
     ["what it was connected with", { signal, connectTimeoutMs: 5 }, ownNames],
-    ["what another call takes, where there is nothing but bounds", { owner: "me" }, boundNames],
+    ["what another call takes, where there is nothing but bounds", { owner: "me" }, callOptionNames],
     ["a bound that the call does not take, beside the one it does", { signal, timeoutMs: 5 }, follow],
     ["an instance of a class", new Job(), ownNames],
-    ["what is inherited", new AbortController(), boundNames],
-    ["an object without a prototype", Object.assign(Object.create(null), { timeoutMs: 5 }), boundNames],
+    ["what is inherited", new AbortController(), callOptionNames],
+    ["an object without a prototype", Object.assign(Object.create(null), { timeoutMs: 5 }), callOptionNames],
   ])("%s", (_, options, known) => {
     expect(check(options, known)).not.toThrow();
   });
@@ -45,8 +45,18 @@ describe("what is refused", () => {
   it.each<[what: string, options: object, known: OptionNames<object>, message: string]>([
     ["a missing unit", { timeout: 5 }, ownNames, 'call has no option "timeout": did you mean timeoutMs?'],
     ["a slip", { verison: 5 }, ownNames, 'call has no option "verison": did you mean version?'],
-    ["another case", { signal, timeoutMS: 5 }, boundNames, 'call has no option "timeoutMS": did you mean timeoutMs?'],
-    ["what no call takes", { signal, wait: true }, boundNames, 'call has no option "wait": it takes signal, timeoutMs'],
+    [
+      "another case",
+      { signal, timeoutMS: 5 },
+      callOptionNames,
+      'call has no option "timeoutMS": did you mean timeoutMs?',
+    ],
+    [
+      "what no call takes",
+      { signal, wait: true },
+      callOptionNames,
+      'call has no option "wait": it takes signal, timeoutMs',
+    ],
     [
       "what another call takes",
       { owner: 1 },
@@ -60,7 +70,7 @@ describe("what is refused", () => {
       'call has no option "timeoutMs": it takes signal',
     ],
     ["where it is set up", { signal, timeoutMs: 5 }, setUp, '"timeoutMs": did you mean connectTimeoutMs?'],
-    ["a name that every object has", { toString: () => "" }, boundNames, 'call has no option "toString"'],
+    ["a name that every object has", { toString: () => "" }, callOptionNames, 'call has no option "toString"'],
   ])("%s", (_, options, known, message) => {
     expect(check(options, known)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/a", message: expect.stringContaining(message) }),
@@ -69,7 +79,7 @@ describe("what is refused", () => {
 });
 
 describe("the options of a custom recipe", () => {
-  const recipeNames = callOptions<{ signal?: AbortSignal; flavour?: string }>({ signal: true, flavour: true });
+  const recipeNames = defineCallOptions<{ signal?: AbortSignal; flavour?: string }>({ signal: true, flavour: true });
 
   it("do not become valid for other calls when the recipe is defined", () => {
     expect(check({ signal, flavour: "mint" }, ownNames)).toThrow('has no option "flavour"');

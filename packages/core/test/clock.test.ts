@@ -1,6 +1,6 @@
 import os from "node:os";
 import { afterEach, expect, it, vi } from "vitest";
-import { asleepSince, beginAnew, elapsedSince, now } from "../src/clock.ts";
+import { asleepSince, elapsedSince, now, resetClock } from "../src/clock.ts";
 import { movedClocks } from "./support/clocks.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -72,9 +72,9 @@ it("begins anew with clocks that have nothing to do with those before", () => {
   const uptime = os.uptime;
   vi.spyOn(os, "uptime").mockImplementation(() => uptime() + 60);
   vi.spyOn(Date, "now").mockReturnValue(0);
-  beginAnew();
+  resetClock();
   expect(asleepSince(before)).toBe(0);
   vi.restoreAllMocks();
-  beginAnew();
+  resetClock();
   expect(asleepSince(before)).toBe(0);
 });

@@ -10,26 +10,28 @@ import {
   SessionExpiredError,
 } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  callOptionNames,
   checkClient,
   checkOptions,
-  firstInLine,
-  followNames,
-  isFinalRefusal,
+  cleanupTimeoutMs,
+  defineOptions,
   type NodeLease,
   type OptionNames,
-  overLoss,
   pause,
   type SuspendedPolicy,
-  settings,
+  signalOptionNames,
   stoppable,
   suspendedPolicy,
-  throughSessions,
-  tidyTime,
   validatePath,
-  type WaitingLine,
-  within,
+} from "@quorate/core/internal";
+import {
+  acquireLease,
+  type CallOptions,
+  isPermanentError,
+  retryAcrossSessions,
+  retryOnConnectionLoss,
+  type WaitQueue,
+  withDeadline,
 } from "@quorate/core/recipe";
 import {
   candidateName,
@@ -58,7 +60,7 @@ export interface LeaderLatchOptions {
   readonly priority?: number | undefined;
 }
 
-const latchOptions: OptionNames<LeaderLatchOptions> = settings({ id: true, onSuspended: true, priority: true });
+const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({ id: true, onSuspended: true, priority: true });
 
 /**
  * One candidate for leadership: at most one candidate of a path leads at a time. The layout is Curator's `LeaderLatch`:
@@ -72,7 +74,7 @@ export class LeaderLatch {
   readonly path: string;
   readonly id: string;
   readonly #client: Client;
-  readonly #line: WaitingLine;
+  readonly #line: WaitQueue;
   readonly #campaign: Campaign;
   #isContending = false;
   #term: LatchTerm | undefined;
@@ -111,7 +113,7 @@ export class LeaderLatch {
    * @throws InvalidArgumentError, from the iteration, if this latch contends already; a refusal that will not pass, such as NoAuthError
    */
   terms(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<Term, void, undefined> {
-    checkOptions(options, followNames, { op: "terms", path: this.path });
+    checkOptions(options, signalOptionNames, { op: "terms", path: this.path });
     return stoppable(options.signal, (signal) => this.#terms(signal, undefined));
   }
 
@@ -119,12 +121,12 @@ export class LeaderLatch {
    * Runs `body` as leader. Resolves with the body's result if it returned while it led. If the term is lost or resigned before, `term.signal`
    * tells the body, and `run()` waits for it, drops its result or error, and runs it again in the next term. In the end it gives leadership up.
    *
-   * @param bounds `timeoutMs` for each wait for leadership; `signal` for everything: its abort resigns the term
+   * @param callOptions `timeoutMs` for each wait for leadership; `signal` for everything: its abort resigns the term
    * @throws errors of the body while it leads; TimeoutError, AbortedError, ClosedError; as `terms()`
    */
-  async run<T>(body: (term: Term) => Promise<T> | T, bounds: Bounds = {}): Promise<T> {
-    checkOptions(bounds, boundNames, { op: "run", path: this.path });
-    const { signal, timeoutMs } = bounds;
+  async run<T>(body: (term: Term) => Promise<T> | T, callOptions: CallOptions = {}): Promise<T> {
+    checkOptions(callOptions, callOptionNames, { op: "run", path: this.path });
+    const { signal, timeoutMs } = callOptions;
     for await (const term of stoppable(signal, (inner) => this.#terms(inner, timeoutMs))) {
       try {
         const result = await body(term);
@@ -140,15 +142,15 @@ export class LeaderLatch {
   }
 
   /** The leader, after a plain `sync()`; undefined if nobody contends. */
-  leader(bounds: Bounds = {}): Promise<Leader | undefined> {
-    return within(bounds, { op: "leader", path: this.path, options: boundNames }, (inner) =>
+  leader(callOptions: CallOptions = {}): Promise<Leader | undefined> {
+    return withDeadline(callOptions, { op: "leader", path: this.path, options: callOptionNames }, (inner) =>
       readLeader(this.#client, this.#line, inner),
     );
   }
 
   /** All contenders in the order in which they stand in line: the leader first. */
-  participants(bounds: Bounds = {}): Promise<Participant[]> {
-    return within(bounds, { op: "participants", path: this.path, options: boundNames }, (inner) =>
+  participants(callOptions: CallOptions = {}): Promise<Participant[]> {
+    return withDeadline(callOptions, { op: "participants", path: this.path, options: callOptionNames }, (inner) =>
       readParticipants(this.#client, this.#line, inner),
     );
   }
@@ -163,7 +165,7 @@ export class LeaderLatch {
   observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<Leader | undefined, void, undefined> {
-    checkOptions(options, followNames, { op: "observe", path: this.path });
+    checkOptions(options, signalOptionNames, { op: "observe", path: this.path });
     return stoppable(options.signal, (signal) => observeLeader(this.#client, this.#line, signal));
   }
 
@@ -173,12 +175,12 @@ export class LeaderLatch {
    *
    * @throws LeaseLostError if this latch does not lead, nothing was written; ConnectionLossError (`outcome: "unknown"`); by its bounds
    */
-  async proclaim(data: Data, bounds?: Bounds): Promise<void> {
+  async proclaim(data: Data, callOptions?: CallOptions): Promise<void> {
     if (this.#term === undefined) {
       const message = `leadership ${this.path} is not held by this latch`;
       throw new LeaseLostError(message, { reason: "released", op: "proclaim", path: this.path });
     }
-    return this.#term.proclaim(data, bounds);
+    return this.#term.proclaim(data, callOptions);
   }
 
   /**
@@ -219,13 +221,13 @@ export class LeaderLatch {
     }
   }
 
-  #win(bounds: Bounds): Promise<LatchTerm> {
-    return within(
-      bounds,
+  #win(callOptions: CallOptions): Promise<LatchTerm> {
+    return withDeadline(
+      callOptions,
       { op: "lead", path: this.path },
       async ({ signal }) => new LatchTerm(await win(this.#campaign, signal), this.path),
       (term) => term[Symbol.asyncDispose](),
-      tidyTime(this.#client),
+      cleanupTimeoutMs(this.#client),
     );
   }
 }
@@ -236,7 +238,7 @@ function refused(path: string, option: string, value: unknown, wanted: string): 
 
 export interface Campaign {
   readonly client: Client;
-  readonly line: WaitingLine;
+  readonly line: WaitQueue;
   readonly id: string;
   /** Undefined for a candidate that stands back for nobody. */
   readonly priority: number | undefined;
@@ -253,12 +255,12 @@ const retryDelayMs = 500;
  */
 function win(campaign: Campaign, signal: AbortSignal | undefined): Promise<NodeLease> {
   const { client, line } = campaign;
-  return throughSessions(client, signal, async (session) => {
+  return retryAcrossSessions(client, signal, async (session) => {
     try {
       return await contend(campaign, session, signal);
     } catch (error) {
       const isSessionLost = session.signal.aborted || error instanceof SessionExpiredError;
-      if (isSessionLost || signal?.aborted === true || isFinalRefusal(error)) throw error;
+      if (isSessionLost || signal?.aborted === true || isPermanentError(error)) throw error;
       client.logger.warn(`could not contend for leadership ${line.directory}; trying again`, { error });
       await pause(retryDelayMs, signal);
       return undefined;
@@ -282,7 +284,7 @@ async function contend(
   const onFirst = (names: readonly string[]): void => {
     standsBack = mustStandBack(names);
   };
-  const lease = await firstInLine(session, line, {
+  const lease = await acquireLease(session, line, {
     name: candidateName(priority, line),
     data: id,
     subject: `leadership ${line.directory}`,
@@ -296,7 +298,7 @@ async function contend(
   if (lease === undefined || priority === undefined) return lease;
   try {
     // Others may have lined up during the wait.
-    standsBack ??= mustStandBack(await overLoss(() => session.children(line.directory)));
+    standsBack ??= mustStandBack(await retryOnConnectionLoss(() => session.children(line.directory)));
     if (!standsBack) return lease;
   } catch (error) {
     await lease[Symbol.asyncDispose]();

@@ -1,13 +1,6 @@
 import type { ChildrenCache, Client, NodeCache, Znode } from "@quorate/core";
-import {
-  type Bounds,
-  inOrder,
-  joinPath,
-  Latest,
-  unlessMissing,
-  unlessUnreadable,
-  type WaitingLine,
-} from "@quorate/core/recipe";
+import { catchNoAuth, joinPath, LatestValue } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 import { decodeProclamation } from "./term.ts";
 
 /** A contender for leadership, as the servers know it. */
@@ -36,12 +29,12 @@ export interface Leader {
 }
 
 /** The line of a latch, with the mark of Curator's `LeaderLatch`. */
-export function lineOf(path: string): WaitingLine {
+export function lineOf(path: string): WaitQueue {
   return { directory: path, marker: "latch-" };
 }
 
 /** The name of a candidate's znode before its sequence number. Without a priority it is the same as Curator's. */
-export function candidateName(priority: number | undefined, { marker }: WaitingLine): string {
+export function candidateName(priority: number | undefined, { marker }: WaitQueue): string {
   return priority === undefined ? marker : `p${priority}-${marker}`;
 }
 
@@ -52,8 +45,8 @@ export function priorityOf(name: string): number {
 }
 
 /** Whether a contender in line has a higher priority than this. */
-export function isOutranked(priority: number, names: readonly string[], { marker }: WaitingLine): boolean {
-  return inOrder(names, marker).some(({ name }) => priorityOf(name) > priority);
+export function isOutranked(priority: number, names: readonly string[], { marker }: WaitQueue): boolean {
+  return sortContenders(names, marker).some(({ name }) => priorityOf(name) > priority);
 }
 
 /** The participant behind a znode. Only its name is known if the znode may not be read. */
@@ -67,11 +60,15 @@ export function idOf(data: Uint8Array | null): string {
 }
 
 /** The participants in the order in which they would lead. Leaves out participants that go away during the read. */
-export async function readParticipants(client: Client, line: WaitingLine, bounds: Bounds): Promise<Participant[]> {
-  const names = await readNames(client, line, bounds);
+export async function readParticipants(
+  client: Client,
+  line: WaitQueue,
+  callOptions: CallOptions,
+): Promise<Participant[]> {
+  const names = await readNames(client, line, callOptions);
   const found = await Promise.all(
     names.map(async (name) => {
-      const node = await readContender(client, joinPath(line.directory, name), bounds);
+      const node = await readContender(client, joinPath(line.directory, name), callOptions);
       return node && { ...identityOf(name, node), priority: priorityOf(name) };
     }),
   );
@@ -80,13 +77,17 @@ export async function readParticipants(client: Client, line: WaitingLine, bounds
     .map((participant, index) => ({ ...participant, isLeader: index === 0 }));
 }
 
-export async function readLeader(client: Client, line: WaitingLine, bounds: Bounds): Promise<Leader | undefined> {
+export async function readLeader(
+  client: Client,
+  line: WaitQueue,
+  callOptions: CallOptions,
+): Promise<Leader | undefined> {
   for (;;) {
-    const [first] = await readNames(client, line, bounds);
+    const [first] = await readNames(client, line, callOptions);
     if (first === undefined) return undefined;
     const [leader, directory] = await Promise.all([
-      readContender(client, joinPath(line.directory, first), bounds),
-      unlessMissing(client.get(line.directory, bounds)),
+      readContender(client, joinPath(line.directory, first), callOptions),
+      ignoreNoNode(client.get(line.directory, callOptions)),
     ]);
     if (leader === undefined) continue;
     const identity = identityOf(first, leader);
@@ -94,27 +95,35 @@ export async function readLeader(client: Client, line: WaitingLine, bounds: Boun
   }
 }
 
-function readContender(client: Client, path: string, bounds: Bounds): Promise<Znode | "unreadable" | undefined> {
-  return unlessMissing(unlessUnreadable(client.get(path, bounds)));
+function readContender(
+  client: Client,
+  path: string,
+  callOptions: CallOptions,
+): Promise<Znode | "unreadable" | undefined> {
+  return ignoreNoNode(catchNoAuth(client.get(path, callOptions)));
 }
 
-async function readNames(client: Client, { directory, marker }: WaitingLine, bounds: Bounds): Promise<string[]> {
+async function readNames(
+  client: Client,
+  { directory, marker }: WaitQueue,
+  callOptions: CallOptions,
+): Promise<string[]> {
   // The connected server may lag behind: without this, the list might miss a leader that was just elected.
-  await client.sync(directory, bounds);
-  const names = (await unlessMissing(client.children(directory, bounds))) ?? [];
-  return inOrder(names, marker).map(({ name }) => name);
+  await client.sync(directory, callOptions);
+  const names = (await ignoreNoNode(client.children(directory, callOptions))) ?? [];
+  return sortContenders(names, marker).map(({ name }) => name);
 }
 
 /** Gives the leader now, undefined while there is none, and then every newer one. A slow reader misses states that newer ones have replaced. */
 export async function* observeLeader(
   client: Client,
-  line: WaitingLine,
+  line: WaitQueue,
   signal: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
   await using word = await client.cache(line.directory, { mode: "node", signal });
   // These are two caches, because one watch of both reports no contenders that may not be read. The list of children does.
   await using contenders = await client.cache(line.directory, { mode: "children", unreadable: true, signal });
-  const leader = new Latest(leaderIn(contenders, word, line));
+  const leader = new LatestValue(leaderIn(contenders, word, line));
   const follow = async (cache: ChildrenCache | NodeCache): Promise<void> => {
     for await (const _ of cache.changes({ signal })) {
       // After a new session the cache reads znodes one by one, and may show a later contender first.
@@ -129,8 +138,8 @@ export async function* observeLeader(
   await following;
 }
 
-function leaderIn(contenders: ChildrenCache, word: NodeCache, { directory, marker }: WaitingLine): Leader | undefined {
-  const [first] = inOrder(contenders.children(directory), marker);
+function leaderIn(contenders: ChildrenCache, word: NodeCache, { directory, marker }: WaitQueue): Leader | undefined {
+  const [first] = sortContenders(contenders.children(directory), marker);
   const node = first && contenders.get(joinPath(directory, first.name));
   if (first === undefined || node === undefined) return undefined;
   const identity = identityOf(first.name, node.unreadable === true ? "unreadable" : node);

@@ -1,5 +1,6 @@
 import { type Data, type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { type Bounds, bytesOf, Loss, type NodeLease } from "@quorate/core/recipe";
+import { bytesOf, LeaseLoss, type NodeLease } from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
 
 /**
  * One win of the election, from its beginning to its end: a lease on leadership. As with any lease, `signal` aborts with a LeaseLostError when
@@ -9,7 +10,7 @@ export interface Term extends Lease {
   /** Resolves when the term is over, for any reason. Never rejects. */
   readonly ended: Promise<void>;
   /** As `LeaderLatch.proclaim()`, for this term. */
-  proclaim(data: Data, bounds?: Bounds): Promise<void>;
+  proclaim(data: Data, callOptions?: CallOptions): Promise<void>;
   /**
    * Aborts `signal` first, with a LeaseLostError of the reason `"released"`, and then gives leadership up. Idempotent.
    *
@@ -22,7 +23,7 @@ export class LatchTerm implements Term {
   readonly ended: Promise<void>;
   readonly #lease: NodeLease;
   readonly #directory: string;
-  readonly #loss = new Loss();
+  readonly #loss = new LeaseLoss();
   #end: () => void = () => {};
 
   constructor(lease: NodeLease, directory: string) {
@@ -66,10 +67,10 @@ export class LatchTerm implements Term {
     return this.#lease.transaction();
   }
 
-  async proclaim(data: Data, bounds?: Bounds): Promise<void> {
+  async proclaim(data: Data, callOptions?: CallOptions): Promise<void> {
     const bytes = bytesOf(data, { op: "proclaim", path: this.#directory });
     const proclamation = encodeProclamation(this.fencingToken, bytes);
-    await this.transaction().set(this.#directory, proclamation).commit(bounds);
+    await this.transaction().set(this.#directory, proclamation).commit(callOptions);
   }
 
   release(): Promise<void> {

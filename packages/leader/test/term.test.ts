@@ -1,5 +1,5 @@
 import { LeaseLostError } from "@quorate/core";
-import { type NodeLease, onceAborted } from "@quorate/core/recipe";
+import { type NodeLease, onceAborted } from "@quorate/core/internal";
 import { beforeEach, describe, expect, it } from "vitest";
 import { turns, watched } from "../../core/test/support/turns.ts";
 import { LatchTerm } from "../src/term.ts";

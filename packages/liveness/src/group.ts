@@ -8,22 +8,18 @@ import {
   type Stat,
 } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  callOptionNames,
   checkClient,
   checkOptions,
-  EphemeralNode,
-  followNames,
   joinPath,
-  type KeepOptions,
   keepOptions,
   nodeName,
+  signalOptionNames,
   stoppable,
   unknownStat,
-  unlessMissing,
   validatePath,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, EphemeralNode, ignoreNoNode, type KeepOptions, withDeadline } from "@quorate/core/recipe";
 
 /** The members of a group: the children of one znode. The layout is that of Curator's `GroupMember`: `<path>/<id>`, ephemeral. */
 export class Group {
@@ -63,11 +59,11 @@ export class Group {
    *
    * @throws NoAuthError if the directory may not be read; TimeoutError, AbortedError; ClosedError
    */
-  members(bounds: Bounds = {}): Promise<Member[]> {
-    return within(bounds, { op: "members", path: this.path, options: boundNames }, async (inner) => {
+  members(callOptions: CallOptions = {}): Promise<Member[]> {
+    return withDeadline(callOptions, { op: "members", path: this.path, options: callOptionNames }, async (inner) => {
       // The connected server may lag behind: without this, the list might miss a member that just joined.
       await this.#client.sync(this.path, inner);
-      const names = (await unlessMissing(this.#client.children(this.path, inner))) ?? [];
+      const names = (await ignoreNoNode(this.#client.children(this.path, inner))) ?? [];
       const members = await Promise.all(names.map((id) => this.#member(id, inner)));
       return members.filter((member) => member !== undefined).sort(bySeniority);
     });
@@ -83,7 +79,7 @@ export class Group {
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<GroupEvent, void, undefined> {
-    checkOptions(options, followNames, { op: "watch", path: this.path });
+    checkOptions(options, signalOptionNames, { op: "watch", path: this.path });
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
@@ -95,10 +91,10 @@ export class Group {
     for await (const change of changes) yield* eventsOf(change);
   }
 
-  async #member(id: string, bounds: Bounds): Promise<Member | undefined> {
+  async #member(id: string, callOptions: CallOptions): Promise<Member | undefined> {
     const path = joinPath(this.path, id);
     try {
-      const node = await unlessMissing(this.#client.get(path, bounds));
+      const node = await ignoreNoNode(this.#client.get(path, callOptions));
       return node && memberOf({ path, ...node });
     } catch (error) {
       if (error instanceof NoAuthError) return memberOf({ path, data: null, stat: unknownStat, unreadable: true });

@@ -1,13 +1,13 @@
 export {
   type AbsenceReason,
-  EphemeralNode,
-  type HealthAnswer,
   type HealthCheck,
   type HealthCheckOptions,
+  type HealthCheckResult,
   type KeepMode,
-  type KeepOptions,
   type NodeState,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+export { EphemeralNode, type KeepOptions } from "@quorate/core/recipe";
+export * from "./deprecated.ts";
 export type { GroupEvent, Member } from "./group.ts";
 export { Group } from "./group.ts";
 export type { LifeStatus, Liveness } from "./watch-alive.ts";

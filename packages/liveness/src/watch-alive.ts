@@ -1,17 +1,17 @@
 import { type CacheChange, type CachedNode, type Client, InvalidArgumentError, type Stat } from "@quorate/core";
 import {
-  Bell,
-  callOptions,
   checkClient,
   checkOptions,
   clampDelay,
+  defineCallOptions,
+  Notifier,
   type OptionNames,
   parentPath,
   stoppable,
   timers,
   unknownStat,
   validatePath,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
 
 export interface WatchAliveOptions {
   /** Default `node`: the process whose node is at the path. `children`: every process that has a node in this directory. */
@@ -22,7 +22,7 @@ export interface WatchAliveOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const aliveOptions: OptionNames<WatchAliveOptions> = callOptions({ mode: true, graceMs: true, signal: true });
+const aliveOptions: OptionNames<WatchAliveOptions> = defineCallOptions({ mode: true, graceMs: true, signal: true });
 
 /** The interval between looks at a view that is out of date, milliseconds. No event tells when the view is up to date again. */
 const recheckMs = 50;
@@ -65,7 +65,7 @@ async function* follow(
   for (const [seen, node] of cache.entries()) lives.seen(seen, statOf(node), timers.performance.now());
   if (mode === "node" && cache.size === 0) lives.gone(path, timers.performance.now());
 
-  const bell = new Bell();
+  const bell = new Notifier();
   const changes = new BackgroundReader(cache.changes({ signal }), (change) => record(change, lives), bell);
   const states = new BackgroundReader(client.states({ signal }), () => {}, bell);
   while (!changes.isOver) {
@@ -99,24 +99,24 @@ class BackgroundReader<T> {
   isOver = false;
   readonly end: Promise<void>;
 
-  constructor(items: AsyncIterable<T>, take: (item: T) => void, bell: Bell) {
+  constructor(items: AsyncIterable<T>, take: (item: T) => void, bell: Notifier) {
     const read = async (): Promise<void> => {
       for await (const item of items) {
         take(item);
-        bell.ring();
+        bell.notify();
       }
     };
     this.end = read().finally(() => {
       this.isOver = true;
-      bell.ring();
+      bell.notify();
     });
     this.end.catch(() => {});
   }
 }
 
-async function heardWithin(bell: Bell, timeoutMs: number): Promise<void> {
-  const timer = Number.isFinite(timeoutMs) ? timers.setTimeout(() => bell.ring(), clampDelay(timeoutMs)) : undefined;
-  await bell.heard();
+async function heardWithin(bell: Notifier, timeoutMs: number): Promise<void> {
+  const timer = Number.isFinite(timeoutMs) ? timers.setTimeout(() => bell.notify(), clampDelay(timeoutMs)) : undefined;
+  await bell.wait();
   timers.clearTimeout(timer);
 }
 

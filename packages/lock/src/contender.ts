@@ -1,18 +1,8 @@
 import { hostname } from "node:os";
 import { pid } from "node:process";
 import { type Client, InvalidArgumentError, type Znode } from "@quorate/core";
-import {
-  type Bounds,
-  boundNames,
-  hex,
-  inOrder,
-  joinPath,
-  shown,
-  unlessMissing,
-  unlessUnreadable,
-  type WaitingLine,
-  within,
-} from "@quorate/core/recipe";
+import { callOptionNames, catchNoAuth, describeValue, hex, joinPath } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 
 /** A process that holds a lock or waits for it. */
 export interface LockContender {
@@ -46,19 +36,23 @@ export function contenderData(id: string = `${pid}@${hostname()}`): string {
 }
 
 /** All contenders in line, the first one first. Leaves out contenders that go away during the read. */
-export function contendersIn(client: Client, line: WaitingLine, bounds: Bounds): Promise<LockContender[]> {
-  return within(bounds, { op: "queue", path: line.directory, options: boundNames }, async (inner) => {
+export function contendersIn(client: Client, line: WaitQueue, callOptions: CallOptions): Promise<LockContender[]> {
+  return withDeadline(callOptions, { op: "queue", path: line.directory, options: callOptionNames }, async (inner) => {
     const found = (await namesIn(client, line, inner)).map((name) => contenderAt(client, line, name, inner));
     return (await Promise.all(found)).filter((contender) => contender !== undefined);
   });
 }
 
 /** The first contender in line. */
-export async function firstIn(client: Client, line: WaitingLine, bounds: Bounds): Promise<LockContender | undefined> {
+export async function firstIn(
+  client: Client,
+  line: WaitQueue,
+  callOptions: CallOptions,
+): Promise<LockContender | undefined> {
   for (;;) {
-    const [first] = await namesIn(client, line, bounds);
+    const [first] = await namesIn(client, line, callOptions);
     if (first === undefined) return undefined;
-    const contender = await contenderAt(client, line, first, bounds);
+    const contender = await contenderAt(client, line, first, callOptions);
     if (contender !== undefined) return contender;
   }
 }
@@ -66,21 +60,21 @@ export async function firstIn(client: Client, line: WaitingLine, bounds: Bounds)
 /** The names of the contenders in line, the first one first. */
 async function namesIn(
   client: Client,
-  { directory, marker, others = [] }: WaitingLine,
-  bounds: Bounds,
+  { directory, marker, others = [] }: WaitQueue,
+  callOptions: CallOptions,
 ): Promise<string[]> {
-  const names = (await unlessMissing(client.children(directory, bounds))) ?? [];
-  return inOrder(names, marker, ...others).map(({ name }) => name);
+  const names = (await ignoreNoNode(client.children(directory, callOptions))) ?? [];
+  return sortContenders(names, marker, ...others).map(({ name }) => name);
 }
 
 async function contenderAt(
   client: Client,
-  { directory }: WaitingLine,
+  { directory }: WaitQueue,
   name: string,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<LockContender | undefined> {
   const path = joinPath(directory, name);
-  const znode = await unlessMissing(unlessUnreadable(client.get(path, bounds)));
+  const znode = await ignoreNoNode(catchNoAuth(client.get(path, callOptions)));
   return znode === undefined ? undefined : contenderOf(path, znode);
 }
 
@@ -110,12 +104,12 @@ function identity(data: Uint8Array | null): Pick<LockContender, "id" | "host"> {
 /** Describes the holder of one of these lines for people. Undefined if there is none, or if none is found in time. */
 export async function holderIn(
   client: Client,
-  lines: readonly WaitingLine[],
+  lines: readonly WaitQueue[],
   timeoutMs: number,
 ): Promise<string | undefined> {
   const looking = lines.map(async (line) => {
-    const subject = { op: "holder", path: line.directory };
-    const holder = await within({ timeoutMs }, subject, () => sharedFirstIn(client, line, timeoutMs));
+    const context = { op: "holder", path: line.directory };
+    const holder = await withDeadline({ timeoutMs }, context, () => sharedFirstIn(client, line, timeoutMs));
     return holder && `${line.directory} is held by ${nameOf(holder)}`;
   });
   const found = await Promise.allSettled(looking);
@@ -126,14 +120,14 @@ export async function holderIn(
 const lookups = new WeakMap<Client, Map<string, Promise<LockContender | undefined>>>();
 
 /** Waiters that time out together share one listing. */
-function sharedFirstIn(client: Client, line: WaitingLine, timeoutMs: number): Promise<LockContender | undefined> {
+function sharedFirstIn(client: Client, line: WaitQueue, timeoutMs: number): Promise<LockContender | undefined> {
   const key = JSON.stringify([line.directory, line.marker, line.others]);
   const inFlight = lookups.get(client) ?? new Map<string, Promise<LockContender | undefined>>();
   const lookup =
     inFlight.get(key) ??
-    within({ timeoutMs }, { op: "holder", path: line.directory }, (inner) => firstIn(client, line, inner)).finally(() =>
-      inFlight.delete(key),
-    );
+    withDeadline({ timeoutMs }, { op: "holder", path: line.directory }, (inner) =>
+      firstIn(client, line, inner),
+    ).finally(() => inFlight.delete(key));
   lookups.set(client, inFlight.set(key, lookup));
   return lookup;
 }
@@ -144,5 +138,5 @@ function nameOf({ path, id, host, sessionId, since, unreadable }: LockContender)
   const session = `session ${hex(sessionId)}`;
   // oxlint-disable-next-line no-restricted-globals -- for people to read
   const time = new Date(since).toISOString();
-  return `${name === undefined ? session : `${shown(name)} (${session})`} since ${time}`;
+  return `${name === undefined ? session : `${describeValue(name)} (${session})`} since ${time}`;
 }

@@ -1,5 +1,6 @@
 import { type Client, type Lease, type LeaseTransaction, QuorateError, type Session } from "@quorate/core";
-import { LinkedQueue, type NodeLease, onAbort, onceAborted, throughSessions, timers } from "@quorate/core/recipe";
+import { LinkedQueue, type NodeLease, onAbort, onceAborted, timers } from "@quorate/core/internal";
+import { retryAcrossSessions } from "@quorate/core/recipe";
 import type { MutexLine } from "./mutex-line.ts";
 import { Entry } from "./owner.ts";
 import { followRevocation } from "./revocation.ts";
@@ -98,7 +99,7 @@ export class HandOffs {
   async #waitInLine(signal: AbortSignal): Promise<void> {
     let held: HeldZnode;
     try {
-      held = await throughSessions(this.#client, signal, async (session) => {
+      held = await retryAcrossSessions(this.#client, signal, async (session) => {
         let reserved: Promise<void> | undefined;
         const onListing = (): void => {
           // One token for each waiting task, if the tasks read their tokens.
@@ -215,11 +216,11 @@ class Turn extends Entry {
   override transaction(): LeaseTransaction {
     const transaction = super.transaction();
     const commit = transaction.commit.bind(transaction);
-    const counted: LeaseTransaction["commit"] = async (bounds) => {
+    const counted: LeaseTransaction["commit"] = async (callOptions) => {
       this.assertHeld();
       this.#undecided++;
       try {
-        const results = await commit(bounds);
+        const results = await commit(callOptions);
         this.#undecided--;
         return results;
       } catch (error) {

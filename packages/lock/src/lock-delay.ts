@@ -1,14 +1,6 @@
 import { type Lease, NodeExistsError, NoNodeError, type Session } from "@quorate/core";
-import {
-  deleteOwn,
-  joinPath,
-  nodeName,
-  overLoss,
-  parentPath,
-  pause,
-  unlessMissing,
-  unlessUnreadable,
-} from "@quorate/core/recipe";
+import { catchNoAuth, deleteOwnNode, joinPath, nodeName, parentPath, pause } from "@quorate/core/internal";
+import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
 
 /** The mark stands beside the contenders. It is no contender's name, and Curator sorts it behind all of them. */
 const markName = "held";
@@ -51,36 +43,36 @@ export class HoldMark {
   /** Gives the lock back, together with the mark if it was made. */
   async leave(): Promise<void> {
     const path = this.#holderPath;
-    if (!this.#isMade) return deleteOwn(this.#session, path);
+    if (!this.#isMade) return deleteOwnNode(this.#session, path);
     try {
-      await overLoss(() => this.#session.transaction().delete(path).delete(this.#path).commit());
+      await retryOnConnectionLoss(() => this.#session.transaction().delete(path).delete(this.#path).commit());
     } catch (error) {
       // The holder's znode is gone. Either this very transaction deleted it, or it was lost and the mark must stay to tell of that.
       if (this.#session.signal.aborted || (error instanceof NoNodeError && error.index === 0)) return;
       if (!(error instanceof NoNodeError)) throw error;
-      await deleteOwn(this.#session, path);
+      await deleteOwnNode(this.#session, path);
     }
   }
 
   /** @returns false if there is none */
   async #takeOver(lease: Lease): Promise<boolean> {
     // The lost holder may have closed its mark to others, but all contenders may delete and create here. So this makes a new one.
-    const taking = overLoss(() =>
+    const taking = retryOnConnectionLoss(() =>
       lease.transaction().delete(this.#path).create(this.#path, nodeName(this.#holderPath)).commit(),
     );
-    return (await unlessMissing(taking)) !== undefined;
+    return (await ignoreNoNode(taking)) !== undefined;
   }
 
   /** @returns false if another holder left its mark behind */
   async #create(lease: Lease): Promise<boolean> {
     try {
-      await overLoss(() => lease.transaction().create(this.#path, nodeName(this.#holderPath)).commit());
+      await retryOnConnectionLoss(() => lease.transaction().create(this.#path, nodeName(this.#holderPath)).commit());
       return true;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
       // The mark is ours if the answer to its creation was lost.
-      const reading = overLoss(() => this.#session.get(this.#path));
-      const mark = await unlessMissing(unlessUnreadable(reading));
+      const reading = retryOnConnectionLoss(() => this.#session.get(this.#path));
+      const mark = await ignoreNoNode(catchNoAuth(reading));
       return typeof mark === "object" && Buffer.from(mark.data ?? []).toString() === nodeName(this.#holderPath);
     }
   }

@@ -8,21 +8,19 @@ import {
   TimeoutError,
 } from "@quorate/core";
 import {
-  type Bounds,
   checkClient,
+  cleanupTimeoutMs,
+  defineOptions,
   type LeasedResource,
   type OptionNames,
-  settings,
   suspendedPolicy,
-  tidyTime,
   timers,
   traced,
   validatePath,
-  type WaitingLine,
   type WaitTrace,
   waitChannel,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 import { holderIn } from "./contender.ts";
 
 export interface LockOptions {
@@ -35,10 +33,10 @@ export interface LockOptions {
   readonly id?: string | undefined;
 }
 
-export const lockOptions: OptionNames<LockOptions> = settings({ onSuspended: true, id: true });
+export const lockOptions: OptionNames<LockOptions> = defineOptions({ onSuspended: true, id: true });
 
 /** The methods that all locks share. */
-export abstract class Lock<Options extends Bounds = Bounds, Held extends Lease = Lease> {
+export abstract class Lock<Options extends CallOptions = CallOptions, Held extends Lease = Lease> {
   /** The directory of the lock's znodes. Made when needed, as a container if the servers support containers. */
   readonly path: string;
   protected readonly client: Client;
@@ -76,9 +74,9 @@ export abstract class Lock<Options extends Bounds = Bounds, Held extends Lease =
   }
 
   #acquire(options: Options): Promise<Held> {
-    const subject = { op: "acquire", path: this.path, options: this.#options };
-    const tidyMs = tidyTime(this.client);
-    const acquiring = within(options, subject, ({ signal }) => this.take(options, signal), discard, tidyMs);
+    const context = { op: "acquire", path: this.path, options: this.#options };
+    const tidyMs = cleanupTimeoutMs(this.client);
+    const acquiring = withDeadline(options, context, ({ signal }) => this.take(options, signal), discard, tidyMs);
     if (options.timeoutMs === undefined) return acquiring;
     const endsAt = timers.performance.now() + options.timeoutMs;
     return acquiring.catch(async (error: Error) => {
@@ -98,8 +96,14 @@ export abstract class Lock<Options extends Bounds = Bounds, Held extends Lease =
    * @throws as `acquire()`; SessionExpiredError if the session is lost meanwhile
    */
   tryAcquire(options: Options = {} as Options): Promise<Held | undefined> {
-    const subject = { op: "tryAcquire", path: this.path, options: this.#options };
-    return within(options, subject, ({ signal }) => this.tryTake(options, signal), discard, tidyTime(this.client));
+    const context = { op: "tryAcquire", path: this.path, options: this.#options };
+    return withDeadline(
+      options,
+      context,
+      ({ signal }) => this.tryTake(options, signal),
+      discard,
+      cleanupTimeoutMs(this.client),
+    );
   }
 
   /**
@@ -121,7 +125,7 @@ export abstract class Lock<Options extends Bounds = Bounds, Held extends Lease =
   }
 
   /** The lines of this lock. A holder is first in one of them. */
-  protected abstract get lines(): readonly WaitingLine[];
+  protected abstract get lines(): readonly WaitQueue[];
   protected abstract take(options: Options, signal: AbortSignal | undefined): Promise<Held>;
   protected abstract tryTake(options: Options, signal: AbortSignal | undefined): Promise<Held | undefined>;
 }

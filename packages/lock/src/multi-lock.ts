@@ -1,17 +1,14 @@
 import { type Client, InvalidArgumentError, type Lease, type Session } from "@quorate/core";
 import {
   assertContendersFit,
-  type Bounds,
-  boundNames,
+  callOptionNames,
   checkOptions,
-  JointLease,
   type NodeLease,
   onAbort,
   onceAborted,
-  throughSessions,
   validatePath,
-  type WaitingLine,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, CompositeLease, retryAcrossSessions, type WaitQueue } from "@quorate/core/recipe";
 import { Lock } from "./lock.ts";
 import { type LineOptions, lineOptions, MutexLine } from "./mutex-line.ts";
 
@@ -29,7 +26,7 @@ export interface MultiLease extends Lease {
  * arguments, so that no two of these wait for each other. It shares its locks with `Mutex` and also takes the options `admit` and `lockDelayMs`
  * of `Mutex`, which apply to each of the locks.
  */
-export class MultiLock extends Lock<Bounds, MultiLease> {
+export class MultiLock extends Lock<CallOptions, MultiLease> {
   /** The paths in the order in which the locks are taken. */
   readonly paths: readonly string[];
   readonly #locks: readonly MutexLine[];
@@ -38,7 +35,7 @@ export class MultiLock extends Lock<Bounds, MultiLease> {
   constructor(client: Client, paths: readonly string[], options: LineOptions = {}) {
     const [first, ...others] = [...paths].sort();
     if (first === undefined) throw new InvalidArgumentError("no paths to lock", { op: "lock" });
-    super(client, first, options, boundNames);
+    super(client, first, options, callOptionNames);
     checkOptions(options, lineOptions, { op: "new MultiLock", path: first });
     this.paths = [first, ...others];
     const { onSuspended } = this;
@@ -49,15 +46,18 @@ export class MultiLock extends Lock<Bounds, MultiLease> {
     });
   }
 
-  protected override get lines(): readonly WaitingLine[] {
+  protected override get lines(): readonly WaitQueue[] {
     return this.#locks.map(({ line }) => line);
   }
 
-  protected override take(_options: Bounds, signal: AbortSignal | undefined): Promise<MultiLease> {
-    return throughSessions(this.client, signal, (session) => this.#holdAll(session, signal, true));
+  protected override take(_options: CallOptions, signal: AbortSignal | undefined): Promise<MultiLease> {
+    return retryAcrossSessions(this.client, signal, (session) => this.#holdAll(session, signal, true));
   }
 
-  protected override async tryTake(_options: Bounds, signal: AbortSignal | undefined): Promise<MultiLease | undefined> {
+  protected override async tryTake(
+    _options: CallOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<MultiLease | undefined> {
     return this.#holdAll(await this.client.whenConnected({ signal }), signal, false);
   }
 
@@ -86,7 +86,7 @@ export class MultiLock extends Lock<Bounds, MultiLease> {
       for (const off of offs) off();
     }
     const fencingTokens = new Map(held.map(({ fencingToken }, index) => [this.paths[index] as string, fencingToken]));
-    return Object.assign(new JointLease(session, held), { fencingTokens });
+    return Object.assign(new CompositeLease(session, held), { fencingTokens });
   }
 }
 

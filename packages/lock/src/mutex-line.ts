@@ -1,14 +1,13 @@
 import { type Client, InvalidArgumentError, type Lease, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
-  deleteOwn,
-  firstInLine,
+  defineOptions,
+  deleteOwnNode,
   type LeasedResource,
   type NodeLease,
   type OptionNames,
   requireCapability,
-  settings,
-  type WaitingLine,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { acquireLease, type WaitQueue } from "@quorate/core/recipe";
 import { contenderData } from "./contender.ts";
 import { isLostOnTheWay, type LockOptions, lockOptions } from "./lock.ts";
 import { HoldMark } from "./lock-delay.ts";
@@ -27,7 +26,7 @@ export interface LineOptions extends LockOptions {
   readonly lockDelayMs?: number | undefined;
 }
 
-export const lineOptions: OptionNames<LineOptions> = settings({
+export const lineOptions: OptionNames<LineOptions> = defineOptions({
   ...lockOptions.names,
   admit: true,
   lockDelayMs: true,
@@ -35,7 +34,7 @@ export const lineOptions: OptionNames<LineOptions> = settings({
 
 /** The line at a mutex's path. The first contender in it holds the mutex. */
 export class MutexLine {
-  readonly line: WaitingLine;
+  readonly line: WaitQueue;
   readonly #client: Client;
   readonly #lockDelayMs: number | undefined;
   readonly #resource: LeasedResource;
@@ -66,7 +65,7 @@ export class MutexLine {
   async hold(session: Session, { signal, waits, onRevoke, onListing }: HoldOptions): Promise<NodeLease | undefined> {
     let stopRevocation: (() => void) | undefined;
     let mark: HoldMark | undefined;
-    const lease = await firstInLine(session, this.line, {
+    const lease = await acquireLease(session, this.line, {
       data: this.#data,
       subject: `lock ${this.line.directory}`,
       resource: this.#resource,
@@ -77,7 +76,7 @@ export class MutexLine {
       onListing,
       giveBack: (path) => {
         stopRevocation?.();
-        return mark === undefined ? deleteOwn(session, path) : mark.leave();
+        return mark === undefined ? deleteOwnNode(session, path) : mark.leave();
       },
     });
     if (lease === undefined) return undefined;

@@ -1,16 +1,13 @@
 import { type Client, InvalidArgumentError, type Lease, NoNodeError } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
   checkOptions,
+  defineCallOptions,
+  defineOptions,
+  describeValue,
   type OptionNames,
-  settings,
-  shown,
-  throughSessions,
-  type WaitingLine,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, retryAcrossSessions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 import { contendersIn, firstIn, type LockContender, revokeMessage } from "./contender.ts";
 import { HandOffs } from "./hand-offs.ts";
 import { Lock } from "./lock.ts";
@@ -32,13 +29,13 @@ export interface MutexOptions extends LineOptions {
   readonly handOffs?: number | undefined;
 }
 
-export const mutexOptions: OptionNames<MutexOptions> = settings({
+export const mutexOptions: OptionNames<MutexOptions> = defineOptions({
   ...lineOptions.names,
   reentrant: true,
   handOffs: true,
 });
 
-export interface AcquireOptions extends Bounds {
+export interface AcquireOptions extends CallOptions {
   /** The owner that acquires, with `reentrant`; compared by identity. Default the owner that the code runs as: see `runAsOwner()`. */
   readonly owner?: unknown;
   /**
@@ -48,7 +45,7 @@ export interface AcquireOptions extends Bounds {
   readonly onRevoke?: ((lease: Lease) => unknown) | undefined;
 }
 
-const acquireOptions: OptionNames<AcquireOptions> = callOptions({
+const acquireOptions: OptionNames<AcquireOptions> = defineCallOptions({
   owner: true,
   onRevoke: true,
   signal: true,
@@ -76,7 +73,7 @@ export class Mutex extends Lock<AcquireOptions> {
     const { handOffs } = options;
     if (handOffs === undefined) return;
     if (!Number.isSafeInteger(handOffs) || handOffs < 1) {
-      const message = `handOffs ${shown(handOffs)} is not a whole number from 1 up`;
+      const message = `handOffs ${describeValue(handOffs)} is not a whole number from 1 up`;
       throw new InvalidArgumentError(message, { op: "lock", path });
     }
     this.#handOffs = new HandOffs(client, this.#lock, handOffs);
@@ -90,15 +87,15 @@ export class Mutex extends Lock<AcquireOptions> {
   }
 
   /** The holder, by the state of the connected server. Undefined if nobody holds the lock. */
-  holder(bounds: Bounds = {}): Promise<LockContender | undefined> {
-    return within(bounds, { op: "holder", path: this.path, options: boundNames }, (inner) =>
+  holder(callOptions: CallOptions = {}): Promise<LockContender | undefined> {
+    return withDeadline(callOptions, { op: "holder", path: this.path, options: callOptionNames }, (inner) =>
       firstIn(this.client, this.#lock.line, inner),
     );
   }
 
   /** The contenders that wait for the lock, the next one first, without the holder. Reads each contender's znode. */
-  async queue(bounds: Bounds = {}): Promise<LockContender[]> {
-    return (await contendersIn(this.client, this.#lock.line, bounds)).slice(1);
+  async queue(callOptions: CallOptions = {}): Promise<LockContender[]> {
+    return (await contendersIn(this.client, this.#lock.line, callOptions)).slice(1);
   }
 
   /**
@@ -107,8 +104,8 @@ export class Mutex extends Lock<AcquireOptions> {
    *
    * @returns whether there was a holder to ask
    */
-  revoke(bounds: Bounds = {}): Promise<boolean> {
-    return within(bounds, { op: "revoke", path: this.path, options: boundNames }, async (inner) => {
+  revoke(callOptions: CallOptions = {}): Promise<boolean> {
+    return withDeadline(callOptions, { op: "revoke", path: this.path, options: callOptionNames }, async (inner) => {
       for (;;) {
         const holder = await firstIn(this.client, this.#lock.line, inner);
         if (holder === undefined) return false;
@@ -122,7 +119,7 @@ export class Mutex extends Lock<AcquireOptions> {
     });
   }
 
-  protected override get lines(): readonly WaitingLine[] {
+  protected override get lines(): readonly WaitQueue[] {
     return [this.#lock.line];
   }
 
@@ -130,7 +127,9 @@ export class Mutex extends Lock<AcquireOptions> {
     const { onRevoke } = options;
     const acquire = (): Promise<Lease> =>
       this.#handOffs?.acquire(signal, onRevoke) ??
-      throughSessions(this.client, signal, (session) => this.#lock.hold(session, { signal, waits: true, onRevoke }));
+      retryAcrossSessions(this.client, signal, (session) =>
+        this.#lock.hold(session, { signal, waits: true, onRevoke }),
+      );
     if (this.#holds === undefined) return acquire();
     const owner = this.#owners.ownerOf(options);
     return owner === undefined ? acquire() : this.#holds.enter(owner, signal, acquire);

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { type Bounds, isPromise, LinkedQueue, onAbort, timers } from "@quorate/core/recipe";
+import { isPromise, LinkedQueue, onAbort, timers } from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
 
 /** A call of `run()` whose callback is the owner of one lock. */
 interface Run {
@@ -54,7 +55,7 @@ export function runAsOwner<T>(owner: unknown, body: () => T): T {
 }
 
 /** The same options with another owner. The bounds are read by name because they may be inherited, as the `signal` of an AbortController is. */
-export function withOwner<Options extends Bounds>(options: Options, owner: unknown): Options {
+export function withOwner<Options extends CallOptions>(options: Options, owner: unknown): Options {
   return { ...options, signal: options.signal, timeoutMs: options.timeoutMs, owner };
 }
 

@@ -1,12 +1,11 @@
 import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
-  type Bounds,
-  callOptions,
+  catchNoAuth,
   checkOptions,
   checkSequence,
-  deleteOwn,
-  firstInLine,
-  inOrder,
+  confirmSession,
+  defineCallOptions,
+  deleteOwnNode,
   joinPath,
   type LeasedResource,
   LinkedQueue,
@@ -14,12 +13,15 @@ import {
   nodeName,
   type OptionNames,
   onAbort,
-  overLoss,
-  sharePlace,
-  throughSessions,
-  unlessUnreadable,
-  untilCertain,
-  type WaitingLine,
+  sharePosition,
+} from "@quorate/core/internal";
+import {
+  acquireLease,
+  type CallOptions,
+  retryAcrossSessions,
+  retryOnConnectionLoss,
+  sortContenders,
+  type WaitQueue,
 } from "@quorate/core/recipe";
 import { contenderData, contendersIn, type LockContender } from "./contender.ts";
 import { Lock, type LockOptions, lockOptions } from "./lock.ts";
@@ -54,19 +56,19 @@ export class ReadWriteLock {
   }
 
   /** The holders, by the state of the connected server: readers, or one writer. */
-  async holders(bounds: Bounds = {}): Promise<ReadWriteContender[]> {
-    const contenders = await this.#contenders(bounds);
+  async holders(callOptions: CallOptions = {}): Promise<ReadWriteContender[]> {
+    const contenders = await this.#contenders(callOptions);
     return contenders.slice(0, holderCount(contenders));
   }
 
   /** The contenders that wait for the lock, the next one first. */
-  async queue(bounds: Bounds = {}): Promise<ReadWriteContender[]> {
-    const contenders = await this.#contenders(bounds);
+  async queue(callOptions: CallOptions = {}): Promise<ReadWriteContender[]> {
+    const contenders = await this.#contenders(callOptions);
     return contenders.slice(holderCount(contenders));
   }
 
-  async #contenders(bounds: Bounds): Promise<ReadWriteContender[]> {
-    const contenders = await contendersIn(this.#client, writerLine(this.path), bounds);
+  async #contenders(callOptions: CallOptions): Promise<ReadWriteContender[]> {
+    const contenders = await contendersIn(this.#client, writerLine(this.path), callOptions);
     return contenders.map((contender) => ({
       ...contender,
       mode: contender.path.includes(writeMarker, contender.path.lastIndexOf("/")) ? "write" : "read",
@@ -86,7 +88,7 @@ function isBehind(other: string, writer: string): boolean {
   return placeOf(other) === placeOf(writer);
 }
 
-export interface SideOptions extends Bounds {
+export interface SideOptions extends CallOptions {
   /**
    * The owner that acquires; compared by identity. An owner that holds a side may hold it again, the owner of the write lock may also read, and
    * an owner that only reads may not write. Default the owner that the code runs as: see `runAsOwner()`.
@@ -94,7 +96,7 @@ export interface SideOptions extends Bounds {
   readonly owner?: unknown;
 }
 
-const sideOptions: OptionNames<SideOptions> = callOptions({ owner: true, signal: true, timeoutMs: true });
+const sideOptions: OptionNames<SideOptions> = defineCallOptions({ owner: true, signal: true, timeoutMs: true });
 
 /** The readers' or the writers' side of a read-write lock. */
 export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions, Held> {
@@ -102,11 +104,11 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
   readonly holds: OwnedHolds = new OwnedHolds();
   /** Shared by both sides. */
   readonly owners: OwnerScope;
-  readonly #line: WaitingLine;
+  readonly #line: WaitQueue;
   readonly #subject: string;
   readonly #data: string;
 
-  constructor(client: Client, line: WaitingLine, mode: "read" | "write", options: LockOptions, owners: OwnerScope) {
+  constructor(client: Client, line: WaitQueue, mode: "read" | "write", options: LockOptions, owners: OwnerScope) {
     super(client, line.directory, options, sideOptions, `${mode}-lock`);
     this.owners = owners;
     this.#line = line;
@@ -130,13 +132,13 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
     return lease;
   }
 
-  protected override get lines(): readonly WaitingLine[] {
+  protected override get lines(): readonly WaitQueue[] {
     return [writerLine(this.path)];
   }
 
   protected override take(options: SideOptions, signal: AbortSignal | undefined): Promise<Held> {
     const owner = this.owners.ownerOf(options);
-    return throughSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true }));
+    return retryAcrossSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true }));
   }
 
   protected override async tryTake(options: SideOptions, signal: AbortSignal | undefined): Promise<Held | undefined> {
@@ -151,7 +153,7 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
     const { owner, signal, waits } = options;
     const { onSuspended } = this;
     let lease: NodeLease | undefined;
-    lease = await firstInLine(session, this.#line, {
+    lease = await acquireLease(session, this.#line, {
       data: this.#data,
       subject: this.#subject,
       resource: this.resource,
@@ -161,7 +163,7 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
       waits,
       giveBack: (path) => {
         if (lease !== undefined) this.holds.remove(owner, lease);
-        return deleteOwn(session, path);
+        return deleteOwnNode(session, path);
       },
     });
     if (lease !== undefined) this.holds.add(owner, { session, lease });
@@ -277,7 +279,7 @@ export class OwnedHolds {
 export interface BehindOptions {
   readonly client: Client;
   /** The line of the new hold's side. */
-  readonly line: WaitingLine;
+  readonly line: WaitQueue;
   readonly subject: string;
   readonly resource: LeasedResource;
   readonly data: string;
@@ -298,19 +300,20 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
   lease.assertHeld();
   const place = placeOf(lease.path);
   const prefix = line.marker + formatSequence(place);
-  const unshare = sharePlace(session, line, place);
+  const unshare = sharePosition(session, line, place);
   const { path, stat } = await session
     .create(joinPath(line.directory, prefix), data, { mode: "ephemeral-sequential", protected: true })
     .catch((error: unknown) => {
       unshare();
       throw error instanceof NoNodeError ? lease.fence.gone(error) : error;
     });
-  const remove = (): Promise<void> => deleteOwn(session, path).then(unshare);
+  const remove = (): Promise<void> => deleteOwnNode(session, path).then(unshare);
   try {
     // This read follows the create, which proves that the other hold still existed by then.
-    if ((await unlessUnreadable(overLoss(() => session.exists(lease.path)))) === undefined) throw lease.fence.gone();
+    if ((await catchNoAuth(retryOnConnectionLoss(() => session.exists(lease.path)))) === undefined)
+      throw lease.fence.gone();
     await checkSequence(session, { path, sequence: Number(path.slice(path.lastIndexOf(prefix) + prefix.length)) });
-    await untilCertain(session);
+    await confirmSession(session);
   } catch (error) {
     await remove();
     throw error;
@@ -336,18 +339,18 @@ const readMarker = "__READ__";
 const writeMarker = "__WRIT__";
 
 /** A reader waits for the last writer before it. */
-function readerLine(directory: string): WaitingLine {
+function readerLine(directory: string): WaitQueue {
   return { ...writerLine(directory), marker: readMarker, others: [writeMarker], waitsFor: writeMarker };
 }
 
 /** A writer waits for the contender right before it. */
-function writerLine(directory: string): WaitingLine {
+function writerLine(directory: string): WaitQueue {
   return { directory, marker: writeMarker, others: [readMarker], handsPlacesOn: true, reportsSharedPlaces: true };
 }
 
 /** The sequence number that orders a contender. A further hold of an owner has the number of the first hold, as in Curator. */
 function placeOf(path: string): number {
-  return inOrder([nodeName(path)], readMarker, writeMarker)[0]?.sequence ?? 0;
+  return sortContenders([nodeName(path)], readMarker, writeMarker)[0]?.sequence ?? 0;
 }
 
 /** As the server does, with `%010d`. */

@@ -1,5 +1,5 @@
 import { type Client, NoNodeError, type Session, type Watch } from "@quorate/core";
-import { overLoss } from "@quorate/core/recipe";
+import { retryOnConnectionLoss } from "@quorate/core/recipe";
 import { revokeMessage } from "./contender.ts";
 
 /**
@@ -36,7 +36,7 @@ async function untilRevoked(watch: Watch, session: Session, path: string): Promi
 
 async function isRevoked(session: Session, path: string): Promise<boolean> {
   try {
-    const { data } = await overLoss(() => session.get(path));
+    const { data } = await retryOnConnectionLoss(() => session.get(path));
     return data !== null && Buffer.from(data).toString() === revokeMessage;
   } catch (error) {
     // The lease itself reports the end of its session and the deletion of its znode.

@@ -10,28 +10,30 @@ import {
   type Watch,
 } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
   checkOptions,
-  deleteOwn,
-  firstInLine,
-  inOrder,
-  JointLease,
+  confirmSession,
+  defineCallOptions,
+  defineOptions,
+  deleteOwnNode,
   joinPath,
-  Latest,
+  LatestValue,
   NodeLease,
   type NodeLeaseOptions,
   nodeName,
   type OptionNames,
   onAbort,
-  overLoss,
-  settings,
-  throughSessions,
-  untilCertain,
   validatePath,
-  type WaitingLine,
-  within,
+} from "@quorate/core/internal";
+import {
+  acquireLease,
+  type CallOptions,
+  CompositeLease,
+  retryAcrossSessions,
+  retryOnConnectionLoss,
+  sortContenders,
+  type WaitQueue,
+  withDeadline,
 } from "@quorate/core/recipe";
 import { contenderData, contendersIn, type LockContender } from "./contender.ts";
 import { isLostOnTheWay, Lock, type LockOptions, lockOptions } from "./lock.ts";
@@ -41,14 +43,14 @@ export interface SemaphoreOptions extends LockOptions {
   readonly limit: number | SharedLimit;
 }
 
-const semaphoreOptions: OptionNames<SemaphoreOptions> = settings({ ...lockOptions.names, limit: true });
+const semaphoreOptions: OptionNames<SemaphoreOptions> = defineOptions({ ...lockOptions.names, limit: true });
 
-export interface SemaphoreAcquireOptions extends Bounds {
+export interface SemaphoreAcquireOptions extends CallOptions {
   /** The number of permits to take, all or none. Default 1. */
   readonly permits?: number | undefined;
 }
 
-const acquireOptions: OptionNames<SemaphoreAcquireOptions> = callOptions({
+const acquireOptions: OptionNames<SemaphoreAcquireOptions> = defineCallOptions({
   permits: true,
   signal: true,
   timeoutMs: true,
@@ -60,8 +62,8 @@ const acquireOptions: OptionNames<SemaphoreAcquireOptions> = callOptions({
  * `<path>/leases`, as soon as there are enough.
  */
 export class Semaphore extends Lock<SemaphoreAcquireOptions> {
-  readonly #line: WaitingLine;
-  readonly #permitLine: WaitingLine;
+  readonly #line: WaitQueue;
+  readonly #permitLine: WaitQueue;
   readonly #permits: Permits;
   readonly #limit: number | SharedLimit;
   readonly #data: string;
@@ -80,13 +82,13 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
   }
 
   /** The permits that are taken: one entry for each, the oldest first. */
-  holders(bounds: Bounds = {}): Promise<LockContender[]> {
-    return contendersIn(this.client, this.#permitLine, bounds);
+  holders(callOptions: CallOptions = {}): Promise<LockContender[]> {
+    return contendersIn(this.client, this.#permitLine, callOptions);
   }
 
   /** The contenders that wait for permits, the next one first. */
-  queue(bounds: Bounds = {}): Promise<LockContender[]> {
-    return contendersIn(this.client, this.#line, bounds);
+  queue(callOptions: CallOptions = {}): Promise<LockContender[]> {
+    return contendersIn(this.client, this.#line, callOptions);
   }
 
   /**
@@ -95,22 +97,22 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
    *
    * @throws InvalidArgumentError if the limit is a fixed one
    */
-  async setLimit(limit: number, bounds: Bounds = {}): Promise<void> {
+  async setLimit(limit: number, callOptions: CallOptions = {}): Promise<void> {
     checkCount(limit, "limit", this.path);
     if (typeof this.#limit === "number") {
       throw new InvalidArgumentError("a fixed limit cannot be changed", { op: "setLimit", path: this.path });
     }
-    checkOptions(bounds, boundNames, { op: "setLimit", path: this.path });
-    await writeLimit(this.client, this.#limit.path, limit, bounds);
+    checkOptions(callOptions, callOptionNames, { op: "setLimit", path: this.path });
+    await writeLimit(this.client, this.#limit.path, limit, callOptions);
   }
 
-  protected override get lines(): readonly WaitingLine[] {
+  protected override get lines(): readonly WaitQueue[] {
     return [this.#permitLine];
   }
 
   protected override async take(options: SemaphoreAcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
     const permits = this.#checked(options);
-    return throughSessions(this.client, signal, (session) => this.#hold(session, permits, { signal, waits: true }));
+    return retryAcrossSessions(this.client, signal, (session) => this.#hold(session, permits, { signal, waits: true }));
   }
 
   protected override async tryTake(
@@ -140,7 +142,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
       counting = this.#permits.count(session);
       counting.catch(() => {});
     };
-    const gate = await firstInLine(session, this.#line, {
+    const gate = await acquireLease(session, this.#line, {
       ...this.#held,
       data: this.#data,
       signal,
@@ -188,7 +190,9 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
         }),
     );
     const [only, ...others] = leases ?? [];
-    return leases === undefined || (only !== undefined && others.length === 0) ? only : new JointLease(session, leases);
+    return leases === undefined || (only !== undefined && others.length === 0)
+      ? only
+      : new CompositeLease(session, leases);
   }
 
   get #held(): Pick<NodeLeaseOptions, "subject" | "onSuspended" | "logger"> {
@@ -226,13 +230,13 @@ export class Permits {
   async count(session: Session): Promise<Count> {
     const { directory, limit } = this.#options;
     const [names, limitNow] = await Promise.all([
-      overLoss(() => session.children(directory)).catch((error: unknown) => {
+      retryOnConnectionLoss(() => session.children(directory)).catch((error: unknown) => {
         if (error instanceof NoNodeError) return [];
         throw error;
       }),
       readLimit(session, limit),
     ]);
-    return { names: inOrder(names, permitMarker).map(({ name }) => name), limit: limitNow };
+    return { names: sortContenders(names, permitMarker).map(({ name }) => name), limit: limitNow };
   }
 
   /**
@@ -242,7 +246,7 @@ export class Permits {
    */
   async untilFree(session: Session, permits: number, endings: readonly (AbortSignal | undefined)[]): Promise<void> {
     const end = new AbortController();
-    const changes = new Latest(0);
+    const changes = new LatestValue(0);
     const failures: unknown[] = [];
     const ring = (): void => changes.set(changes.value + 1);
     const offs = endings.map((signal) => onAbort(signal, () => end.abort()));
@@ -287,7 +291,7 @@ export class Permits {
       const early = await counting;
       // Creations that were sent twice, for missing parents or a lost answer, came after the count.
       const count = early !== undefined && includesAll(early, created) ? early : await this.count(session);
-      await untilCertain(session);
+      await confirmSession(session);
       if (count.names.length <= count.limit && includesAll(count, created)) return created;
     } catch (error) {
       await this.#giveBack(session, created);
@@ -304,7 +308,7 @@ export class Permits {
   }
 
   async #giveBack(session: Session, created: readonly Created[]): Promise<void> {
-    for (const ending of await Promise.allSettled(created.map(({ path }) => deleteOwn(session, path)))) {
+    for (const ending of await Promise.allSettled(created.map(({ path }) => deleteOwnNode(session, path)))) {
       if (ending.status === "rejected") {
         this.#client.logger.error(`could not give back a permit of ${this.#options.directory}`, {
           error: ending.reason,
@@ -370,7 +374,7 @@ async function readLimit(session: Session, limit: number | SharedLimit): Promise
   if (typeof limit === "number") return limit;
   const { path, initial = 0 } = limit;
   try {
-    const { data } = await overLoss(() => session.get(path));
+    const { data } = await retryOnConnectionLoss(() => session.get(path));
     if (data?.length !== 4) throw new BadLimitError(`the limit at ${path} is not an int32`, { op: "lock", path });
     return Buffer.from(data).readInt32BE();
   } catch (error) {
@@ -380,22 +384,22 @@ async function readLimit(session: Session, limit: number | SharedLimit): Promise
 }
 
 /** Writes a shared limit. Makes the znode and its parents if they are missing. */
-function writeLimit(client: Client, path: string, limit: number, bounds: Bounds): Promise<void> {
+function writeLimit(client: Client, path: string, limit: number, callOptions: CallOptions): Promise<void> {
   const data = Buffer.alloc(4);
   data.writeInt32BE(limit);
-  return within(bounds, { op: "setLimit", path }, (inner) => write(client, path, data, inner));
+  return withDeadline(callOptions, { op: "setLimit", path }, (inner) => write(client, path, data, inner));
 }
 
-async function write(client: Client, path: string, data: Uint8Array, bounds: Bounds): Promise<void> {
+async function write(client: Client, path: string, data: Uint8Array, callOptions: CallOptions): Promise<void> {
   for (;;) {
     try {
-      await client.set(path, data, bounds);
+      await client.set(path, data, callOptions);
       return;
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error;
     }
     try {
-      await client.create(path, data, { ...bounds, parents: true });
+      await client.create(path, data, { ...callOptions, parents: true });
       return;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;

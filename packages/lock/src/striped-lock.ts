@@ -1,6 +1,6 @@
 import { deprecate } from "node:util";
 import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
-import { checkClient, checkOptions, joinPath, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkClient, checkOptions, defineOptions, joinPath, type OptionNames } from "@quorate/core/internal";
 import { MultiLock } from "./multi-lock.ts";
 import { type AcquireOptions, Mutex, type MutexOptions, mutexOptions } from "./mutex.ts";
 
@@ -9,7 +9,7 @@ export interface StripedLockOptions extends MutexOptions {
   readonly stripes: number;
 }
 
-const stripedOptions: OptionNames<StripedLockOptions> = settings({ ...mutexOptions.names, stripes: true });
+const stripedOptions: OptionNames<StripedLockOptions> = defineOptions({ ...mutexOptions.names, stripes: true });
 
 const maxStripes = 1_000_000;
 

@@ -1,13 +1,6 @@
 import type { Session, Stat } from "@quorate/core";
-import {
-  inOrder,
-  joinPath,
-  type NodeLease,
-  nodeName,
-  overLoss,
-  seenZxid,
-  type WaitingLine,
-} from "@quorate/core/recipe";
+import { joinPath, type NodeLease, nodeName, seenZxid } from "@quorate/core/internal";
+import { retryOnConnectionLoss, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 
 /**
  * The fencing tokens of all tasks that hold the lock one after the other under one znode. Other contenders use the `czxid` of their own znodes
@@ -16,7 +9,7 @@ import {
  */
 export class TokenRange {
   readonly #session: Session;
-  readonly #line: WaitingLine;
+  readonly #line: WaitQueue;
   readonly #name: string;
   /** The newest token that was taken. */
   #last: bigint;
@@ -28,7 +21,7 @@ export class TokenRange {
   /** @param reserved settles when the answers to `reserveTokens()` have arrived */
   constructor(
     session: Session,
-    line: WaitingLine,
+    line: WaitQueue,
     { path, fencingToken }: NodeLease,
     reserved: Promise<void> | undefined,
   ) {
@@ -66,14 +59,14 @@ export class TokenRange {
     await this.#reserved;
     // This number comes before the listing, which is at least as new. So a contender that is missing in the listing has a greater number.
     const seen = seenZxid(this.#session) ?? this.#end;
-    const names = await overLoss(() => this.#session.children(directory));
-    const contenders = inOrder(names, marker, ...others);
+    const names = await retryOnConnectionLoss(() => this.#session.children(directory));
+    const contenders = sortContenders(names, marker, ...others);
     const own = contenders.findIndex(({ name }) => name === this.#name);
     if (own === -1) return this.#end;
     const next = contenders[own + 1];
     if (next === undefined) return seen;
     const statOf = (name: string): Promise<Stat | undefined> =>
-      overLoss(() => this.#session.exists(joinPath(directory, name)));
+      retryOnConnectionLoss(() => this.#session.exists(joinPath(directory, name)));
     const stat = await statOf(next.name);
     if (stat === undefined) return this.#end;
     // An unprotected name repeats in a recreated directory, with a czxid above the tokens of the holders there.
@@ -88,7 +81,7 @@ export class TokenRange {
  *
  * @returns resolves when all writes are answered
  */
-export async function reserveTokens(session: Session, { directory }: WaitingLine, count: number): Promise<void> {
+export async function reserveTokens(session: Session, { directory }: WaitQueue, count: number): Promise<void> {
   const write = (): Promise<void> => session.sync(directory, { quorum: true });
   await Promise.allSettled(Array.from({ length: count }, write));
 }

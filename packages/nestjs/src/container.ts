@@ -1,7 +1,7 @@
 /** Everything that this package needs from Nest's injector beyond providers and lifecycle hooks. */
 import { Scope, type Type } from "@nestjs/common";
 import type { ModulesContainer } from "@nestjs/core";
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 
 export interface Component {
   /** For a provider that is not a singleton, an object that only has the class's prototype. */

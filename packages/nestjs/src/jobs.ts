@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { pause, timers, validatePath } from "@quorate/core/recipe";
+import { pause, timers, validatePath } from "@quorate/core/internal";
 import { LeaderLatch, type LeaderLatchOptions } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
 import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";

@@ -1,6 +1,6 @@
 import type { ModulesContainer } from "@nestjs/core";
 import { type Client, InvalidArgumentError } from "@quorate/core";
-import { timers } from "@quorate/core/recipe";
+import { timers } from "@quorate/core/internal";
 import { componentsOf } from "./container.ts";
 import { type Job, jobsOf } from "./jobs.ts";
 import { RunningCalls } from "./running-calls.ts";

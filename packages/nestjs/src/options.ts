@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { Logger as NestLogger } from "@nestjs/common";
 import { type ConnectOptions, InvalidArgumentError, type Logger } from "@quorate/core";
-import { shown } from "@quorate/core/recipe";
+import { describeValue } from "@quorate/core/internal";
 
 /** The options of `connect()`, and those of the module. */
 export interface QuorateModuleOptions extends ConnectOptions {
@@ -36,9 +36,9 @@ export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   // The value is not shown: a connect string that was passed by mistake may contain a secret.
   if (typeof options !== "object" || options === null) throw invalid("options", "an object", typeof options);
   const { servers, shutdownTimeoutMs = 10_000, logger = nestLogger(), ...others } = options;
-  if (typeof servers !== "string") throw invalid("servers", "a connect string", shown(servers));
+  if (typeof servers !== "string") throw invalid("servers", "a connect string", describeValue(servers));
   if (typeof shutdownTimeoutMs !== "number" || !(shutdownTimeoutMs >= 0)) {
-    throw invalid("shutdownTimeoutMs", "a number of at least 0", shown(shutdownTimeoutMs));
+    throw invalid("shutdownTimeoutMs", "a number of at least 0", describeValue(shutdownTimeoutMs));
   }
   return { servers, shutdownTimeoutMs, connectOptions: { ...others, logger } };
 }

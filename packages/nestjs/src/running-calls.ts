@@ -1,4 +1,4 @@
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 
 /** The calls of decorated methods that shutdown has to wait for. */
 export class RunningCalls {

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Inject } from "@nestjs/common";
 import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
-import { checkOptions, type OptionNames, settings, validatePath } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames, validatePath } from "@quorate/core/internal";
 import { type LineOptions, Mutex } from "@quorate/lock";
 import { eagerResult, instanceMethod, methodName } from "./method.ts";
 import { RunningCalls } from "./running-calls.ts";
@@ -11,7 +11,7 @@ export interface WithLockOptions extends LineOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-const withLockOptions: OptionNames<WithLockOptions> = settings({
+const withLockOptions: OptionNames<WithLockOptions> = defineOptions({
   timeoutMs: true,
   id: true,
   onSuspended: true,

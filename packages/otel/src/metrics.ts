@@ -7,7 +7,7 @@ import { follow, listen } from "./channels.ts";
 /** A `Queue` of `@quorate/sync`. */
 export interface ObservedQueue {
   readonly path: string;
-  stats(bounds: { readonly timeoutMs: number }): Promise<QueueCounts>;
+  stats(callOptions: { readonly timeoutMs: number }): Promise<QueueCounts>;
 }
 
 export interface QueueCounts {

@@ -2,18 +2,18 @@ import { InvalidArgumentError, QuorateError, type QuorateErrorDetails } from "@q
 import {
   checkOptions,
   DecodedSize,
+  decompress,
+  defineOptions,
   findJsonIssue,
-  InvalidValueError,
+  formatIssue,
   isPromise,
-  issueInWords,
   LimitError,
   type OptionNames,
   parseJson,
-  settings,
-  unzipped,
   utf8,
   validate,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { InvalidValueError } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { fromJava, isOutOfService, payloadWithStatus, toJava } from "./java-payload.ts";
 import {
@@ -62,7 +62,7 @@ function fieldsOf(path: string, data: Uint8Array | null): Fields {
   if (data === null || data.length === 0) throw invalid(path, "it is empty");
   let value: unknown;
   try {
-    value = parseJson(utf8(unzipped(data)), maxDecodedBytes);
+    value = parseJson(utf8(decompress(data)), maxDecodedBytes);
   } catch (error) {
     if (error instanceof LimitError) throw invalid(path, `it ${error.message}`);
     // The parser's own message would show the data.
@@ -167,7 +167,7 @@ function jsonOf(payload: unknown, path: string): unknown {
   } catch {
     const issue = findJsonIssue(payload);
     const message =
-      issue === undefined ? "the payload cannot be written as JSON" : `the payload is invalid: ${issueInWords(issue)}`;
+      issue === undefined ? "the payload cannot be written as JSON" : `the payload is invalid: ${formatIssue(issue)}`;
     throw new InvalidArgumentError(message, { op: "register", path });
   }
 }
@@ -179,14 +179,14 @@ export type PayloadSchema<Payload = unknown> = StandardSchemaV1<unknown, Payload
 export function validPayload<Payload>(
   payload: unknown,
   schema: PayloadSchema<Payload> | undefined,
-  subject: { readonly op: string; readonly path: string },
+  context: { readonly op: string; readonly path: string },
 ): Payload {
   const verdict = validate(schema, payload);
   if (isPromise(verdict)) {
-    throw new InvalidEntryError("the schema is asynchronous: one that answers at once is needed", subject);
+    throw new InvalidEntryError("the schema is asynchronous: one that answers at once is needed", context);
   }
   if (verdict.kind === "value") return verdict.value;
-  throw new InvalidEntryError("the payload does not fit the schema", { ...subject, ...verdict });
+  throw new InvalidEntryError("the payload does not fit the schema", { ...context, ...verdict });
 }
 
 export interface ResolveOptions {
@@ -201,7 +201,7 @@ export interface ResolveOptions {
   readonly variables?: UriVariables | undefined;
 }
 
-const resolveOptions: OptionNames<ResolveOptions> = settings({ scheme: true, path: true, variables: true });
+const resolveOptions: OptionNames<ResolveOptions> = defineOptions({ scheme: true, path: true, variables: true });
 
 /**
  * The URL of an instance: from its `uriSpec`, or else from scheme, address and port.

@@ -1,4 +1,5 @@
-export type { HealthAnswer, HealthCheck, HealthCheckOptions, NodeState } from "@quorate/core/recipe";
+export type { HealthCheck, HealthCheckOptions, HealthCheckResult, NodeState } from "@quorate/core/internal";
+export * from "./deprecated.ts";
 export type { PayloadSchema, UriVariables } from "./entry.ts";
 export {
   AmbiguousNameError,

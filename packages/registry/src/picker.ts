@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Logger, type RandomSource } from "@quorate/core";
-import { checkOptions, guarded, isPlainObject, type OptionNames, settings, timers } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, guarded, isPlainObject, type OptionNames, timers } from "@quorate/core/internal";
 import type { ServiceInstance } from "./service-instance.ts";
 import { narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
 
@@ -10,7 +10,7 @@ export interface PickOptions<Payload = unknown> {
   readonly filter?: InstanceFilter<Payload> | undefined;
 }
 
-export const pickOptions: OptionNames<PickOptions> = settings({ key: true, filter: true });
+export const pickOptions: OptionNames<PickOptions> = defineOptions({ key: true, filter: true });
 
 /** The enabled instances of one revision. */
 export interface Enabled<Payload> {
@@ -254,7 +254,7 @@ export interface EjectionPolicy {
   readonly maxFraction?: number | undefined;
 }
 
-const policyNames: OptionNames<EjectionPolicy> = settings({
+const policyNames: OptionNames<EjectionPolicy> = defineOptions({
   failures: true,
   ejectionMs: true,
   maxEjectionMs: true,
@@ -290,7 +290,7 @@ export interface FilterCriteria<Payload = unknown> {
   readonly payload?: ((payload: Payload) => boolean) | Readonly<Record<string, unknown>> | undefined;
 }
 
-const criteriaNames: OptionNames<FilterCriteria> = settings({ zone: true, version: true, payload: true });
+const criteriaNames: OptionNames<FilterCriteria> = defineOptions({ zone: true, version: true, payload: true });
 
 /** The rule for the instances that count. */
 export type InstanceFilter<Payload = unknown> =

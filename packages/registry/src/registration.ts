@@ -1,19 +1,18 @@
 import { networkInterfaces } from "node:os";
 import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
   checkOptions,
-  EphemeralNode,
+  defineCallOptions,
+  defineOptions,
   type HealthCheck,
   joinPath,
   type KeepMode,
   type NodeState,
   type OptionNames,
-  settings,
   validatePath,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
 import { encodeInstance, type PayloadSchema, parseUriSpec, validPayload } from "./entry.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "./service-instance.ts";
 
@@ -110,16 +109,16 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
    * @throws InvalidArgumentError; InvalidEntryError (the payload does not fit the schema); TooLargeError, NoAuthError: it stays as it was;
    *   TimeoutError, AbortedError; ClosedError
    */
-  async update(details: InstanceDetails<Payload>, bounds: Bounds = {}): Promise<void> {
+  async update(details: InstanceDetails<Payload>, callOptions: CallOptions = {}): Promise<void> {
     checkOptions(details, detailOptions, { op: "update", path: this.#instance.path });
-    checkOptions(bounds, boundNames, { op: "update", path: this.#instance.path });
+    checkOptions(callOptions, callOptionNames, { op: "update", path: this.#instance.path });
     const before = this.#instance;
     const { schema, springCloud } = this.#options;
     const changed = changedInstance(before, details, schema, "update");
     const entry = encodeInstance(changed, springCloud);
     this.#instance = changed;
     try {
-      await this.#node.set(entry, bounds);
+      await this.#node.set(entry, callOptions);
     } catch (error) {
       if (this.#instance === changed && this.#node.data !== entry) this.#instance = before;
       throw error;
@@ -172,13 +171,13 @@ const detailNames = {
 } as const;
 /** The other fields of an instance, so that callers may pass a discovered one back unchanged. */
 const instanceNames = { name: true, id: true, serviceType: true, registrationTimeUTC: true, path: true } as const;
-const detailOptions: OptionNames<InstanceDetails & ServiceInstance> = settings({
+const detailOptions: OptionNames<InstanceDetails & ServiceInstance> = defineOptions({
   ...detailNames,
   ...instanceNames,
 });
 
 /** The options of `register()`. The bounds are for the first appearance. */
-export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payload>, Bounds {
+export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payload>, CallOptions {
   /** The service's name: one component of a path. */
   readonly name: string;
   /** The instance's id, one component of a path. Default a new UUID. */
@@ -195,7 +194,7 @@ export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payl
   readonly acl?: readonly Acl[] | undefined;
 }
 
-export const registerOptions: OptionNames<RegisterOptions & ServiceInstance> = callOptions({
+export const registerOptions: OptionNames<RegisterOptions & ServiceInstance> = defineCallOptions({
   ...detailNames,
   ...instanceNames,
   healthCheck: true,

@@ -1,5 +1,5 @@
 import type { CacheChange, ChildrenCache } from "@quorate/core";
-import { nodeName, onAbort, stoppable } from "@quorate/core/recipe";
+import { nodeName, onAbort, stoppable } from "@quorate/core/internal";
 import type { SharedCache } from "./service.ts";
 
 /** `snapshot`: the present names; the first event. */

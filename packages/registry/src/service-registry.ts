@@ -1,18 +1,17 @@
 import { type Client, InvalidArgumentError, type Logger, type RandomSource, systemRandom } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
   checkClient,
   checkOptions,
+  cleanupTimeoutMs,
+  defineCallOptions,
+  defineOptions,
   guarded,
+  guardedRandom,
   type OptionNames,
-  settings,
-  tidyTime,
-  unfailingRandom,
   validatePath,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { PayloadSchema } from "./entry.ts";
 import { checkFilter, type EjectionPolicy, type InstanceFilter, resolvedPolicy } from "./picker.ts";
 import {
@@ -44,7 +43,7 @@ export interface RegistryOptions<Payload = unknown> {
   readonly random?: RandomSource | undefined;
 }
 
-const registryOptions: OptionNames<RegistryOptions> = settings({
+const registryOptions: OptionNames<RegistryOptions> = defineOptions({
   basePath: true,
   schema: true,
   onInvalid: true,
@@ -53,7 +52,7 @@ const registryOptions: OptionNames<RegistryOptions> = settings({
 });
 
 /** The options of `discover()`. The bounds are for the first full view. */
-export interface DiscoverOptions<Payload = unknown> extends Bounds {
+export interface DiscoverOptions<Payload = unknown> extends CallOptions {
   /** The strategy of `pick()`. Default `roundRobin()`. */
   readonly strategy?: Strategy<NoInfer<Payload>> | undefined;
   /** Only instances that pass this filter count at all. Default: all. */
@@ -64,7 +63,7 @@ export interface DiscoverOptions<Payload = unknown> extends Bounds {
   readonly ejection?: EjectionPolicy | false | undefined;
 }
 
-const discoverOptions: OptionNames<DiscoverOptions> = callOptions({
+const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
   strategy: true,
   filter: true,
   schema: true,
@@ -93,7 +92,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     this.basePath = basePath;
     this.#client = client;
     this.#options = options;
-    this.#random = unfailingRandom(random, client.logger);
+    this.#random = guardedRandom(random, client.logger);
     this.#caches = new SharedCaches(client, basePath);
   }
 
@@ -120,9 +119,15 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     }
     this.#registered.add(path);
     try {
-      const register = (inner: Bounds) => this.#register({ ...options, id, ...inner });
+      const register = (inner: CallOptions) => this.#register({ ...options, id, ...inner });
       const discard = (late: Registration<Own>) => late.unregister();
-      return await within({ signal, timeoutMs }, { op: "register", path }, register, discard, tidyTime(this.#client));
+      return await withDeadline(
+        { signal, timeoutMs },
+        { op: "register", path },
+        register,
+        discard,
+        cleanupTimeoutMs(this.#client),
+      );
     } catch (error) {
       this.#registered.delete(path);
       throw error;
@@ -187,9 +192,13 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
    *
    * @throws NoAuthError if the base path may not be read; TimeoutError, AbortedError by the bounds; ClosedError
    */
-  async services(bounds: Bounds = {}): Promise<ServiceNames> {
+  async services(callOptions: CallOptions = {}): Promise<ServiceNames> {
     const { basePath: path } = this;
-    const shared = await this.#caches.open(path, false, bounds, { op: "services", path, options: boundNames });
+    const shared = await this.#caches.open(path, false, callOptions, {
+      op: "services",
+      path,
+      options: callOptionNames,
+    });
     const names = new ServiceNames(shared, (closed) => this.#open.delete(closed));
     this.#open.add(names);
     return names;
@@ -223,8 +232,8 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     return registration;
   }
 
-  async #ownAddress(bounds: Bounds): Promise<string> {
-    await this.#client.whenConnected(bounds);
+  async #ownAddress(callOptions: CallOptions): Promise<string> {
+    await this.#client.whenConnected(callOptions);
     return localAddress(this.#client);
   }
 

@@ -9,17 +9,15 @@ import {
   type RandomSource,
 } from "@quorate/core";
 import {
-  type Bounds,
-  callOptions,
   checkOptions,
-  followNames,
+  defineCallOptions,
   type OptionNames,
   onAbort,
-  type Subject,
+  signalOptionNames,
   stoppable,
   timers,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
 import {
   decodeInstance,
   InvalidEntryError,
@@ -42,7 +40,7 @@ import {
 import type { ServiceInstance } from "./service-instance.ts";
 import type { Strategy } from "./strategies.ts";
 
-const waitOptions: OptionNames<Bounds & { readonly atLeast?: number }> = callOptions({
+const waitOptions: OptionNames<CallOptions & { readonly atLeast?: number }> = defineCallOptions({
   atLeast: true,
   signal: true,
   timeoutMs: true,
@@ -181,7 +179,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ServiceChange<Payload>, void, undefined> {
-    checkOptions(options, followNames, { op: "watch", path: this.#options.path });
+    checkOptions(options, signalOptionNames, { op: "watch", path: this.#options.path });
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
@@ -190,17 +188,21 @@ export class Service<Payload = unknown> implements AsyncDisposable {
    *
    * @throws InvalidArgumentError; TimeoutError, AbortedError by the bounds; ClosedError
    */
-  async waitFor(options: Bounds & { readonly atLeast?: number } = {}): Promise<readonly ServiceInstance<Payload>[]> {
-    const subject = { op: "waitFor", path: this.#options.path };
-    checkOptions(options, waitOptions, subject);
+  async waitFor(
+    options: CallOptions & { readonly atLeast?: number } = {},
+  ): Promise<readonly ServiceInstance<Payload>[]> {
+    const context = { op: "waitFor", path: this.#options.path };
+    checkOptions(options, waitOptions, context);
     const { atLeast = 1, signal, timeoutMs } = options;
     if (!Number.isInteger(atLeast) || atLeast < 0) {
-      throw new InvalidArgumentError(`atLeast ${String(atLeast)} is not a whole number from 0 up`, subject);
+      throw new InvalidArgumentError(`atLeast ${String(atLeast)} is not a whole number from 0 up`, context);
     }
-    const instances = await within({ signal, timeoutMs }, subject, (inner) => this.#whenEnough(atLeast, inner.signal));
+    const instances = await withDeadline({ signal, timeoutMs }, context, (inner) =>
+      this.#whenEnough(atLeast, inner.signal),
+    );
     if (instances !== undefined) return instances;
     if (this.#end?.error !== undefined) throw this.#end.error;
-    throw new ClosedError(`waitFor ${subject.path}: the service or the client was closed`, subject);
+    throw new ClosedError(`waitFor ${context.path}: the service or the client was closed`, context);
   }
 
   /** Stops following the service. The known instances can still be read. Idempotent. */
@@ -419,7 +421,7 @@ export class SharedCaches {
    *
    * @param data whether to keep their data; always the same for one path
    */
-  async open(path: string, data: boolean, bounds: Bounds, subject: Subject): Promise<SharedCache> {
+  async open(path: string, data: boolean, callOptions: CallOptions, context: ErrorContext): Promise<SharedCache> {
     const held = this.#held.get(path) ?? this.#hold(path, data);
     held.users++;
     let isReleased = false;
@@ -429,7 +431,7 @@ export class SharedCaches {
       if (--held.users === 0) await this.#drop(path, held);
     };
     try {
-      return { cache: await within(bounds, subject, () => held.opening), release };
+      return { cache: await withDeadline(callOptions, context, () => held.opening), release };
     } catch (error) {
       await release();
       throw error;

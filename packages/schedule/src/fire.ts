@@ -1,5 +1,5 @@
 import type { Lease } from "@quorate/core";
-import { type NodeLease, onAbort, timers } from "@quorate/core/recipe";
+import { type NodeLease, onAbort, timers } from "@quorate/core/internal";
 
 /** One run of the job. It proves that this process may do the run, and tells for how long. */
 export interface Fire extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {

@@ -1,18 +1,20 @@
 import type { Client, Data, Session, Stat, TransactionResult } from "@quorate/core";
 import {
-  type Bounds,
+  cleanupTimeoutMs,
   elapsedSince,
-  firstInLine,
-  isFinalRefusal,
   type NodeLease,
   nodeName,
-  overLoss,
   pause,
   ServerClock,
-  throughSessions,
-  tidyTime,
   timers,
-  within,
+} from "@quorate/core/internal";
+import {
+  acquireLease,
+  type CallOptions,
+  isPermanentError,
+  retryAcrossSessions,
+  retryOnConnectionLoss,
+  withDeadline,
 } from "@quorate/core/recipe";
 import { type CallbackResult, type Fire, invoke } from "./fire.ts";
 import { nextStep, type Terms } from "./next-step.ts";
@@ -53,12 +55,12 @@ export class Participant {
   /** Waits for the turn and for the next scheduled time, and runs the callback. Returns early if the caller's signal aborts. */
   async takeTurn(): Promise<void> {
     const { client, path, signal } = this.#job;
-    await using turn = await within(
+    await using turn = await withDeadline(
       { signal },
       { op: "run", path },
-      (inner) => throughSessions(client, inner.signal, (session) => this.#acquire(session, inner.signal)),
+      (inner) => retryAcrossSessions(client, inner.signal, (session) => this.#acquire(session, inner.signal)),
       (lease) => lease[Symbol.asyncDispose](),
-      tidyTime(client),
+      cleanupTimeoutMs(client),
     );
     const at = await this.#claim(turn);
     if (at !== undefined) await this.#run(turn, at);
@@ -69,7 +71,7 @@ export class Participant {
     const { logger } = client;
     const waiting = new AbortController();
     try {
-      return await firstInLine(
+      return await acquireLease(
         session,
         { directory: path, marker },
         {
@@ -105,7 +107,7 @@ export class Participant {
     const shouldPass = (): Promise<boolean> => this.#seniority.shouldPass(client.session, path);
     if (await shouldPass()) return undefined;
     // No local clock shows a pause of the virtual machine since the last turn.
-    await overLoss(() => clock.sample(() => this.#touch(turn)));
+    await retryOnConnectionLoss(() => clock.sample(() => this.#touch(turn)));
     const run = nodeName(turn.path);
     while (signal?.aborted !== true) {
       const holder = {
@@ -114,8 +116,8 @@ export class Participant {
         signal: turn.signal,
         since: clock.latestMs - elapsedSince(acquiredAt),
         now: () => clock.earliestMs,
-        set: (data: Data, version: number, bounds: Bounds) =>
-          statOf(turn.transaction().set(this.#store.path, data, { version }).set(turn.path, id).commit(bounds)),
+        set: (data: Data, version: number, callOptions: CallOptions) =>
+          statOf(turn.transaction().set(this.#store.path, data, { version }).set(turn.path, id).commit(callOptions)),
       };
       const step = await this.#store.update(holder, (state) => {
         const now = clock.earliestMs;
@@ -142,7 +144,7 @@ export class Participant {
       if (leftMs <= 0) return;
       await pause(Math.ceil(leftMs), signal, turn.signal);
       if (signal?.aborted === true || turn.signal.aborted) return;
-      await overLoss(() => this.#clock.refresh(() => this.#touch(turn)));
+      await retryOnConnectionLoss(() => this.#clock.refresh(() => this.#touch(turn)));
     }
   }
 
@@ -172,7 +174,7 @@ export class Participant {
         return await this.#store.recordEnd(end, now);
       } catch (error) {
         const isGivenUp = signal?.aborted === true && turn.signal.aborted;
-        if (isGivenUp || client.state === "closed" || isFinalRefusal(error)) throw error;
+        if (isGivenUp || client.state === "closed" || isPermanentError(error)) throw error;
         await pause(retryDelayMs);
       }
     }

@@ -1,16 +1,7 @@
 import { hostname } from "node:os";
 import { type Client, InvalidArgumentError, systemRandom } from "@quorate/core";
-import {
-  checkClient,
-  type EphemeralNode,
-  joinPath,
-  keep,
-  readNewest,
-  ServerClock,
-  shown,
-  unlessMissing,
-  validatePath,
-} from "@quorate/core/recipe";
+import { checkClient, describeValue, joinPath, ServerClock, validatePath } from "@quorate/core/internal";
+import { type EphemeralNode, ignoreNoNode, keepAlive, readNewest } from "@quorate/core/recipe";
 import { isClaimed, isEarly, isOnTime, noClaims, recordOf, rewound, wasClaimedEarly, withClaim } from "./claims.ts";
 import { isRunning, runWrite, type ScheduleState, type StateValue, type StoredFire, stateAt } from "./state.ts";
 import { instant, instantIn } from "./wall-clock.ts";
@@ -76,8 +67,8 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
   const tasks = new Map<string, Task>();
 
   const claim = (state: StateValue, at: Date, run: string): Promise<boolean> =>
-    state.change("shouldRun", {}, async (write, bounds) => {
-      const base = await readNewest(client, state.path, bounds);
+    state.change("shouldRun", {}, async (write, callOptions) => {
+      const base = await readNewest(client, state.path, callOptions);
       const reading = await state.read(base, "shouldRun");
       const now = clock.earliestMs;
       const found = reading.kind === "value" ? reading.value : noClaims;
@@ -85,7 +76,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       if (isClaimed(value, at)) return false;
       const fire: StoredFire = { at, by, startedAt: instant(now), outcome: "running", run };
       const { data } = await state.written(withClaim(value, fire, now), "shouldRun");
-      const transaction = runWrite(client, state, { base, run, bounds }, (bytes, version, writing) =>
+      const transaction = runWrite(client, state, { base, run, bounds: callOptions }, (bytes, version, writing) =>
         client.set(state.path, bytes, { ...writing, version }),
       );
       if (!(await write(base, data, { transaction }))) return undefined;
@@ -103,7 +94,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       tasks.set(name, task);
       const subject = `schedule ${directory}: the run of ${at.toISOString()}`;
       // Most processes ask too late, and need not write.
-      const reading = await state.read(await unlessMissing(client.get(state.path)), "shouldRun");
+      const reading = await state.read(await ignoreNoNode(client.get(state.path)), "shouldRun");
       const seen = reading.kind === "value" ? reading.value : noClaims;
       if (wasClaimedEarly(seen, at))
         client.logger.warn(`${subject} has already started, early, on a machine with a wrong clock`);
@@ -111,7 +102,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       if (task.isClaimed(at)) return false;
       const run = `run-${systemRandom.uuid()}`;
       // This znode comes before the claim: a reader that finds a run without its znode takes the process for dead.
-      const node = await keep(client, joinPath(directory, run), by);
+      const node = await keepAlive(client, joinPath(directory, run), by);
       let isOurs = false;
       try {
         await clock.refresh(() => client.set(node.path, by));
@@ -148,8 +139,8 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
 /** Records the end of a run, if the state still has its record. */
 function recordEnd(client: Client, state: StateValue, run: string, endedAt: Date): Promise<boolean> {
   const isOurs = (fire: StoredFire): boolean => fire.run === run && isRunning(fire);
-  return state.change("record", {}, async (write, bounds) => {
-    const base = await readNewest(client, state.path, bounds);
+  return state.change("record", {}, async (write, callOptions) => {
+    const base = await readNewest(client, state.path, callOptions);
     const reading = await state.read(base, "record");
     if (reading.kind !== "value" || !reading.value.fires.some(isOurs)) return false;
     const fires = reading.value.fires.map((fire) => (isOurs(fire) ? { ...fire, outcome: "ended", endedAt } : fire));
@@ -163,5 +154,7 @@ function partsOf(key: string): { readonly name: string; readonly at: Date } {
   const [, name, time] = /^(.+):(\d{4}-\d\d-\d\dT[\d:.]+Z)$/s.exec(key) ?? [];
   const at = instantIn(time);
   if (name !== undefined && at !== undefined) return { name: encodeURIComponent(name), at };
-  throw new InvalidArgumentError(`key ${shown(key)} is not <name of the task>:<scheduled time>`, { op: "shouldRun" });
+  throw new InvalidArgumentError(`key ${describeValue(key)} is not <name of the task>:<scheduled time>`, {
+    op: "shouldRun",
+  });
 }

@@ -1,18 +1,17 @@
 import { hostname } from "node:os";
 import { type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
 import {
-  type Bounds,
   checkClient,
   checkOptions,
-  followNames,
-  isFinalRefusal,
+  defineOptions,
+  describeValue,
   type OptionNames,
   pause,
   requireCapability,
-  settings,
-  shown,
+  signalOptionNames,
   validatePath,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, isPermanentError } from "@quorate/core/recipe";
 import type { Fire } from "./fire.ts";
 import type { Rules, Terms } from "./next-step.ts";
 import { Participant, retryDelayMs } from "./participant.ts";
@@ -26,7 +25,7 @@ export interface ScheduleOptions extends Timetable, Partial<Rules> {
   readonly historyLimit?: number | undefined;
 }
 
-const scheduleOptions: OptionNames<ScheduleOptions> = settings({
+const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
   cron: true,
   timeZone: true,
   every: true,
@@ -51,21 +50,27 @@ export class Schedule {
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: ScheduleOptions) {
-    const subject = { op: "new Schedule", path };
+    const context = { op: "new Schedule", path };
     validatePath(path, "schedule");
-    checkOptions(options, scheduleOptions, subject);
+    checkOptions(options, scheduleOptions, context);
     const { id = `${hostname()}:${process.pid}`, historyLimit = 50 } = options;
     if (typeof id !== "string" || id.length > maxIdLength) {
-      throw new InvalidArgumentError(`id ${shown(id)} is not a string of at most ${maxIdLength} characters`, subject);
+      throw new InvalidArgumentError(
+        `id ${describeValue(id)} is not a string of at most ${maxIdLength} characters`,
+        context,
+      );
     }
     if (!Number.isInteger(historyLimit) || historyLimit < 1 || historyLimit > 1000) {
-      throw new InvalidArgumentError(`historyLimit ${shown(historyLimit)} is no whole number from 1 to 1000`, subject);
+      throw new InvalidArgumentError(
+        `historyLimit ${describeValue(historyLimit)} is no whole number from 1 to 1000`,
+        context,
+      );
     }
     this.path = path;
     this.id = id;
     this.#client = client;
-    this.#terms = { timetable: checkedTimetable(options, subject), historyLimit, ...checkedRules(options, subject) };
-    checkClient(client, subject);
+    this.#terms = { timetable: checkedTimetable(options, context), historyLimit, ...checkedRules(options, context) };
+    checkClient(client, context);
   }
 
   /** The next fires by this timetable, from now on by the local clock. */
@@ -85,10 +90,10 @@ export class Schedule {
    *   NoAuthError; ClosedError if the client is closed
    */
   async run(body: (fire: Fire) => unknown, options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
-    const subject = { op: "run", path: this.path };
-    checkOptions(options, followNames, subject);
-    if (typeof body !== "function") throw new InvalidArgumentError("run needs a function to run", subject);
-    requireCapability(this.#client, "transactions", subject);
+    const context = { op: "run", path: this.path };
+    checkOptions(options, signalOptionNames, context);
+    if (typeof body !== "function") throw new InvalidArgumentError("run needs a function to run", context);
+    requireCapability(this.#client, "transactions", context);
     const { signal } = options;
     const { path, id } = this;
     const participant = new Participant({ client: this.#client, path, id, terms: this.#terms, callback: body, signal });
@@ -99,9 +104,9 @@ export class Schedule {
       } catch (error) {
         if (isOver()) return;
         if (this.#client.state === "closed") {
-          throw new ClosedError(`run ${this.path}: the client was closed`, { ...subject, cause: error });
+          throw new ClosedError(`run ${this.path}: the client was closed`, { ...context, cause: error });
         }
-        if (error instanceof ScheduleInvalidError || isFinalRefusal(error)) throw error;
+        if (error instanceof ScheduleInvalidError || isPermanentError(error)) throw error;
         this.#client.logger.warn(`schedule ${this.path}: taking another turn after a failure`, { error });
         await pause(retryDelayMs, signal);
       }
@@ -109,8 +114,8 @@ export class Schedule {
   }
 
   /** The last fires, newest first: those that run, have run or were left out. */
-  async history(bounds: Bounds = {}): Promise<FireRecord[]> {
-    return (await readSchedule(this.#client, this.path, bounds))?.history ?? [];
+  async history(callOptions: CallOptions = {}): Promise<FireRecord[]> {
+    return (await readSchedule(this.#client, this.path, callOptions))?.history ?? [];
   }
 }
 
@@ -119,11 +124,11 @@ const maxIdLength = 100;
 /** @throws InvalidArgumentError */
 function checkedRules(
   { catchUp = "latest", onOverlap = "wait", onInterrupted = "skip" }: Partial<Rules>,
-  subject: { readonly op: string; readonly path: string },
+  context: { readonly op: string; readonly path: string },
 ): Rules {
   const check = (name: string, value: string, values: readonly string[]): void => {
     if (values.includes(value)) return;
-    throw new InvalidArgumentError(`${name} ${shown(value)} is none of ${values.join(", ")}`, subject);
+    throw new InvalidArgumentError(`${name} ${describeValue(value)} is none of ${values.join(", ")}`, context);
   };
   check("catchUp", catchUp, ["none", "latest", "all"]);
   check("onOverlap", onOverlap, ["wait", "skip"]);

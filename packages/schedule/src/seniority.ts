@@ -1,5 +1,6 @@
 import type { Session } from "@quorate/core";
-import { elapsedSince, inOrder, overLoss, timers } from "@quorate/core/recipe";
+import { elapsedSince, timers } from "@quorate/core/internal";
+import { retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
 
 export const marker = "turn-";
 
@@ -29,7 +30,7 @@ export class Seniority {
   /** Whether this process is new and an older one waits in the directory. The order is strict, so the turn is never passed in a circle. */
   async shouldPass(session: Session, directory: string): Promise<boolean> {
     if (!this.isNew(session)) return false;
-    const contenders = inOrder(await overLoss(() => session.children(directory)), marker);
+    const contenders = sortContenders(await retryOnConnectionLoss(() => session.children(directory)), marker);
     const thresholdMs = this.ageMs + marginMs;
     return contenders.some(({ name }) => ageIn(name) > thresholdMs);
   }

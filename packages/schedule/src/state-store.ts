@@ -83,13 +83,13 @@ export class StateStore {
     decide: (state: ScheduleState) => Decision,
   ): Promise<Decision | undefined> {
     const { run, signal, set } = holder;
-    const result = await this.#value.change("run", { signal }, async (write, bounds) => {
-      const base = await readNewest(this.#client, this.path, bounds);
+    const result = await this.#value.change("run", { signal }, async (write, callOptions) => {
+      const base = await readNewest(this.#client, this.path, callOptions);
       const recovered = await this.#recover(base, holder.now(), holder.since);
       const decision = recovered.isRepaired ? undefined : decide(this.#withoutFinished(recovered.state));
       const next = decision === undefined ? recovered.state : decision.state;
       if (next === undefined) return { decision };
-      const transaction = runWrite(this.#client, this.#value, { base, run, bounds }, set);
+      const transaction = runWrite(this.#client, this.#value, { base, run, bounds: callOptions }, set);
       if (!(await write(base, await this.#encode(next, base), { transaction }))) return undefined;
       this.#wrote(next, recovered);
       return { decision };
@@ -104,8 +104,8 @@ export class StateStore {
   ): Promise<void> {
     const isOpen = (fire: StoredFire): boolean => fire.run === run && !isFinished(fire);
     try {
-      await this.#value.change("record", {}, async (write, bounds) => {
-        const base = await readNewest(this.#client, this.path, bounds);
+      await this.#value.change("record", {}, async (write, callOptions) => {
+        const base = await readNewest(this.#client, this.path, callOptions);
         const recovered = await this.#recover(base, now(), now());
         const { state, isRepaired } = recovered;
         if (!isRepaired && !state.fires.some(isOpen)) return true;

@@ -1,21 +1,23 @@
 import type { Client, Stat, Znode } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  type CompareAndSetTransaction,
+  callOptionNames,
   checkClient,
   codecOf,
   Format,
-  InvalidValueError,
   isSameWrite,
   joinPath,
-  type OverTransaction,
   parseJson,
-  readNewest,
   type Schema,
-  TypedValue,
-  unlessMissing,
   validatePath,
-  within,
+} from "@quorate/core/internal";
+import {
+  type CallOptions,
+  InvalidValueError,
+  ignoreNoNode,
+  readNewest,
+  TypedValue,
+  withDeadline,
 } from "@quorate/core/recipe";
 import { type Started, startedIn } from "./started.ts";
 import type { Timetable } from "./timetable.ts";
@@ -141,15 +143,15 @@ export function stateAt(client: Client, path: string): StateValue {
  *
  * @throws ScheduleInvalidError; as any read
  */
-async function readState(client: Client, path: string, bounds: Bounds): Promise<ScheduleState | undefined> {
+async function readState(client: Client, path: string, callOptions: CallOptions): Promise<ScheduleState | undefined> {
   const stored = stateAt(client, path);
   const read = async (): Promise<ScheduleState | undefined> => {
-    const node = await readNewest(client, stored.path, bounds);
+    const node = await readNewest(client, stored.path, callOptions);
     return node && (await stored.valueIn(node, "history")).value;
   };
   const state = await read();
   if (!state?.fires.some(isRunning)) return state;
-  const present = new Set(await client.children(path, bounds));
+  const present = new Set(await client.children(path, callOptions));
   const gone = new Set(state.fires.filter(({ run = "" }) => !present.has(run)).map(({ run }) => run));
   // A fire that ended meanwhile was recorded before its znode went, so this second read has its record.
   const now = await read();
@@ -166,7 +168,7 @@ export function unlessEnded(fire: StoredFire): StoredFire {
 }
 
 /** Writes over this version of the znode and over no other. */
-export type StateWrite = (data: Uint8Array, version: number, bounds: Bounds) => Promise<Stat>;
+export type StateWrite = (data: Uint8Array, version: number, callOptions: CallOptions) => Promise<Stat>;
 
 /**
  * A write that records this run. The run's name in the state proves whether a write without an answer was applied.
@@ -176,9 +178,9 @@ export type StateWrite = (data: Uint8Array, version: number, bounds: Bounds) => 
 export function runWrite(
   client: Client,
   state: StateValue,
-  { base, run, bounds }: { readonly base: Znode | undefined; readonly run: string; readonly bounds: Bounds },
+  { base, run, bounds }: { readonly base: Znode | undefined; readonly run: string; readonly bounds: CallOptions },
   set: StateWrite,
-): OverTransaction {
+): CompareAndSetTransaction {
   const { path } = state;
   return {
     commit: async (data, writing) => {
@@ -186,7 +188,7 @@ export function runWrite(
       return (await client.create(path, data, { ...bounds, parents: "container" })).stat;
     },
     fate: async () => {
-      const node = await unlessMissing(client.get(path, bounds));
+      const node = await ignoreNoNode(client.get(path, bounds));
       const reading = await state.read(node, "run");
       const isWritten = reading.kind === "value" && reading.value.fires.some((fire) => fire.run === run);
       if (node !== undefined && isWritten) return { kind: "written", stat: node.stat };
@@ -234,9 +236,13 @@ export interface StoredSchedule {
  *
  * @throws ScheduleInvalidError if the znode holds something else; as any read
  */
-export function readSchedule(client: Client, path: string, bounds: Bounds = {}): Promise<StoredSchedule | undefined> {
+export function readSchedule(
+  client: Client,
+  path: string,
+  callOptions: CallOptions = {},
+): Promise<StoredSchedule | undefined> {
   validatePath(path, "schedule");
-  return within(bounds, { op: "history", path, options: boundNames }, async (inner) => {
+  return withDeadline(callOptions, { op: "history", path, options: callOptionNames }, async (inner) => {
     checkClient(client, { op: "history", path });
     const state = await readState(client, path, inner);
     return state && { timetable: state.timetable, history: state.fires.map(publicRecord).toReversed() };

@@ -1,16 +1,6 @@
 import type { Logger } from "@quorate/core";
-import {
-  elapsedSince,
-  inOrder,
-  isOvertaken,
-  joinPath,
-  overLoss,
-  type Place,
-  pause,
-  ServerClock,
-  timers,
-  unlessMissing,
-} from "@quorate/core/recipe";
+import { type ContenderNode, elapsedSince, joinPath, pause, ServerClock, timers } from "@quorate/core/internal";
+import { ignoreNoNode, isConflict, retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
 import { pendingTimes } from "./next-step.ts";
 import { isOfNewProcess } from "./seniority.ts";
 import { isRunning } from "./state.ts";
@@ -41,12 +31,12 @@ export interface Waiter {
  * The znode of a dead process stays in the wait queue until its session expires. A crash loop adds such znodes as fast as they expire, and each of
  * them would hold the turn. So a waiter evicts predecessors that leave a run unclaimed. That is safe: a claim is fenced by the turn's znode.
  */
-export async function superviseTurn(place: Place, waiter: Waiter, signal: AbortSignal): Promise<void> {
+export async function superviseTurn(place: ContenderNode, waiter: Waiter, signal: AbortSignal): Promise<void> {
   const { session, path } = place;
   // A write would count as a sign of life. The creation of the znode gives a lower bound, which is enough here.
   const clock = new ServerClock();
   try {
-    await overLoss(() => clock.sample(async () => (await session.get(path)).stat));
+    await retryOnConnectionLoss(() => clock.sample(async () => (await session.get(path)).stat));
   } catch (error) {
     return waiter.logger.debug(`could not read ${path}`, { error });
   }
@@ -62,26 +52,26 @@ export async function superviseTurn(place: Place, waiter: Waiter, signal: AbortS
       if (session.signal.aborted) return;
       waiter.logger.debug(`could not check the predecessors of ${path}`, { error });
       // A predecessor has expired or made its claim since the check.
-      delayMs = isOvertaken(error) ? 0 : 2 * claimMs;
+      delayMs = isConflict(error) ? 0 : 2 * claimMs;
     }
   }
 }
 
 async function evictIdle(
-  place: Place,
+  place: ContenderNode,
   { store, logger, isNew }: Waiter,
   now: number,
   signal: AbortSignal,
 ): Promise<void> {
   const { session, line, name } = place;
   const startedAt = timers.performance.now();
-  const node = await unlessMissing(session.get(store.path));
+  const node = await ignoreNoNode(session.get(store.path));
   const state = await store.observe(node);
   if (node === undefined || state === undefined) return;
   const dueAt = pendingTimes(state)?.after(state.settledUntil.getTime()) ?? Number.POSITIVE_INFINITY;
   if (dueAt > now && !isInFuture(state, now)) return;
 
-  const names = inOrder(await session.children(line.directory), line.marker).map((contender) => contender.name);
+  const names = sortContenders(await session.children(line.directory), line.marker).map((contender) => contender.name);
   const [holder, ...others] = names.slice(0, Math.min(Math.max(0, names.indexOf(name)), maxEvicted));
   if (holder === undefined || state.fires.some((fire) => fire.run === holder && isRunning(fire))) return;
   const holderPath = joinPath(line.directory, holder);

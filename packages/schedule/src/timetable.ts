@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from "@quorate/core";
-import { shown, wallClockMs } from "@quorate/core/recipe";
+import { describeValue, wallClockMs } from "@quorate/core/internal";
 import { Cron } from "croner";
 import { instant } from "./wall-clock.ts";
 
@@ -55,16 +55,16 @@ interface Subject {
  * @throws InvalidArgumentError, also if it matches no date. One whose times have all passed is valid: a program must not fail to
  *   start on a later day
  */
-export function checkedTimetable({ cron, timeZone, every }: Timetable, subject: Subject): Timetable {
+export function checkedTimetable({ cron, timeZone, every }: Timetable, context: Subject): Timetable {
   if ((cron === undefined) === (every === undefined)) {
-    throw new InvalidArgumentError("a schedule needs either cron or every", subject);
+    throw new InvalidArgumentError("a schedule needs either cron or every", context);
   }
   if (every !== undefined && timeZone !== undefined) {
-    throw new InvalidArgumentError("timeZone belongs to cron, not to every", subject);
+    throw new InvalidArgumentError("timeZone belongs to cron, not to every", context);
   }
   const timetable = every === undefined ? { cron: oneLine(cron), timeZone: timeZone ?? "UTC" } : { every };
-  if (timesOf(timetable, subject).after(-1) === undefined) {
-    throw new InvalidArgumentError(`cron ${shown(cron)} matches no date since 1970`, subject);
+  if (timesOf(timetable, context).after(-1) === undefined) {
+    throw new InvalidArgumentError(`cron ${describeValue(cron)} matches no date since 1970`, context);
   }
   return timetable;
 }
@@ -74,8 +74,8 @@ function oneLine(cron: unknown): string {
 }
 
 /** @throws InvalidArgumentError */
-export function timesOf({ cron, timeZone = "UTC", every }: Timetable, subject: Subject): Times {
-  return cron === undefined ? timesOfInterval(every, subject) : timesOfCron(cron, timeZone, subject);
+export function timesOf({ cron, timeZone = "UTC", every }: Timetable, context: Subject): Times {
+  return cron === undefined ? timesOfInterval(every, context) : timesOfCron(cron, timeZone, context);
 }
 
 /** Longer than a list of all values of every field. The parser is slow on long strings. */
@@ -92,11 +92,11 @@ export function readableTimes(timetable: Timetable): Times | undefined {
 
 const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-function timesOfInterval(every: unknown, subject: Subject): Times {
+function timesOfInterval(every: unknown, context: Subject): Times {
   const [, amount, unit = ""] = /^(\d{1,9})(ms|s|m|h|d)$/.exec(String(every)) ?? [];
   const ms = Number(amount) * (unitsMs[unit] ?? Number.NaN);
   if (!(ms > 0)) {
-    throw new InvalidArgumentError(`every ${shown(every)} is no interval such as 30s, 15m, 2h or 1d`, subject);
+    throw new InvalidArgumentError(`every ${describeValue(every)} is no interval such as 30s, 15m, 2h or 1d`, context);
   }
   return {
     after: (time) => (Math.floor(time / ms) + 1) * ms,
@@ -104,19 +104,19 @@ function timesOfInterval(every: unknown, subject: Subject): Times {
   };
 }
 
-function timesOfCron(expression: string, timezone: string, subject: Subject): Times {
+function timesOfCron(expression: string, timezone: string, context: Subject): Times {
   if (expression.length > maxCronLength) {
     const message = `cron must have at most ${maxCronLength} characters, got ${expression.length}`;
-    throw new InvalidArgumentError(message, subject);
+    throw new InvalidArgumentError(message, context);
   }
-  const message = `cron ${shown(expression)} in time zone ${shown(timezone)}`;
+  const message = `cron ${describeValue(expression)} in time zone ${describeValue(timezone)}`;
   // The library also takes a date, for a single time.
   if (!/^(@\w+|\S+( \S+){4,6})$/.test(expression)) {
-    throw new InvalidArgumentError(`${message} has not five, six or seven fields`, subject);
+    throw new InvalidArgumentError(`${message} has not five, six or seven fields`, context);
   }
   // Without a name the library takes the time zone of this machine.
   if (typeof timezone !== "string" || timezone === "")
-    throw new InvalidArgumentError(`${message}: it has no name`, subject);
+    throw new InvalidArgumentError(`${message}: it has no name`, context);
   try {
     // If the clocks leave a time out in spring, it counts as the first time after the gap, even if it is one of several on that day.
     const cron = new Cron(expression, { timezone, paused: true, fixedTimeRule: "no-wildcard" });
@@ -128,6 +128,6 @@ function timesOfCron(expression: string, timezone: string, subject: Subject): Ti
       upTo: (time) => cron.previousRuns(1, instant(time + 1))[0]?.getTime(),
     };
   } catch (cause) {
-    throw new InvalidArgumentError(`${message}: ${(cause as Error).message}`, { ...subject, cause });
+    throw new InvalidArgumentError(`${message}: ${(cause as Error).message}`, { ...context, cause });
   }
 }

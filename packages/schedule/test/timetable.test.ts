@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from "vitest";
 import { checkedTimetable, nextFires, type Timetable, timesOf } from "../src/timetable.ts";
 
-const subject = { op: "test", path: "/s" };
+const context = { op: "test", path: "/s" };
 
 function after(timetable: Timetable, from: string, count: number): string[] {
-  const times = timesOf(timetable, subject);
+  const times = timesOf(timetable, context);
   const found: string[] = [];
   for (let at = times.after(Date.parse(from)); at !== undefined && found.length < count; at = times.after(at)) {
     found.push(new Date(at).toISOString().replace(":00.000Z", "Z"));
@@ -58,7 +58,7 @@ describe("a cron expression", () => {
     ["0 0 * * 0", "America/Sao_Paulo"],
     ["15 * * * *", "Australia/Lord_Howe"],
   ])("%s in %s has the same times backwards", (cron, timeZone) => {
-    const times = timesOf({ cron, timeZone }, subject);
+    const times = timesOf({ cron, timeZone }, context);
     for (const start of ["2026-03-01T00:00Z", "2026-10-01T00:00Z"]) {
       let last = times.after(Date.parse(start)) ?? expect.fail();
       for (let count = 0; count < 60; count++) {
@@ -74,7 +74,7 @@ describe("an interval", () => {
   it("fires at its multiples, the same for everybody", () => {
     expect(after({ every: "15m" }, "2026-01-01T10:07Z", 2)).toEqual(["2026-01-01T10:15Z", "2026-01-01T10:30Z"]);
     expect(after({ every: "1d" }, "2026-01-01T00:00Z", 1)).toEqual(["2026-01-02T00:00Z"]);
-    const times = timesOf({ every: "15m" }, subject);
+    const times = timesOf({ every: "15m" }, context);
     const quarter = Date.parse("2026-01-01T10:15Z");
     expect([times.upTo(quarter), times.upTo(quarter - 1)]).toEqual([quarter, quarter - 900_000]);
   });
@@ -97,18 +97,18 @@ describe("a timetable", () => {
     [{ cron: "0 3 * * *", timeZone: "" }, "time zone"],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
   ])("%o is refused", (timetable, message) => {
-    expect(() => checkedTimetable(timetable, subject)).toThrow(
+    expect(() => checkedTimetable(timetable, context)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/s", message: expect.stringContaining(message) }),
     );
   });
 
   it("whose year has passed is valid, and has no next time", () => {
-    expect(nextFires(checkedTimetable({ cron: "0 0 3 1 1 * 2020" }, subject), 1)).toEqual([]);
+    expect(nextFires(checkedTimetable({ cron: "0 0 3 1 1 * 2020" }, context), 1)).toEqual([]);
   });
 
   it("has one form, however it was written", () => {
-    expect(checkedTimetable({ cron: "  0  3 * * * " }, subject)).toEqual({ cron: "0 3 * * *", timeZone: "UTC" });
-    expect(checkedTimetable({ every: "15m" }, subject)).toEqual({ every: "15m" });
+    expect(checkedTimetable({ cron: "  0  3 * * * " }, context)).toEqual({ cron: "0 3 * * *", timeZone: "UTC" });
+    expect(checkedTimetable({ every: "15m" }, context)).toEqual({ every: "15m" });
   });
 
   it("tells its next fires", () => {

@@ -1,5 +1,6 @@
 import type { Session, Stat } from "@quorate/core";
-import { inOrder, joinPath, overLoss, unlessMissing, unlessUnreadable } from "@quorate/core/recipe";
+import { catchNoAuth, joinPath } from "@quorate/core/internal";
+import { ignoreNoNode, retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
 import { lineOf } from "./shard.ts";
 
 /** The znode of a member that holds a shard, or waits for it. */
@@ -16,16 +17,18 @@ export interface Holder {
  */
 export async function readHolders(session: Session, path: string, count: number): Promise<Holder[]> {
   const list = (directory: string): Promise<string[] | undefined> =>
-    unlessMissing(overLoss(() => session.children(directory)));
-  const names = await unlessUnreadable(list(path));
+    ignoreNoNode(retryOnConnectionLoss(() => session.children(directory)));
+  const names = await catchNoAuth(list(path));
   const shards =
     names === "unreadable"
       ? Array.from({ length: count }, (_, shard) => String(shard))
       : (names ?? []).filter((name) => /^\d+$/.test(name));
   const readShard = async (shard: string): Promise<Holder[]> => {
     const { directory, marker } = lineOf(path, shard);
-    const paths = inOrder((await list(directory)) ?? [], marker).map(({ name }) => joinPath(directory, name));
-    const stats = await Promise.all(paths.map((holder) => unlessUnreadable(overLoss(() => session.exists(holder)))));
+    const paths = sortContenders((await list(directory)) ?? [], marker).map(({ name }) => joinPath(directory, name));
+    const stats = await Promise.all(
+      paths.map((holder) => catchNoAuth(retryOnConnectionLoss(() => session.exists(holder)))),
+    );
     return paths.flatMap((holder, index) => {
       const stat = stats[index];
       return stat === undefined ? [] : [{ path: holder, stat: stat === "unreadable" ? undefined : stat }];

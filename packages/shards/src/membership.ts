@@ -1,19 +1,17 @@
 import type { Session } from "@quorate/core";
 import {
-  Bell,
+  catchNoAuth,
   DeletionWatch,
-  type ListedPlace,
-  lineUp,
-  lookAgain,
+  enqueue,
+  type ListedContenderNode,
   NodeLease,
+  Notifier,
   onAbort,
   onceAborted,
-  overLoss,
-  unlessMissing,
-  unlessUnreadable,
+  pollWhileWaiting,
   watchOnce,
-} from "@quorate/core/recipe";
-import { persistently } from "./persistently.ts";
+} from "@quorate/core/internal";
+import { ignoreNoNode, retryOnConnectionLoss, retryTransient } from "@quorate/core/recipe";
 import { decodePlan, encodeMember, type Introduction } from "./plan.ts";
 import { keepPlanning, membersOf } from "./planner.ts";
 import { aborted, type Job, keepShard, type LastingJob, toEnd } from "./shard.ts";
@@ -36,14 +34,14 @@ export async function takePart(
   session: Session,
   signal: AbortSignal | undefined,
 ): Promise<Ending | undefined> {
-  const place = await lineUp(session, membersOf(job.path), { data: encodeMember(introduction) });
+  const place = await enqueue(session, membersOf(job.path), { data: encodeMember(introduction) });
   return new Membership(job, introduction, place).last(signal);
 }
 
 class Membership {
   readonly #job: Job;
   readonly #introduction: Introduction;
-  readonly #place: ListedPlace;
+  readonly #place: ListedContenderNode;
   readonly #lease: NodeLease;
   /** The running bodies by the ids of their shards. */
   readonly #runs = new Map<number, { readonly stop: AbortController; readonly ended: Promise<void> }>();
@@ -53,13 +51,13 @@ class Membership {
   /** Aborts when this member must leave. */
   readonly #over = new AbortController();
   /** Rung when the plan may be out of date. */
-  readonly #planning = new Bell();
+  readonly #planning = new Notifier();
   /** The check of the membership that is about to be sent. */
   #confirming: Promise<boolean> | undefined;
   /** The last probe to which this member has responded. */
   #probe: string | undefined;
 
-  constructor(job: LastingJob, introduction: Introduction, place: ListedPlace) {
+  constructor(job: LastingJob, introduction: Introduction, place: ListedContenderNode) {
     const { session, path, czxid: fencingToken } = place;
     this.#job = {
       ...job,
@@ -108,7 +106,7 @@ class Membership {
   #reportUnqueued(): () => void {
     const { client, path, unqueued } = this.#job;
     let before = new Set<number>();
-    return lookAgain(this.#place.session, () => {
+    return pollWhileWaiting(this.#place.session, () => {
       const stalled = [...unqueued].filter((id) => before.has(id)).length;
       before = new Set(unqueued);
       if (stalled === 0) return;
@@ -122,10 +120,10 @@ class Membership {
   async #followPlan(over: AbortSignal): Promise<void> {
     const { session, line } = this.#place;
     const { client, path } = this.#job;
-    const news = new Bell();
-    const ring = (): void => news.ring();
+    const news = new Notifier();
+    const ring = (): void => news.notify();
     onAbort(over, ring);
-    const stopLooking = lookAgain(session, ring);
+    const stopLooking = pollWhileWaiting(session, ring);
     let cancel = (): void => {};
     const read = async (): Promise<Uint8Array | null> => {
       await session.whenConnected({ signal: over });
@@ -134,18 +132,18 @@ class Membership {
       cancel = shot.cancel;
       return (await shot.reply).data;
     };
-    const attempts = { client, session, signal: over, aim: `read who is to have the shards of ${path}` };
+    const attempts = { client, session, signal: over, action: `read who is to have the shards of ${path}` };
     try {
-      for (; !over.aborted; await news.heard()) {
-        const plan = decodePlan(await persistently(() => overLoss(read), attempts));
+      for (; !over.aborted; await news.wait()) {
+        const plan = decodePlan(await retryTransient(() => retryOnConnectionLoss(read), attempts));
         // Without a plan, all shards stay in place until there is one.
         if (plan !== undefined && !over.aborted) this.#want(new Set(plan.shards.get(String(this.#place.czxid))));
         const probe = plan?.probes?.get(String(this.#place.czxid));
         if (probe !== undefined && probe !== this.#probe) {
-          await persistently(() => this.#announce(), { ...attempts, aim: `respond to the planner of ${path}` });
+          await retryTransient(() => this.#announce(), { ...attempts, action: `respond to the planner of ${path}` });
           this.#probe = probe;
         }
-        this.#planning.ring();
+        this.#planning.notify();
       }
     } finally {
       stopLooking();
@@ -157,7 +155,7 @@ class Membership {
   async #announce(): Promise<void> {
     const { session, path } = this.#place;
     const data = (): string => encodeMember({ ...this.#introduction, isLeaving: this.#over.signal.aborted });
-    await unlessMissing(overLoss(() => session.set(path, data())));
+    await ignoreNoNode(retryOnConnectionLoss(() => session.set(path, data())));
   }
 
   /** Shards that are acquired together share one request. */
@@ -165,7 +163,7 @@ class Membership {
     const { session, path } = this.#place;
     this.#confirming ??= Promise.resolve().then(async () => {
       this.#confirming = undefined;
-      const isMember = (await unlessUnreadable(overLoss(() => session.exists(path)))) !== undefined;
+      const isMember = (await catchNoAuth(retryOnConnectionLoss(() => session.exists(path)))) !== undefined;
       if (!isMember) this.#over.abort();
       return isMember;
     });

@@ -1,18 +1,16 @@
 import type { Client, TreeCache } from "@quorate/core";
 import {
-  Bell,
-  type Bounds,
-  boundNames,
+  callOptionNames,
   checkClient,
   checkOptions,
-  followNames,
-  inOrder,
   joinPath,
+  Notifier,
   onAbort,
+  signalOptionNames,
   stoppable,
   validatePath,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, sortContenders, withDeadline } from "@quorate/core/recipe";
 import { decodePlan } from "./plan.ts";
 import { membersOf } from "./planner.ts";
 import { lineOf } from "./shard.ts";
@@ -40,9 +38,9 @@ export interface Ownership {
  *
  * @throws InvalidArgumentError; NoAuthError if the path may not be read; TimeoutError, AbortedError; ClosedError
  */
-export function readOwnership(client: Client, path: string, bounds: Bounds = {}): Promise<Ownership> {
+export function readOwnership(client: Client, path: string, callOptions: CallOptions = {}): Promise<Ownership> {
   validatePath(path, "owners");
-  return within(bounds, { op: "owners", path, options: boundNames }, async (inner) => {
+  return withDeadline(callOptions, { op: "owners", path, options: callOptionNames }, async (inner) => {
     checkClient(client, { op: "owners", path });
     // The connected server may lag behind.
     await client.sync(path, inner);
@@ -64,25 +62,25 @@ export function watchOwnership(
 ): AsyncIterableIterator<Ownership, void, undefined> {
   checkClient(client, { op: "watch", path });
   validatePath(path, "watch");
-  checkOptions(options, followNames, { op: "watch", path });
+  checkOptions(options, signalOptionNames, { op: "watch", path });
   return stoppable(options.signal, (signal) => follow(client, path, signal));
 }
 
 async function* follow(client: Client, path: string, signal: AbortSignal): AsyncGenerator<Ownership, void, undefined> {
   await using cache = await open(client, path, signal);
-  const bell = new Bell();
-  const unfollow = onAbort(signal, () => bell.ring());
+  const bell = new Notifier();
+  const unfollow = onAbort(signal, () => bell.notify());
   let isOver = false;
   const listen = async (): Promise<void> => {
-    for await (const _ of cache.changes({ signal })) bell.ring();
+    for await (const _ of cache.changes({ signal })) bell.notify();
   };
   const listening = listen().finally(() => {
     isOver = true;
-    bell.ring();
+    bell.notify();
   });
   listening.catch(() => {});
   try {
-    for (let last: Ownership | undefined; !isOver; await bell.heard()) {
+    for (let last: Ownership | undefined; !isOver; await bell.wait()) {
       await cache.settled();
       const now = ownershipIn(cache, path);
       if (last === undefined || !isSame(last, now)) yield now;
@@ -107,7 +105,7 @@ function ownershipIn(cache: TreeCache, path: string): Ownership {
     .sort((a, b) => a - b);
   const owners = shards.flatMap((shard): ShardOwner[] => {
     const { directory, marker } = lineOf(path, shard);
-    const [first] = inOrder(cache.children(directory), marker);
+    const [first] = sortContenders(cache.children(directory), marker);
     const node = first && cache.get(joinPath(directory, first.name));
     if (node === undefined) return [];
     if (node.unreadable === true) return [{ shard, id: first?.name ?? "", fencingToken: -1n }];

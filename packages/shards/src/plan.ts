@@ -1,4 +1,4 @@
-import { parseJson } from "@quorate/core/recipe";
+import { parseJson } from "@quorate/core/internal";
 
 /** A member as the plan needs it. */
 export interface Member {

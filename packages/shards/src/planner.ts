@@ -1,25 +1,22 @@
 import type { ChildrenCache, Client } from "@quorate/core";
 import {
-  type Bell,
+  type ContenderNode,
   DeletionWatch,
-  inOrder,
+  describeValue,
   joinPath,
+  type Notifier,
   onAbort,
-  overLoss,
-  type Place,
   pause,
-  shown,
-  untilFirst,
-  type WaitingLine,
-} from "@quorate/core/recipe";
+  waitUntilFirst,
+} from "@quorate/core/internal";
+import { retryOnConnectionLoss, retryTransient, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 import { admit, type Candidate } from "./admission.ts";
 import { type Holder, readHolders } from "./holders.ts";
-import { persistently } from "./persistently.ts";
 import { countOf, decodeMember, decodePlan, encodePlan, nextPlan, type Plan } from "./plan.ts";
 import type { Job } from "./shard.ts";
 
 /** The line of the members. The first of them plans, and the plan is the directory's data. */
-export function membersOf(path: string): WaitingLine {
+export function membersOf(path: string): WaitQueue {
   return { directory: joinPath(path, "members"), marker: "member-" };
 }
 
@@ -39,27 +36,27 @@ const gatherMsPerMember = 2;
  */
 export async function keepPlanning(
   { client, path }: Pick<Job, "client" | "path">,
-  place: Place,
-  bell: Bell,
+  place: ContenderNode,
+  bell: Notifier,
   signal: AbortSignal,
 ): Promise<void> {
-  const turn = await untilFirst(place, signal);
+  const turn = await waitUntilFirst(place, signal);
   if (turn.kind === "evicted") return;
   turn.watch?.stop();
   const { session, line } = place;
-  const attempts = { client, session, signal, aim: `plan the shards of ${path}` };
+  const attempts = { client, session, signal, action: `plan the shards of ${path}` };
   const open = (): Promise<ChildrenCache> =>
     client.cache(line.directory, { mode: "children", unreadable: true, signal });
-  await using members = await persistently(open, attempts);
+  await using members = await retryTransient(open, attempts);
   let refusal: { readonly error: unknown } | undefined;
   const listen = async (): Promise<void> => {
-    for await (const _ of members.changes()) bell.ring();
+    for await (const _ of members.changes()) bell.notify();
   };
   listen().catch((error: unknown) => {
     refusal = { error };
-    bell.ring();
+    bell.notify();
   });
-  onAbort(signal, () => bell.ring());
+  onAbort(signal, () => bell.notify());
   const planner = new Planner(client, path, place);
   let watch: DeletionWatch | undefined;
   const gather = async (): Promise<Candidate[]> => {
@@ -69,10 +66,10 @@ export async function keepPlanning(
     return membersIn(members, line);
   };
   try {
-    for (; !signal.aborted; await bell.heard()) {
-      const blocker = await persistently(() => planner.plan(gather), attempts);
+    for (; !signal.aborted; await bell.wait()) {
+      const blocker = await retryTransient(() => planner.plan(gather), attempts);
       watch?.stop();
-      watch = blocker && new DeletionWatch(session, blocker.path, () => bell.ring());
+      watch = blocker && new DeletionWatch(session, blocker.path, () => bell.notify());
     }
   } finally {
     watch?.stop();
@@ -89,12 +86,12 @@ interface Stored {
 class Planner {
   readonly #client: Client;
   readonly #path: string;
-  readonly #place: Place;
+  readonly #place: ContenderNode;
   /** The keys of the members that a newer one with their id has replaced, and that were reported. */
   #replaced: ReadonlySet<string> = new Set();
   #isBlocked = false;
 
-  constructor(client: Client, path: string, place: Place) {
+  constructor(client: Client, path: string, place: ContenderNode) {
     this.#client = client;
     this.#path = path;
     this.#place = place;
@@ -152,7 +149,7 @@ class Planner {
 
   async #read(): Promise<Stored> {
     const { session, line } = this.#place;
-    const { data, stat } = await overLoss(() => session.get(line.directory));
+    const { data, stat } = await retryOnConnectionLoss(() => session.get(line.directory));
     return { plan: decodePlan(data), text: Buffer.from(data ?? []).toString("utf8"), version: stat.version };
   }
 
@@ -172,7 +169,7 @@ class Planner {
     const replaced = members.filter((member) => member.host === undefined && !member.isLeaving && !counted.has(member));
     for (const { id } of replaced.filter(({ key }) => !this.#replaced.has(key))) {
       this.#client.logger.warn(
-        `shards ${this.#path}: several members have the id ${shown(id)}; only the newest gets shards`,
+        `shards ${this.#path}: several members have the id ${describeValue(id)}; only the newest gets shards`,
       );
     }
     this.#replaced = new Set(replaced.map(({ key }) => key));
@@ -180,8 +177,8 @@ class Planner {
 }
 
 /** The members, the oldest first. Leaves out znodes that may not be read, or that describe no member. */
-function membersIn(cache: ChildrenCache, { directory, marker }: WaitingLine): Candidate[] {
-  return inOrder(cache.children(), marker).flatMap(({ name }) => {
+function membersIn(cache: ChildrenCache, { directory, marker }: WaitQueue): Candidate[] {
+  return sortContenders(cache.children(), marker).flatMap(({ name }) => {
     const node = cache.get(joinPath(directory, name));
     const member = decodeMember(node?.data ?? null);
     if (node === undefined || member === undefined) return [];

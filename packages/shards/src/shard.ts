@@ -1,14 +1,6 @@
 import { AbortedError, type Client, type Lease, type Session } from "@quorate/core";
-import {
-  firstInLine,
-  joinPath,
-  type NodeLease,
-  onceAborted,
-  pause,
-  type SuspendedPolicy,
-  type WaitingLine,
-} from "@quorate/core/recipe";
-import { persistently } from "./persistently.ts";
+import { joinPath, type NodeLease, onceAborted, pause, type SuspendedPolicy } from "@quorate/core/internal";
+import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
 
 /** One shard while this member has it. The lease ends by itself after the body has ended. */
 export interface Shard extends Pick<Lease, "fencingToken" | "validUntil" | "assertHeld" | "transaction"> {
@@ -43,7 +35,7 @@ export interface Job {
 export type LastingJob = Omit<Job, "onFailure" | "confirmMember" | "unqueued">;
 
 /** The line of members for a shard. The first in line has the shard. */
-export function lineOf(path: string, shard: number | string): WaitingLine {
+export function lineOf(path: string, shard: number | string): WaitQueue {
   return { directory: joinPath(path, String(shard)), marker: "shard-" };
 }
 
@@ -75,7 +67,7 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
   const logger = client.logger;
   const contend = async (): Promise<NodeLease | undefined> => {
     job.unqueued.add(id);
-    const lease = await firstInLine(session, lineOf(path, id), {
+    const lease = await acquireLease(session, lineOf(path, id), {
       data: job.id,
       subject,
       resource: { kind: "shard", path },
@@ -95,7 +87,7 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
     return isMember ? lease : undefined;
   };
   try {
-    return await persistently(contend, { client, session, signal: stop, aim: `line up for ${subject}` });
+    return await retryTransient(contend, { client, session, signal: stop, action: `line up for ${subject}` });
   } catch (error) {
     if (stop.aborted || session.signal.aborted) return undefined;
     throw error;

@@ -1,22 +1,20 @@
 import { hostname } from "node:os";
 import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
-  type Bounds,
   checkClient,
   checkOptions,
-  followNames,
+  defineOptions,
+  describeValue,
   type OptionNames,
   type SuspendedPolicy,
-  settings,
-  shown,
+  signalOptionNames,
   stoppable,
   suspendedPolicy,
-  throughSessions,
   validatePath,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
 import { type Ending, takePart } from "./membership.ts";
 import { readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";
-import { persistently } from "./persistently.ts";
 import { type Introduction, isCount, isWeight, maxCount, maxWeight } from "./plan.ts";
 import type { HeldShard, Shard } from "./shard.ts";
 
@@ -45,7 +43,7 @@ export interface ShardsOptions {
   readonly onSuspended?: SuspendedPolicy | undefined;
 }
 
-const shardsOptions: OptionNames<ShardsOptions> = settings({
+const shardsOptions: OptionNames<ShardsOptions> = defineOptions({
   count: true,
   id: true,
   weight: true,
@@ -77,7 +75,7 @@ export class Shards {
     checkOptions(options, shardsOptions, { op: "new Shards", path });
     const { count, id = `${hostname()}:${process.pid}`, weight = 1, drainTimeoutMs = 30_000, onSuspended } = options;
     const refuse = (option: string, value: unknown, wanted: string): never => {
-      throw new InvalidArgumentError(`${option} ${shown(value)} is not ${wanted}`, { op: "new Shards", path });
+      throw new InvalidArgumentError(`${option} ${describeValue(value)} is not ${wanted}`, { op: "new Shards", path });
     };
     if (!isCount(count)) refuse("count", count, `a whole number from 1 to ${maxCount}`);
     if (typeof id !== "string") refuse("id", id, "a string");
@@ -116,12 +114,12 @@ export class Shards {
     body: (shard: Shard) => unknown,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
-    const subject = { op: "run", path: this.path };
-    checkOptions(options, followNames, subject);
+    const context = { op: "run", path: this.path };
+    checkOptions(options, signalOptionNames, context);
     if (typeof body !== "function")
-      throw new InvalidArgumentError(`the body ${shown(body)} is not a function`, subject);
+      throw new InvalidArgumentError(`the body ${describeValue(body)} is not a function`, context);
     if (this.#isRunning) {
-      throw new InvalidArgumentError(`shards ${this.path} are run already: make another object`, subject);
+      throw new InvalidArgumentError(`shards ${this.path} are run already: make another object`, context);
     }
     this.#isRunning = true;
     try {
@@ -136,8 +134,8 @@ export class Shards {
    *
    * @throws NoAuthError if the path may not be read; TimeoutError, AbortedError; ClosedError
    */
-  async owners(bounds: Bounds = {}): Promise<readonly ShardOwner[]> {
-    return (await readOwnership(this.#client, this.path, bounds)).owners;
+  async owners(callOptions: CallOptions = {}): Promise<readonly ShardOwner[]> {
+    return (await readOwnership(this.#client, this.path, callOptions)).owners;
   }
 
   /**
@@ -149,7 +147,7 @@ export class Shards {
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<readonly ShardOwner[], void, undefined> {
-    checkOptions(options, followNames, { op: "watch", path: this.path });
+    checkOptions(options, signalOptionNames, { op: "watch", path: this.path });
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
@@ -164,9 +162,9 @@ export class Shards {
     const introduction: Introduction = { id, host, count, weight: this.#weight, isLeaving: false };
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
     const job = { client, path, id, drainTimeoutMs, onSuspended, body, held };
-    const aim = `join those that share the shards ${path}`;
-    const { failure } = await throughSessions(client, signal, (session) =>
-      persistently(() => takePart(job, introduction, session, signal), { client, session, signal, aim }),
+    const action = `join those that share the shards ${path}`;
+    const { failure } = await retryAcrossSessions(client, signal, (session) =>
+      retryTransient(() => takePart(job, introduction, session, signal), { client, session, signal, action }),
     ).catch((error: unknown): Ending => {
       if (signal?.aborted === true) return {};
       throw error;

@@ -2,24 +2,21 @@ import { deprecate } from "node:util";
 import { type Acl, type Client, InvalidArgumentError, QuorateError, type Znode } from "@quorate/core";
 import {
   asNotApplied,
-  type Bounds,
-  backOffMs,
-  boundNames,
+  callOptionNames,
   checkClient,
   checkOptions,
+  conflictBackoffMs,
+  defineOptions,
   isFresh,
-  isUnserved,
+  isServerUnavailable,
   type OptionNames,
   onAbort,
   pause,
   readBase,
-  readNewest,
-  settings,
   validatePath,
   withCallerSignal,
-  within,
-  writeOver,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, compareAndSet, readNewest, withDeadline } from "@quorate/core/recipe";
 
 export interface CounterOptions {
   /** The number while the znode is missing or empty. Default 0n. */
@@ -34,7 +31,7 @@ export interface CounterOptions {
   readonly acl?: readonly Acl[] | undefined;
 }
 
-const counterOptions: OptionNames<CounterOptions> = settings({
+const counterOptions: OptionNames<CounterOptions> = defineOptions({
   initial: true,
   layout: true,
   promoteAfter: true,
@@ -72,18 +69,18 @@ export class AtomicCounter {
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: CounterOptions = {}) {
     checkClient(client, { op: "new AtomicCounter", path });
-    const subject = { op: "counter", path };
-    validatePath(path, subject.op);
+    const context = { op: "counter", path };
+    validatePath(path, context.op);
     checkOptions(options, counterOptions, { op: "new AtomicCounter", path });
     const { initial = 0n, layout = "int64", acl } = options;
     if (options.promoteAfter !== undefined || options.lockPath !== undefined) warnOfTurns();
     if (!isCounterLayout(layout)) {
-      throw new InvalidArgumentError(`layout ${String(layout)} is none of int64, int32, text`, subject);
+      throw new InvalidArgumentError(`layout ${String(layout)} is none of int64, int32, text`, context);
     }
     this.path = path;
     this.#client = client;
     this.#layout = new NumberLayout(layout);
-    this.#initial = this.#number("initial", initial, subject.op);
+    this.#initial = this.#number("initial", initial, context.op);
     this.#combiner = new Combiner({
       client,
       path,
@@ -98,22 +95,22 @@ export class AtomicCounter {
    *
    * @throws CounterDataError; NoAuthError; ConnectionLossError, TimeoutError, AbortedError, ClosedError
    */
-  get(bounds: Bounds = {}): Promise<bigint> {
-    const subject = { op: "get", path: this.path, options: boundNames };
-    return within(bounds, { ...subject, outcome: () => "not-applied" }, async (inner) => {
+  get(callOptions: CallOptions = {}): Promise<bigint> {
+    const context = { op: "get", path: this.path, options: callOptionNames };
+    return withDeadline(callOptions, { ...context, outcome: () => "not-applied" }, async (inner) => {
       const { data } = (await readNewest(this.#client, this.path, inner)) ?? { data: null };
-      return data === null || data.length === 0 ? this.#initial : this.#layout.decode(data, subject);
+      return data === null || data.length === 0 ? this.#initial : this.#layout.decode(data, context);
     });
   }
 
   /** Adds 1. @throws as `add()` */
-  increment(bounds: Bounds = {}): Promise<CounterChange> {
-    return this.#add("increment", 1n, bounds);
+  increment(callOptions: CallOptions = {}): Promise<CounterChange> {
+    return this.#add("increment", 1n, callOptions);
   }
 
   /** Subtracts 1. @throws as `add()` */
-  decrement(bounds: Bounds = {}): Promise<CounterChange> {
-    return this.#add("decrement", -1n, bounds);
+  decrement(callOptions: CallOptions = {}): Promise<CounterChange> {
+    return this.#add("decrement", -1n, callOptions);
   }
 
   /**
@@ -123,13 +120,13 @@ export class AtomicCounter {
    * @throws CounterOverflowError, nothing is written then; CounterDataError if the znode holds something else; InvalidArgumentError;
    *   TimeoutError, AbortedError by the bounds; ConnectionLossError, SessionExpiredError; NoAuthError; ClosedError
    */
-  async add(amount: bigint | number, bounds: Bounds = {}): Promise<CounterChange> {
-    return this.#add("add", this.#number("amount", amount, "add"), bounds);
+  async add(amount: bigint | number, callOptions: CallOptions = {}): Promise<CounterChange> {
+    return this.#add("add", this.#number("amount", amount, "add"), callOptions);
   }
 
   /** @throws as `add()` */
-  async subtract(amount: bigint | number, bounds: Bounds = {}): Promise<CounterChange> {
-    return this.#add("subtract", -this.#number("amount", amount, "subtract"), bounds);
+  async subtract(amount: bigint | number, callOptions: CallOptions = {}): Promise<CounterChange> {
+    return this.#add("subtract", -this.#number("amount", amount, "subtract"), callOptions);
   }
 
   /**
@@ -137,9 +134,9 @@ export class AtomicCounter {
    *
    * @throws as `add()`
    */
-  async set(value: bigint | number, bounds: Bounds = {}): Promise<CounterChange> {
+  async set(value: bigint | number, callOptions: CallOptions = {}): Promise<CounterChange> {
     const next = this.#number("value", value, "set");
-    return this.#combiner.change("set", () => next, bounds, true);
+    return this.#combiner.change("set", () => next, callOptions, true);
   }
 
   /**
@@ -151,21 +148,21 @@ export class AtomicCounter {
   async compareAndSet(
     expected: bigint | number,
     next: bigint | number,
-    bounds: Bounds = {},
+    callOptions: CallOptions = {},
   ): Promise<CompareAndSetResult> {
     const wanted = this.#number("expected", expected, "compareAndSet");
     const value = this.#number("next", next, "compareAndSet");
     const change = await this.#combiner.change(
       "compareAndSet",
       (before) => (before === wanted ? value : before),
-      bounds,
+      callOptions,
     );
     return { ...change, swapped: change.before === wanted };
   }
 
-  #add(op: string, amount: bigint, bounds: Bounds): Promise<CounterChange> {
-    const subject = { op, path: this.path };
-    return this.#combiner.change(op, (before) => this.#layout.checked(before + amount, subject), bounds);
+  #add(op: string, amount: bigint, callOptions: CallOptions): Promise<CounterChange> {
+    const context = { op, path: this.path };
+    return this.#combiner.change(op, (before) => this.#layout.checked(before + amount, context), callOptions);
   }
 
   /** @throws InvalidArgumentError */
@@ -191,7 +188,7 @@ export interface CounterChange {
 /** A change that waits to be written. */
 export interface PendingChange {
   readonly op: string;
-  readonly bounds: Bounds;
+  readonly bounds: CallOptions;
   /** Computes the number after the change; throws if there can be none. */
   readonly step: (before: bigint) => bigint;
   /** Whether to make a missing znode even if the number stays the same. */
@@ -256,13 +253,13 @@ export class Combiner {
     this.#options = options;
   }
 
-  change(op: string, step: PendingChange["step"], bounds: Bounds, creates = false): Promise<CounterChange> {
+  change(op: string, step: PendingChange["step"], callOptions: CallOptions, creates = false): Promise<CounterChange> {
     let pending: PendingChange | undefined;
     const { path } = this.#options;
     const outcome = (): "unknown" | "not-applied" => (pending?.isSent === true ? "unknown" : "not-applied");
     return withCallerSignal(
-      bounds,
-      { op, path, options: boundNames, outcome },
+      callOptions,
+      { op, path, options: callOptionNames, outcome },
       (inner) =>
         new Promise<CounterChange>((resolve, reject) => {
           const unfollow = onAbort(inner.signal, () => this.#leave(waiting));
@@ -303,7 +300,7 @@ export class Combiner {
     await Promise.resolve();
     for (let overtaken = 0; this.#hasWork(); ) {
       if (await this.#attempt()) overtaken = 0;
-      else await pause(backOffMs(overtaken++), this.#served.signal);
+      else await pause(conflictBackoffMs(overtaken++), this.#served.signal);
     }
     this.#isServing = false;
   }
@@ -342,7 +339,7 @@ export class Combiner {
 
   /** Changes with a time limit of their own go on waiting for a server. */
   #fail(batch: readonly PendingChange[], error: unknown): void {
-    const stay = isUnserved(error) ? batch.filter(isPatient) : [];
+    const stay = isServerUnavailable(error) ? batch.filter(isPatient) : [];
     this.#requeue(stay);
     for (const pending of batch) if (stay.length === 0 || !isPatient(pending)) pending.reject(error);
   }
@@ -361,7 +358,7 @@ export class Combiner {
       for (const pending of batch) if (!isPatient(pending)) pending.reject(lost);
       return batch.some((pending) => isPatient(pending) && !isGone(pending));
     };
-    const result = await writeOver(client, path, node, data, { acl, isAwaited });
+    const result = await compareAndSet(client, path, node, data, { acl, isAwaited });
     if (result.kind === "overtaken") {
       this.#known = undefined;
       this.#requeue(batch);
@@ -462,12 +459,12 @@ export class NumberLayout {
   }
 
   /** @throws CounterDataError */
-  decode(data: Uint8Array, subject: Subject): bigint {
+  decode(data: Uint8Array, context: Subject): bigint {
     const number = this.name === "text" ? this.#fromDigits(data) : this.#fromBytes(data);
     if (number !== undefined) return number;
     throw new CounterDataError(
-      `${subject.op} ${subject.path}: ${data.length} bytes are no number in ${this.name}`,
-      subject,
+      `${context.op} ${context.path}: ${data.length} bytes are no number in ${this.name}`,
+      context,
     );
   }
 
@@ -481,11 +478,11 @@ export class NumberLayout {
   }
 
   /** @throws CounterOverflowError */
-  checked(value: bigint, subject: Subject): bigint {
+  checked(value: bigint, context: Subject): bigint {
     if (this.fits(value)) return value;
     throw new CounterOverflowError(
-      `${subject.op} ${subject.path}: the result does not fit into ${this.bits} bits`,
-      subject,
+      `${context.op} ${context.path}: the result does not fit into ${this.bits} bits`,
+      context,
     );
   }
 

@@ -1,17 +1,14 @@
 import { type Client, NodeExistsError, NoNodeError, type Session } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  callOptionNames,
+  catchNoAuth,
   checkClient,
-  deletionOf,
-  overLoss,
-  throughSessions,
-  uninterrupted,
-  unlessUnreadable,
+  readOnOneConnection,
   validatePath,
+  waitForDeletion,
   withCallerSignal,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, retryAcrossSessions, retryOnConnectionLoss, withDeadline } from "@quorate/core/recipe";
 import { outlast } from "./outlast.ts";
 import { SharedWait } from "./shared-wait.ts";
 
@@ -22,7 +19,7 @@ import { SharedWait } from "./shared-wait.ts";
 export class Barrier {
   readonly path: string;
   readonly #client: Client;
-  readonly #removal = new SharedWait((bounds) => this.#untilRemoved(bounds));
+  readonly #removal = new SharedWait((callOptions) => this.#untilRemoved(callOptions));
 
   /** @throws InvalidArgumentError on a bad path */
   constructor(client: Client, path: string) {
@@ -38,8 +35,8 @@ export class Barrier {
    *
    * @throws TimeoutError, AbortedError by the bounds; ServerError such as NoAuthError; ClosedError
    */
-  async set(bounds: Bounds = {}): Promise<void> {
-    await this.#write("set", bounds, async (session, inner) => {
+  async set(callOptions: CallOptions = {}): Promise<void> {
+    await this.#write("set", callOptions, async (session, inner) => {
       try {
         await session.create(this.path, undefined, { ...inner, parents: "container" });
       } catch (error) {
@@ -54,13 +51,13 @@ export class Barrier {
    *
    * @throws as `set()`
    */
-  async remove(bounds: Bounds = {}): Promise<void> {
+  async remove(callOptions: CallOptions = {}): Promise<void> {
     let czxid: bigint | undefined;
-    await this.#write("remove", bounds, async (session, inner) => {
-      const [, stat] = await uninterrupted(session, () =>
+    await this.#write("remove", callOptions, async (session, inner) => {
+      const [, stat] = await readOnOneConnection(session, () =>
         Promise.all([
           session.sync(this.path, { ...inner, quorum: true }),
-          unlessUnreadable(session.exists(this.path, inner)),
+          catchNoAuth(session.exists(this.path, inner)),
         ]),
       );
       if (stat === undefined) return;
@@ -77,10 +74,10 @@ export class Barrier {
   }
 
   /** Whether the barrier is set, by the newest state that the servers know. */
-  isSet(bounds: Bounds = {}): Promise<boolean> {
-    return within(bounds, { op: "isSet", path: this.path, options: boundNames }, async (inner) => {
+  isSet(callOptions: CallOptions = {}): Promise<boolean> {
+    return withDeadline(callOptions, { op: "isSet", path: this.path, options: callOptionNames }, async (inner) => {
       await this.#client.sync(this.path, { ...inner, quorum: true });
-      return (await unlessUnreadable(this.#client.exists(this.path, inner))) !== undefined;
+      return (await catchNoAuth(this.#client.exists(this.path, inner))) !== undefined;
     });
   }
 
@@ -91,26 +88,30 @@ export class Barrier {
    *
    * @throws TimeoutError, AbortedError by the bounds; ServerError; ClosedError
    */
-  async wait(bounds: Bounds = {}): Promise<void> {
-    const subject = { op: "wait", path: this.path, options: boundNames };
-    await withCallerSignal(bounds, subject, ({ signal }) => this.#removal.join(signal));
+  async wait(callOptions: CallOptions = {}): Promise<void> {
+    const context = { op: "wait", path: this.path, options: callOptionNames };
+    await withCallerSignal(callOptions, context, ({ signal }) => this.#removal.join(signal));
   }
 
-  #untilRemoved(inner: Bounds): Promise<boolean> {
-    return throughSessions(this.#client, inner.signal, async (session) => {
+  #untilRemoved(inner: CallOptions): Promise<boolean> {
+    return retryAcrossSessions(this.#client, inner.signal, async (session) => {
       // A lagging server must not release a waiter. Neither must a leader that has not yet applied a write that another server has acknowledged.
-      await overLoss(() => session.sync(this.path, { ...inner, quorum: true }));
-      await deletionOf(session, this.path, inner.signal).done;
+      await retryOnConnectionLoss(() => session.sync(this.path, { ...inner, quorum: true }));
+      await waitForDeletion(session, this.path, inner.signal).done;
       return true;
     });
   }
 
   /** Retries the write only when the previous attempt can no longer be applied. */
-  async #write(op: string, bounds: Bounds, write: (session: Session, inner: Bounds) => Promise<void>): Promise<void> {
-    await within(bounds, { op, path: this.path, options: boundNames }, (inner) =>
-      throughSessions(this.#client, inner.signal, async (session) => {
+  async #write(
+    op: string,
+    callOptions: CallOptions,
+    write: (session: Session, inner: CallOptions) => Promise<void>,
+  ): Promise<void> {
+    await withDeadline(callOptions, { op, path: this.path, options: callOptionNames }, (inner) =>
+      retryAcrossSessions(this.#client, inner.signal, async (session) => {
         try {
-          await overLoss(() => write(session, inner));
+          await retryOnConnectionLoss(() => write(session, inner));
           return true;
         } catch (error) {
           await outlast(this.#client, session, inner.signal);

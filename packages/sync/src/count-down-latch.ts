@@ -13,21 +13,20 @@ import {
   type Znode,
 } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
+  catchNoAuth,
   checkClient,
   checkOptions,
-  isLoss,
+  defineCallOptions,
+  defineOptions,
+  isConnectionOrSessionLoss,
   joinPath,
   type OptionNames,
   requireCapability,
-  settings,
-  unlessUnreadable,
   validatePath,
   withCallerSignal,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { CountMismatchError, checkCount } from "./counts.ts";
 import { outlast } from "./outlast.ts";
 import { SharedWait } from "./shared-wait.ts";
@@ -39,9 +38,9 @@ export interface CountDownLatchOptions {
   readonly acl?: readonly Acl[] | undefined;
 }
 
-const latchOptions: OptionNames<CountDownLatchOptions> = settings({ count: true, acl: true });
+const latchOptions: OptionNames<CountDownLatchOptions> = defineOptions({ count: true, acl: true });
 
-export interface CountDownOptions extends Bounds {
+export interface CountDownOptions extends CallOptions {
   /**
    * The name of the counted thing, such as a task: one component of a path. The same id counts only once until the latch is reset, whichever
    * party repeats it and whenever. Default a new one each time.
@@ -49,7 +48,7 @@ export interface CountDownOptions extends Bounds {
   readonly id?: string;
 }
 
-const countDownOptions: OptionNames<CountDownOptions> = callOptions({ id: true, signal: true, timeoutMs: true });
+const countDownOptions: OptionNames<CountDownOptions> = defineCallOptions({ id: true, signal: true, timeoutMs: true });
 
 export interface CountDown {
   /** The number of missing count-downs, right after this one. 0: the latch is open. */
@@ -83,7 +82,7 @@ export class CountDownLatch {
   readonly #client: Client;
   readonly #initial: number;
   readonly #acl: readonly Acl[] | undefined;
-  readonly #opening = new SharedWait((bounds) => this.#untilOpen(bounds));
+  readonly #opening = new SharedWait((callOptions) => this.#untilOpen(callOptions));
 
   /** @throws InvalidArgumentError on a bad path or option */
   constructor(client: Client, path: string, options: CountDownLatchOptions) {
@@ -103,8 +102,8 @@ export class CountDownLatch {
    *
    * @throws CountMismatchError; TimeoutError, AbortedError by the bounds; ConnectionLossError; ServerError; ClosedError
    */
-  count(bounds: Bounds = {}): Promise<number> {
-    return within(bounds, { op: "count", path: this.path, options: boundNames }, async (inner) => {
+  count(callOptions: CallOptions = {}): Promise<number> {
+    return withDeadline(callOptions, { op: "count", path: this.path, options: callOptionNames }, async (inner) => {
       return (await this.#newestState(inner)).count;
     });
   }
@@ -117,15 +116,15 @@ export class CountDownLatch {
    *   (`outcome: "unknown"`) if the latch was reset while an answer was missing
    */
   async countDown(options: CountDownOptions = {}): Promise<CountDown> {
-    const subject = { op: "countDown", path: this.path };
-    checkOptions(options, countDownOptions, subject);
+    const context = { op: "countDown", path: this.path };
+    checkOptions(options, countDownOptions, context);
     const { id = systemRandom.uuid() } = options;
     if (typeof id !== "string" || id === "" || id.includes("/")) {
-      throw new InvalidArgumentError(`id ${JSON.stringify(id)} is not one component of a path`, subject);
+      throw new InvalidArgumentError(`id ${JSON.stringify(id)} is not one component of a path`, context);
     }
     const child = joinPath(this.path, id);
     validatePath(child, "countDown");
-    return withCallerSignal(options, subject, async (inner) => {
+    return withCallerSignal(options, context, async (inner) => {
       const repeated = await this.#countOnce(child, inner);
       return { count: (await inAnySession(() => this.#state(inner))).count, repeated };
     });
@@ -137,8 +136,8 @@ export class CountDownLatch {
    *
    * @throws CountMismatchError; TimeoutError, AbortedError by the bounds; ServerError; ClosedError
    */
-  async wait(bounds: Bounds = {}): Promise<void> {
-    await withCallerSignal(bounds, { op: "wait", path: this.path, options: boundNames }, ({ signal }) =>
+  async wait(callOptions: CallOptions = {}): Promise<void> {
+    await withCallerSignal(callOptions, { op: "wait", path: this.path, options: callOptionNames }, ({ signal }) =>
       this.#opening.join(signal),
     );
   }
@@ -149,13 +148,13 @@ export class CountDownLatch {
    *
    * @throws UnsupportedError, before anything is sent, if the driver has no transactions; TooLargeError; as `wait()`
    */
-  async reset(bounds: Bounds = {}): Promise<void> {
-    const subject = { op: "reset", path: this.path, options: boundNames };
-    requireCapability(this.#client, "transactions", subject);
-    await within(bounds, subject, (inner) => this.#reset(inner));
+  async reset(callOptions: CallOptions = {}): Promise<void> {
+    const context = { op: "reset", path: this.path, options: callOptionNames };
+    requireCapability(this.#client, "transactions", context);
+    await withDeadline(callOptions, context, (inner) => this.#reset(inner));
   }
 
-  #untilOpen(inner: Bounds): Promise<boolean> {
+  #untilOpen(inner: CallOptions): Promise<boolean> {
     return untilSeen(this.#client, { path: this.path, mode: "children", signal: inner.signal }, async () => {
       if ((await this.#state(inner)).count > 0) return undefined;
       // The connected server may not know of a reset.
@@ -164,7 +163,7 @@ export class CountDownLatch {
   }
 
   /** @returns whether it had been counted before */
-  async #countOnce(child: string, inner: Bounds): Promise<boolean> {
+  async #countOnce(child: string, inner: CallOptions): Promise<boolean> {
     const client = this.#client;
     const token = systemRandom.uuid();
     let before = await inAnySession(() => this.#state(inner));
@@ -182,7 +181,7 @@ export class CountDownLatch {
         } else if (error instanceof NodeExistsError) {
           if (lost === undefined) return true;
           return !(await this.#holds(child, token, lost, inner));
-        } else if (isLoss(error)) {
+        } else if (isConnectionOrSessionLoss(error)) {
           if (error.outcome === "unknown") lost ??= error;
           await this.#assertSameLatch(before, lost, inner);
           // No version guards the first attempt. A server has responded now, so it is known whether that attempt's session has ended.
@@ -196,28 +195,28 @@ export class CountDownLatch {
   }
 
   /** After a reset or a deletion, the lost attempt may or may not have counted. A retry could count once too often. */
-  async #assertSameLatch(before: LatchState, lost: Error | undefined, inner: Bounds): Promise<void> {
+  async #assertSameLatch(before: LatchState, lost: Error | undefined, inner: CallOptions): Promise<void> {
     const now = await inAnySession(() => this.#newestState(inner));
     if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
   }
 
   /** The latch may have been reset since the last look. If the driver has transactions, this counts only in the latch as it was. */
-  async #createAgain(child: string, token: string, { version }: LatchState, inner: Bounds): Promise<void> {
+  async #createAgain(child: string, token: string, { version }: LatchState, inner: CallOptions): Promise<void> {
     const client = this.#client;
     if (!client.capabilities.has("transactions")) await client.create(child, token, inner);
     else await client.transaction().check(this.path, version).create(child, token).commit(inner);
   }
 
-  async #newestState(inner: Bounds): Promise<LatchState> {
+  async #newestState(inner: CallOptions): Promise<LatchState> {
     await this.#client.sync(this.path, { ...inner, quorum: true });
     return await this.#state(inner);
   }
 
   /** Whether this token made the count-down. */
-  async #holds(child: string, token: string, lost: Error, inner: Bounds): Promise<boolean> {
+  async #holds(child: string, token: string, lost: Error, inner: CallOptions): Promise<boolean> {
     try {
       // A count-down that may not be read is not ours.
-      const znode = await unlessUnreadable(inAnySession(() => this.#client.get(child, inner)));
+      const znode = await catchNoAuth(inAnySession(() => this.#client.get(child, inner)));
       return znode !== "unreadable" && textIn(znode.data) === token;
     } catch (error) {
       // The latch was reset meanwhile.
@@ -225,7 +224,7 @@ export class CountDownLatch {
     }
   }
 
-  async #reset(inner: Bounds): Promise<void> {
+  async #reset(inner: CallOptions): Promise<void> {
     const client = this.#client;
     let lost: ResetAttempt | undefined;
     for (;;) {
@@ -243,24 +242,24 @@ export class CountDownLatch {
         await transaction.commit(inner);
         return;
       } catch (error) {
-        if (isLoss(error)) lost ??= error.outcome === "unknown" ? attempt : undefined;
+        if (isConnectionOrSessionLoss(error)) lost ??= error.outcome === "unknown" ? attempt : undefined;
         else if (!(error instanceof BadVersionError || error instanceof NoNodeError)) throw error;
       }
     }
   }
 
   /** Whether the attempt has had its effect: the latch was reset to this count, and no count-down from before the attempt is left. */
-  async #isResetSince({ stat, children }: ResetAttempt, now: Znode, inner: Bounds): Promise<boolean> {
+  async #isResetSince({ stat, children }: ResetAttempt, now: Znode, inner: CallOptions): Promise<boolean> {
     const isUnchanged = now.stat.czxid === stat.czxid && now.stat.version === stat.version;
     if (isUnchanged || textIn(now.data) !== String(this.#initial)) return false;
     const found = await Promise.all(
-      children.map((name) => unlessUnreadable(this.#client.exists(joinPath(this.path, name), inner))),
+      children.map((name) => catchNoAuth(this.#client.exists(joinPath(this.path, name), inner))),
     );
     return found.every((child) => child === undefined || (child !== "unreadable" && child.czxid > stat.pzxid));
   }
 
   /** @throws CountMismatchError */
-  async #state(inner: Bounds): Promise<LatchState> {
+  async #state(inner: CallOptions): Promise<LatchState> {
     const { data, stat } = await this.#read(inner);
     const text = textIn(data);
     if (text !== String(this.#initial)) {
@@ -273,7 +272,7 @@ export class CountDownLatch {
   }
 
   /** The latch's znode, made if it is missing. */
-  async #read(inner: Bounds): Promise<Znode> {
+  async #read(inner: CallOptions): Promise<Znode> {
     const client = this.#client;
     for (;;) {
       try {
@@ -285,7 +284,7 @@ export class CountDownLatch {
         const options = { ...inner, parents: "container", acl: this.#acl } as const;
         await client.create(this.path, String(this.#initial), options);
       } catch (error) {
-        if (!(error instanceof NodeExistsError || isLoss(error))) throw error;
+        if (!(error instanceof NodeExistsError || isConnectionOrSessionLoss(error))) throw error;
       }
     }
   }
@@ -301,7 +300,7 @@ async function inAnySession<T>(ask: () => Promise<T>): Promise<T> {
     try {
       return await ask();
     } catch (error) {
-      if (!isLoss(error)) throw error;
+      if (!isConnectionOrSessionLoss(error)) throw error;
     }
   }
 }

@@ -1,5 +1,5 @@
 import { type Client, ClosedError, type Session, SessionExpiredError } from "@quorate/core";
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 
 /**
  * Waits until no request of a lost session can be applied any more. Call it before you repeat a write that no version guards: the client gives a

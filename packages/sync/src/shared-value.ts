@@ -9,28 +9,30 @@ import {
 } from "@quorate/core";
 import {
   asNotApplied,
-  type Bounds,
   type BuiltInCodecName,
-  boundNames,
   type Codec,
-  callOptions,
+  callOptionNames,
   checkClient,
   checkedSchema,
   checkOptions,
   codecOf,
+  defineCallOptions,
+  defineOptions,
   Format,
-  InvalidValueError,
-  isLoss,
+  isConnectionOrSessionLoss,
   isStoredIn,
   type OptionNames,
   readBase,
-  readNewest,
-  settings,
   stoppable,
-  TypedValue,
-  unlessMissing,
   validatePath,
-  within,
+} from "@quorate/core/internal";
+import {
+  type CallOptions,
+  InvalidValueError,
+  ignoreNoNode,
+  readNewest,
+  TypedValue,
+  withDeadline,
 } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 
@@ -60,11 +62,11 @@ export class SharedValue<Value = unknown, Input = Value> {
    */
   constructor(client: Client, path: string, options: SharedValueOptions<Value, Input> = {}) {
     checkClient(client, { op: "new SharedValue", path });
-    const subject = { op: "sharedValue", path };
-    validatePath(path, subject.op);
+    const context = { op: "sharedValue", path };
+    validatePath(path, context.op);
     checkOptions(options, valueOptions, { op: "new SharedValue", path });
     const { codec = "json", schema, initial, acl } = options;
-    const format = new Format<Value>(codecOf(codec, subject), checkedSchema(schema, subject));
+    const format = new Format<Value>(codecOf(codec, context), checkedSchema(schema, context));
     this.path = path;
     this.#client = client;
     this.#typed = new TypedValue(client, path, {
@@ -82,9 +84,9 @@ export class SharedValue<Value = unknown, Input = Value> {
    * @throws SharedValueInvalidError; NoNodeError if nothing is stored and there is no `initial`; NoAuthError; ConnectionLossError, TimeoutError,
    *   AbortedError, ClosedError
    */
-  get(bounds: Bounds = {}): Promise<SharedVersion<Value>> {
-    const subject = { op: "get", path: this.path, options: boundNames, outcome: notApplied };
-    return within(bounds, subject, async (inner) =>
+  get(callOptions: CallOptions = {}): Promise<SharedVersion<Value>> {
+    const context = { op: "get", path: this.path, options: callOptionNames, outcome: notApplied };
+    return withDeadline(callOptions, context, async (inner) =>
       this.#returning(await this.#versionIn(await this.#newest(inner), "get")),
     );
   }
@@ -98,8 +100,8 @@ export class SharedValue<Value = unknown, Input = Value> {
    *   TooLargeError, NoAuthError; TimeoutError, AbortedError; ConnectionLossError, SessionExpiredError; ClosedError
    */
   async set(value: Input, options: SharedSetOptions = {}): Promise<SharedVersion<Value>> {
-    const subject = { op: "set", path: this.path };
-    checkOptions(options, setOptions, subject);
+    const context = { op: "set", path: this.path };
+    checkOptions(options, setOptions, context);
     const { version, signal, timeoutMs } = options;
     checkVersion(version, this.path);
     let known = this.#returned;
@@ -110,7 +112,7 @@ export class SharedValue<Value = unknown, Input = Value> {
       let base = overtaken === 0 ? await this.#read(inner) : await this.#newest(inner);
       // The connected server may lag behind the one that returned the version.
       if (!isMeant(base)) base = await this.#newest(inner);
-      if (!isMeant(base)) throw new BadVersionError(badVersionCode, subject);
+      if (!isMeant(base)) throw new BadVersionError(badVersionCode, context);
       known = stampOf(base);
       const isUnconditional = version === undefined;
       const stat = await write(base, data, { isIdempotent: isUnconditional, isUnconditional });
@@ -125,9 +127,9 @@ export class SharedValue<Value = unknown, Input = Value> {
    * @param seen the result of `get()`, `set()`, `update()`, `watch()` or a failed `compareAndSet()`
    * @throws as `set()`
    */
-  compareAndSet(seen: SharedStamp, next: Input, bounds: Bounds = {}): Promise<SharedSwap<Value>> {
+  compareAndSet(seen: SharedStamp, next: Input, callOptions: CallOptions = {}): Promise<SharedSwap<Value>> {
     const op = "compareAndSet";
-    return this.#typed.change<SharedSwap<Value>>(op, bounds, async (write, inner) => {
+    return this.#typed.change<SharedSwap<Value>>(op, callOptions, async (write, inner) => {
       if (typeof seen?.mzxid !== "bigint" || typeof seen.version !== "number") {
         throw new InvalidArgumentError("what was seen has no version and mzxid", { op, path: this.path });
       }
@@ -151,10 +153,10 @@ export class SharedValue<Value = unknown, Input = Value> {
    */
   update(
     change: (draft: Value) => Input | void | Promise<Input | void>,
-    bounds: Bounds = {},
+    callOptions: CallOptions = {},
   ): Promise<SharedUpdate<Value>> {
     const op = "update";
-    return this.#typed.change<SharedUpdate<Value>>(op, bounds, async (write, inner) => {
+    return this.#typed.change<SharedUpdate<Value>>(op, callOptions, async (write, inner) => {
       const base = await this.#newest(inner);
       const before = await this.#versionIn(base, op);
       const { value: draft } = await this.#versionIn(base, op);
@@ -176,17 +178,17 @@ export class SharedValue<Value = unknown, Input = Value> {
    * @throws TimeoutError if there is no first state in time; SharedValueInvalidError if `initial` does not fit; a refusal such as NoAuthError
    */
   watch(options: SharedWatchOptions = {}): AsyncIterableIterator<SharedState<Value>, void, undefined> {
-    checkOptions(options, boundNames, { op: "watch", path: this.path });
+    checkOptions(options, callOptionNames, { op: "watch", path: this.path });
     return stoppable(options.signal, (signal) => this.#watch({ signal, timeoutMs: options.timeoutMs }));
   }
 
   async *#watch(
-    bounds: Bounds & { readonly signal: AbortSignal },
+    callOptions: CallOptions & { readonly signal: AbortSignal },
   ): AsyncGenerator<SharedState<Value>, void, undefined> {
-    const subject = { op: "watch", path: this.path, outcome: notApplied };
-    const nodes = newerNodes(this.#client, this.path, bounds.signal);
+    const context = { op: "watch", path: this.path, outcome: notApplied };
+    const nodes = newerNodes(this.#client, this.path, callOptions.signal);
     // The signal ends `nodes` by itself.
-    const first = await within({ timeoutMs: bounds.timeoutMs }, subject, () => nodes.next());
+    const first = await withDeadline({ timeoutMs: callOptions.timeoutMs }, context, () => nodes.next());
     if (first.done === true) return;
     yield await this.#stateOf(first.value, "watch");
     for await (const node of nodes) yield await this.#stateOf(node, "watch");
@@ -209,12 +211,12 @@ export class SharedValue<Value = unknown, Input = Value> {
     return state;
   }
 
-  #newest(bounds: Bounds): Promise<Znode | undefined> {
-    return asRead(readNewest(this.#client, this.path, bounds));
+  #newest(callOptions: CallOptions): Promise<Znode | undefined> {
+    return asRead(readNewest(this.#client, this.path, callOptions));
   }
 
-  #read(bounds: Bounds): Promise<Znode | undefined> {
-    return asRead(readBase(this.#client, this.path, bounds));
+  #read(callOptions: CallOptions): Promise<Znode | undefined> {
+    return asRead(readBase(this.#client, this.path, callOptions));
   }
 }
 
@@ -253,14 +255,14 @@ export interface SharedValueOptions<Value = unknown, Input = Value> {
   readonly acl?: readonly Acl[] | undefined;
 }
 
-const valueOptions: OptionNames<SharedValueOptions> = settings({
+const valueOptions: OptionNames<SharedValueOptions> = defineOptions({
   codec: true,
   schema: true,
   initial: true,
   acl: true,
 });
 
-export interface SharedSetOptions extends Bounds {
+export interface SharedSetOptions extends CallOptions {
   /**
    * Writes only over this version; -1: only if there is no znode. Default: writes over any state. A recreated znode uses the same numbers again: the
    * call rejects a number that may refer to the old znode until this object has returned a state of the new one. `compareAndSet()` is exact.
@@ -268,9 +270,9 @@ export interface SharedSetOptions extends Bounds {
   readonly version?: number | undefined;
 }
 
-const setOptions: OptionNames<SharedSetOptions> = callOptions({ version: true, signal: true, timeoutMs: true });
+const setOptions: OptionNames<SharedSetOptions> = defineCallOptions({ version: true, signal: true, timeoutMs: true });
 
-export interface SharedWatchOptions extends Bounds {
+export interface SharedWatchOptions extends CallOptions {
   /** Finishes the iteration. */
   readonly signal?: AbortSignal | undefined;
   /** The longest wait for the first state, milliseconds. Default: none. */
@@ -362,12 +364,12 @@ async function look(
   path: string,
   { newest = -1n, signal }: { readonly newest: bigint | undefined; readonly signal: AbortSignal },
 ): Promise<{ readonly node: Znode | undefined } | undefined> {
-  const bounds = { signal, timeoutMs: Number.POSITIVE_INFINITY };
+  const callOptions = { signal, timeoutMs: Number.POSITIVE_INFINITY };
   try {
-    const node = await unlessMissing(client.get(path, bounds));
+    const node = await ignoreNoNode(client.get(path, callOptions));
     if (node !== undefined && node.stat.mzxid >= newest) return { node };
     // A server that lags may not have the znode yet. After a sync it shows the newest state, but only in the session that synchronised it.
-    return { node: await readNewest(client.session, path, bounds) };
+    return { node: await readNewest(client.session, path, callOptions) };
   } catch (error) {
     if (isPassing(error)) return undefined;
     throw error;
@@ -381,7 +383,7 @@ function isSame(one: Znode | undefined, other: Znode | undefined): boolean {
 
 /** Whether the error may pass. A server without a quorum only serves reads, and does not know the newest state. */
 function isPassing(error: unknown): boolean {
-  return isLoss(error) || error instanceof NotReadOnlyError;
+  return isConnectionOrSessionLoss(error) || error instanceof NotReadOnlyError;
 }
 
 /** A value does not fit: either the znode's data, or a new value that was refused before anything was sent. */

@@ -1,4 +1,5 @@
-import { type Bounds, onAbort } from "@quorate/core/recipe";
+import { onAbort } from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
 
 interface Caller {
   readonly resolve: () => void;
@@ -17,12 +18,12 @@ interface Group {
  * have read a state from before that call.
  */
 export class SharedWait {
-  readonly #wait: (bounds: Bounds) => Promise<unknown>;
+  readonly #wait: (callOptions: CallOptions) => Promise<unknown>;
   /** The group whose wait has not started yet. */
   #next: Group | undefined;
 
   /** @param wait its signal aborts when all of its callers have given up */
-  constructor(wait: (bounds: Bounds) => Promise<unknown>) {
+  constructor(wait: (callOptions: CallOptions) => Promise<unknown>) {
     this.#wait = wait;
   }
 

@@ -393,8 +393,8 @@ describe("bounds", () => {
   test("aborted before it was sent: not applied", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue<number>(client, path);
-    const bounds = { signal: AbortSignal.abort() };
-    for (const refused of [value.get(bounds), value.set(1, bounds), value.update(() => 1, bounds)]) {
+    const callOptions = { signal: AbortSignal.abort() };
+    for (const refused of [value.get(callOptions), value.set(1, callOptions), value.update(() => 1, callOptions)]) {
       expect(await failureOf(refused)).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
     }
     expect(await client.exists(path)).toBeUndefined();

@@ -1,5 +1,5 @@
 import { connect } from "@quorate/core";
-import { watchOnce } from "@quorate/core/recipe";
+import { watchOnce } from "@quorate/core/internal";
 import type { Peer } from "./peer.ts";
 
 export async function openPeer(servers: string): Promise<Peer> {

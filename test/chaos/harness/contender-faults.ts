@@ -1,5 +1,5 @@
 import { type Client, QuorateError } from "@quorate/core";
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 import type { ReplyMatch } from "@quorate/testing";
 import { isLive } from "../../faults/support/server-view.ts";
 import { eventually } from "../../support/eventually.ts";

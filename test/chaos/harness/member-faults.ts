@@ -1,4 +1,4 @@
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import type { MemberFault, MemberStep } from "../schedule/faults.ts";
 

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { onAbort, pause } from "@quorate/core/recipe";
+import { onAbort, pause } from "@quorate/core/internal";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { contenderFrom } from "../history/from-log.ts";
 import type { Eviction, History, Register } from "../history/history.ts";

@@ -1,5 +1,5 @@
 import { AbortedError, type Client, LeaseLostError, QuorateError } from "@quorate/core";
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 import { Seeded } from "../../faults/support/seeded.ts";
 import type { Asked, RecipeName } from "../history/records.ts";
 import { brokenOne } from "./broken/broken-one.ts";

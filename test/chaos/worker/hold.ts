@@ -1,5 +1,5 @@
 import { type Client, type Lease, LeaseLostError, QuorateError } from "@quorate/core";
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 import type { Seeded } from "../../faults/support/seeded.ts";
 import { type Log, now } from "./log.ts";
 import type { pathsOf } from "./paths.ts";

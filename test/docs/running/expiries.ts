@@ -165,33 +165,33 @@ function wholeService(): Expiry {
 
 /** By the block's name. */
 export const expiries: Readonly<Record<string, Expiry>> = {
-  "docs/client.md#following-changes": reports(joins("/orders/2"), "created /orders/2"),
-  "docs/client.md#a-copy-in-memory": {
+  "docs/concepts/client.md#following-changes": reports(joins("/orders/2"), "created /orders/2"),
+  "docs/concepts/client.md#a-copy-in-memory": {
     ...reports(joins("/orders/2"), "added /orders/2"),
     ready: (_, running) => running.says("false"),
   },
-  "docs/config.md#one-znode": reports(sets("/config/orders", '{"poolSize":9}'), "poolSize: 9"),
-  "docs/config.md#a-subtree": {
+  "docs/recipes/config.md#one-znode": reports(sets("/config/orders", '{"poolSize":9}'), "poolSize: 9"),
+  "docs/recipes/config.md#a-subtree": {
     ...reports(sets("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}'), "changed db.host"),
     ready: (_, running) => running.says("db.eu-1"),
   },
-  "docs/frameworks.md#nestjs": serves("orders"),
-  "docs/frameworks.md#fastify": serves("orders"),
+  "docs/operating/frameworks.md#nestjs": serves("orders"),
+  "docs/operating/frameworks.md#fastify": serves("orders"),
   "docs/getting-started.md#when-the-connection-breaks": {
     ready: (_, running) => running.says("connected"),
     continues: (_, running) => running.says(/^connected\n[^]*^connected\n/m),
   },
-  "docs/inspector.md#behind-your-own-login": inspects(printedPort),
-  "docs/leader.md#run-something-as-leader": keeps("/leaders/scheduler/", requests()),
-  "docs/leader.md#run-something-as-leader 2": keeps("/leaders/scheduler/", {
+  "docs/operating/inspector.md#behind-your-own-login": inspects(printedPort),
+  "docs/recipes/leader.md#run-something-as-leader": keeps("/leaders/scheduler/", requests()),
+  "docs/recipes/leader.md#run-something-as-leader 2": keeps("/leaders/scheduler/", {
     ready: (_, running) => running.says("leading"),
     continues: (_, running) => running.says(/not any more[^]*leading, token/),
   }),
-  "docs/leader.md#finding-the-leader": reports(leads("/leaders/scheduler"), "newcomer"),
-  "docs/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
-  "docs/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
-  "docs/locks.md#options-of-a-mutex": keeps("/locks/invoices/", requests()),
-  "docs/queues.md#put-and-consume": {
+  "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/scheduler"), "newcomer"),
+  "docs/recipes/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
+  "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
+  "docs/recipes/locks.md#options-of-a-mutex": keeps("/locks/invoices/", requests()),
+  "docs/recipes/queues.md#put-and-consume": {
     ...requests(),
     continues: async (stage, running) => {
       await isDrained("/queues/migrations")(stage, running);
@@ -199,11 +199,11 @@ export const expiries: Readonly<Record<string, Expiry>> = {
       expect(stage.requests).toBe(4);
     },
   },
-  "docs/registry.md#discovering": {
+  "docs/recipes/registry.md#discovering": {
     ...reports(registers, "added newcomer"),
     ready: (_, running) => running.says(/stand-in' \}\n\[/),
   },
-  "docs/schedule.md#run-a-job": {
+  "docs/recipes/schedule.md#run-a-job": {
     ...requests(),
     replace: ['"0 3 * * *"', '"* * * * * *"'],
     before: async (stage) => {
@@ -212,7 +212,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     },
     continues: ({ client }) => eventually(async () => (await client.children("/reports")).length > 0),
   },
-  "docs/schedule.md#with-node-cron": {
+  "docs/recipes/schedule.md#with-node-cron": {
     ready: (_, running) => running.says("sends mail"),
     continues: async ({ client }) => {
       const expiredAt = new Date();
@@ -223,18 +223,18 @@ export const expiries: Readonly<Record<string, Expiry>> = {
       );
     },
   },
-  "docs/service.md#a-whole-service": wholeService(),
-  "docs/shards.md#run-your-shards": {
+  "docs/operating/service.md#a-whole-service": wholeService(),
+  "docs/recipes/shards.md#run-your-shards": {
     ...requests(64),
     continues: (stage, running) => Promise.all([ownsAllShards(stage, running), requests(64).continues(stage, running)]),
   },
-  "docs/shards.md#who-has-what": reports(runsShards, "64 of 64"),
-  "docs/sync-values.md#shared-values": {
+  "docs/recipes/shards.md#who-has-what": reports(runsShards, "64 of 64"),
+  "docs/recipes/counters-and-values.md#shared-values": {
     ...reports(sets("/shared/routing", '{"zone":"c","weight":1}'), "zone: 'c'"),
     ready: (_, running) => running.says("} 1\n"),
   },
   // It only keeps a client open.
-  "docs/testing.md#hot-reload": { ready: isConnected, continues: isConnected },
+  "docs/testing/test-kit.md#hot-reload": { ready: isConnected, continues: isConnected },
   "packages/config/README.md#quorateconfig": {
     ...reports(sets("/config/orders", '{"poolSize":9,"endpoints":["newcomer"]}'), "newcomer"),
     ready: (_, running) => running.says("[ 'a' ]"),

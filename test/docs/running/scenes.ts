@@ -77,8 +77,8 @@ const vitest = [
 /** By the block's name. */
 export const scenes: Readonly<Record<string, Scene>> = {
   "README.md#a-lock": { shows: /^holding the lock, fencing token \d+\n\[ 'report-0000000000' \]\n$/ },
-  "docs/client.md#servers-that-join-and-leave": { shows: /^\[ '[\w.:]+'/ },
-  "docs/client.md#following-changes": {
+  "docs/concepts/client.md#servers-that-join-and-leave": { shows: /^\[ '[\w.:]+'/ },
+  "docs/concepts/client.md#following-changes": {
     meanwhile: async ({ client }, running) => {
       // It says nothing until there is something to tell: the first of these may come before it watches.
       await client.create("/orders");
@@ -90,7 +90,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /dataChanged \/orders\n/,
     isEndless: true,
   },
-  "docs/client.md#a-copy-in-memory": {
+  "docs/concepts/client.md#a-copy-in-memory": {
     before: znodes("/orders/1"),
     meanwhile: async ({ client }, running) => {
       await running.says("false");
@@ -99,14 +99,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^\[ '1' \] 0 false\nremoved \/orders\/1\n/,
     isEndless: true,
   },
-  "docs/config.md#one-znode": {
+  "docs/recipes/config.md#one-znode": {
     before: poolSize,
     shows: /^4\n\d+n? \{ poolSize: 4, features: \{\} \}\n/,
     isEndless: true,
   },
-  "docs/config.md#when-zookeeper-is-away": { before: poolSize, shows: /^$/ },
-  "docs/config.md#history": { before: poolSize, shows: /^1 \S+ deploy-bot\n/ },
-  "docs/config.md#a-subtree": {
+  "docs/recipes/config.md#when-zookeeper-is-away": { before: poolSize, shows: /^$/ },
+  "docs/recipes/config.md#history": { before: poolSize, shows: /^1 \S+ deploy-bot\n/ },
+  "docs/recipes/config.md#a-subtree": {
     before: async ({ client }) => {
       await client.create("/config/global/db", '{"host":"db.internal","port":5432}', { parents: true });
       await client.create("/config/orders");
@@ -119,14 +119,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     isEndless: true,
   },
-  "docs/drivers.md#drivers": { shows: /^false\n$/ },
-  "docs/errors.md#troubleshooting-by-error-code": { before: znodes("/orders") },
+  "docs/reference/drivers.md#drivers": { shows: /^false\n$/ },
+  "docs/reference/errors.md#troubleshooting-by-error-code": { before: znodes("/orders") },
   // Nest's logger prints the registry's warning about the stage's loopback address.
-  "docs/frameworks.md#nestjs": {
+  "docs/operating/frameworks.md#nestjs": {
     shows: /^(.*registers 127\.0\.0\.1.*\n)?serving at port \d+\n$/,
     meanwhile: leaveUnderLoad,
   },
-  "docs/frameworks.md#fastify": { shows: /^serving at \S+\n$/, meanwhile: leaveUnderLoad },
+  "docs/operating/frameworks.md#fastify": { shows: /^serving at \S+\n$/, meanwhile: leaveUnderLoad },
   "docs/getting-started.md#connect": { shows: /^connected \d+n\n$/ },
   "docs/getting-started.md#when-the-connection-breaks": {
     shows: /^connected\nsuspended\n(connecting\n)?connected\n/,
@@ -136,49 +136,49 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     isEndless: true,
   },
-  "docs/leader.md#run-something-as-leader": {
+  "docs/recipes/leader.md#run-something-as-leader": {
     meanwhile: async (stage, running) => {
       await eventually(() => stage.requests > 2);
       running.kill("SIGTERM");
     },
   },
-  "docs/leader.md#run-something-as-leader 2": { shows: /^leading, token \d+\n/, isEndless: true },
-  "docs/leader.md#finding-the-leader": { shows: /^undefined\n\[\]\nundefined undefined\n/, isEndless: true },
-  "docs/liveness.md#a-node-that-is-kept": { shows: /^true\n$/ },
-  "docs/liveness.md#present-only-while-healthy": { shows: /kind: 'present'/ },
-  "docs/liveness.md#groups": { shows: /^true \[[^]*worker-1[^]*\[ 'worker-1' \]\n/, isEndless: true },
-  "docs/liveness.md#alive-suspected-dead": {
+  "docs/recipes/leader.md#run-something-as-leader 2": { shows: /^leading, token \d+\n/, isEndless: true },
+  "docs/recipes/leader.md#finding-the-leader": { shows: /^undefined\n\[\]\nundefined undefined\n/, isEndless: true },
+  "docs/recipes/liveness.md#a-node-that-is-kept": { shows: /^true\n$/ },
+  "docs/recipes/liveness.md#present-only-while-healthy": { shows: /kind: 'present'/ },
+  "docs/recipes/liveness.md#groups": { shows: /^true \[[^]*worker-1[^]*\[ 'worker-1' \]\n/, isEndless: true },
+  "docs/recipes/liveness.md#alive-suspected-dead": {
     before: ({ client }) => client.create("/alive/worker-1", null, { mode: "ephemeral", parents: true }),
     shows: /^\/alive\/worker-1 alive [\d.]+\n/,
     isEndless: true,
   },
-  "docs/locks.md#mutex": { shows: /^\d+n\n$/ },
-  "docs/locks.md#fencing": { before: znodes("/invoices/last") },
-  "docs/locks.md#options-of-a-mutex": {
+  "docs/recipes/locks.md#mutex": { shows: /^\d+n\n$/ },
+  "docs/recipes/locks.md#fencing": { before: znodes("/invoices/last") },
+  "docs/recipes/locks.md#options-of-a-mutex": {
     meanwhile: async (stage) => {
       await eventually(() => stage.requests > 2);
       await new Mutex(stage.client, "/locks/invoices").revoke();
     },
   },
-  "docs/locks.md#read-write-lock": { before: znodes("/catalogue"), shows: /\ntrue\n$/ },
-  "docs/locks.md#semaphore": { shows: /^at most five at a time\n$/ },
-  "docs/locks.md#several-locks-at-once": { before: znodes("/accounts/3", "/accounts/7") },
-  "docs/otel.md#set-up": {
+  "docs/recipes/locks.md#read-write-lock": { before: znodes("/catalogue"), shows: /\ntrue\n$/ },
+  "docs/recipes/locks.md#semaphore": { shows: /^at most five at a time\n$/ },
+  "docs/recipes/locks.md#several-locks-at-once": { before: znodes("/accounts/3", "/accounts/7") },
+  "docs/operating/metrics.md#set-up": {
     // If another process has the port there, the exporter does without.
     env: () => ({ OTEL_EXPORTER_PROMETHEUS_HOST: "127.0.0.1" }),
     shows: /^counted and timed\n$/,
   },
-  "docs/production.md#tls": { tls: true },
-  "docs/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
-  "docs/queues.md#put-and-consume": { shows: /^migrating 18\nmigrating 19\nmigrating 17\n/, isEndless: true },
-  "docs/queues.md#an-item-in-hand": {
+  "docs/operating/production.md#tls": { tls: true },
+  "docs/operating/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
+  "docs/recipes/queues.md#put-and-consume": { shows: /^migrating 18\nmigrating 19\nmigrating 17\n/, isEndless: true },
+  "docs/recipes/queues.md#an-item-in-hand": {
     before: async ({ client }) => {
       await client.create("/invoices");
       await new Queue(client, "/queues/invoices").put({ id: "2026-1" });
     },
     shows: /^$/,
   },
-  "docs/queues.md#failed-items": {
+  "docs/recipes/queues.md#failed-items": {
     before: async ({ client }) => {
       const queue = new Queue(client, "/queues/invoices");
       await queue.put({ id: "2026-1" });
@@ -186,26 +186,26 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^q0-a1-g\w+-\w+-0000000000 1 \{ id: '2026-1' \}\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
   },
-  "docs/registry.md#registering": { shows: /kind: 'present'/ },
-  "docs/registry.md#discovering": {
+  "docs/recipes/registry.md#registering": { shows: /kind: 'present'/ },
+  "docs/recipes/registry.md#discovering": {
     before: ordersServices(2),
     shows: /^2 false\n\{ from: 'the stand-in' \}\n\[\s+'[\w-]+',\s+'[\w-]+'\s+\]\n/,
     isEndless: true,
   },
-  "docs/registry.md#typed-payloads": { before: ordersServices(1), shows: /^eu-1\n$/ },
-  "docs/registry.md#requests-to-services-by-name": {
+  "docs/recipes/registry.md#typed-payloads": { before: ordersServices(1), shows: /^eu-1\n$/ },
+  "docs/recipes/registry.md#requests-to-services-by-name": {
     before: ordersServices(2),
     shows: /^\{ from: 'the stand-in' \}\n200\n$/,
   },
-  "docs/schedule.md#run-a-job": {
+  "docs/recipes/schedule.md#run-a-job": {
     shows: /^the next report is due at \d{4}-\d\d-\d\dT0[12]:00:00\.000Z\n$/,
     meanwhile: async (_, running) => {
       await running.says("is due at");
       running.kill("SIGTERM");
     },
   },
-  "docs/schedule.md#with-node-cron": { shows: /^sends mail\n/, isEndless: true },
-  "docs/inspector.md#behind-your-own-login": {
+  "docs/recipes/schedule.md#with-node-cron": { shows: /^sends mail\n/, isEndless: true },
+  "docs/operating/inspector.md#behind-your-own-login": {
     meanwhile: async (_, running) => {
       await running.says(/port: \d+/);
       const address = `http://127.0.0.1:${/port: (\d+)/.exec(running.stdout)?.[1]}/zk/`;
@@ -217,7 +217,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^serving /,
   },
   "packages/inspector/README.md#quorateinspector": { shows: /^serving /, isEndless: true },
-  "docs/service.md#a-whole-service": {
+  "docs/operating/service.md#a-whole-service": {
     before: async ({ client }) => {
       await client.create("/config/orders", '{"drainMs":3000}', { parents: true });
     },
@@ -235,16 +235,16 @@ export const scenes: Readonly<Record<string, Scene>> = {
       await leaveUnderLoad(stage, running);
     },
   },
-  "docs/shards.md#run-your-shards": {
+  "docs/recipes/shards.md#run-your-shards": {
     shows: /^(shard \d+, token \d+\n){64}$/,
     meanwhile: async (_, running) => {
       await running.says(/(shard \d+, token \d+\n){64}/);
       running.kill("SIGTERM");
     },
   },
-  "docs/shards.md#who-has-what": { shows: /^\[\]\n0 of 64 shards are run\n/, isEndless: true },
-  "docs/sync-barriers.md#double-barrier": { meanwhile: fourMembers(10), shows: /^$/ },
-  "docs/sync-barriers.md#countdown-latch": {
+  "docs/recipes/shards.md#who-has-what": { shows: /^\[\]\n0 of 64 shards are run\n/, isEndless: true },
+  "docs/recipes/barriers.md#double-barrier": { meanwhile: fourMembers(10), shows: /^$/ },
+  "docs/recipes/barriers.md#countdown-latch": {
     before: ({ client }) => {
       const latch = new CountDownLatch(client, "/latches/shards", { count: 12 });
       const others = Array.from({ length: 11 }, (_, shard) => `shard-${shard > 6 ? shard + 1 : shard}`);
@@ -252,7 +252,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^0 shards to go\n$/,
   },
-  "docs/sync-values.md#shared-values": {
+  "docs/recipes/counters-and-values.md#shared-values": {
     shows: /^true \{ zone: 'b', weight: 1 \}\n\{ zone: 'b', weight: 1 \} 1\n\{ zone: 'c', weight: 1 \} 2\n/,
     meanwhile: async ({ client }, running) => {
       await running.says("} 1\n");
@@ -260,11 +260,11 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     isEndless: true,
   },
-  "docs/testing.md#hot-reload": {
+  "docs/testing/test-kit.md#hot-reload": {
     meanwhile: ({ server }) => eventually(() => server.stats.sessions === 2),
     isEndless: true,
   },
-  "docs/testing.md#network-faults": { shows: /ConnectionLossError/ },
+  "docs/testing/test-kit.md#network-faults": { shows: /ConnectionLossError/ },
   "packages/config/README.md#quorateconfig": { before: poolSize, shows: /^4\n1 \[ 'a' \]\n/, isEndless: true },
   "packages/core/README.md#quoratecore": { before: znodes("/app"), shows: /^hello \d+n\n$/ },
   "packages/leader/README.md#quorateleader": { shows: /^\d+n\n$/ },
@@ -274,7 +274,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "packages/schedule/README.md#quorateschedule": { shows: /^\d+n\n\[ 'done' \]\n$/ },
   "packages/shards/README.md#quorateshards": { shows: /^0 \d+n\n/, isEndless: true },
   "packages/sync/README.md#quoratesync": { meanwhile: fourMembers(1), shows: /^\[\]\n$/ },
-  "docs/simulation.md#in-a-test-runner": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
-  "docs/testing.md#in-vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
-  "docs/testing.md#in-any-other-runner": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
+  "docs/testing/simulation.md#in-a-test-runner": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
+  "docs/testing/test-kit.md#in-vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
+  "docs/testing/test-kit.md#in-any-other-runner": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
 };

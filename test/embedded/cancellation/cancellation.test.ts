@@ -9,7 +9,7 @@ const triggers = ["abort", "close", "close without a server"] as const;
 type Trigger = (typeof triggers)[number];
 
 /** The rows of the manual's table, one for each call that a row names. */
-const documented = readFileSync("docs/cancellation.md", "utf8")
+const documented = readFileSync("docs/concepts/cancellation.md", "utf8")
   .split("\n")
   .filter((line) => line.startsWith("| `"))
   .flatMap((line) => {
@@ -29,7 +29,7 @@ test("connect() rejects with CONNECT when its signal aborts", async () => {
   await expect(connecting).rejects.toMatchObject({ code: "CONNECT" });
 });
 
-test("the table in docs/cancellation.md names exactly the calls that are tested", () => {
+test("the table in docs/concepts/cancellation.md names exactly the calls that are tested", () => {
   expect(documented.map(({ name }) => name).sort()).toEqual(Object.keys(calls).sort());
 });
 

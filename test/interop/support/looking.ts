@@ -1,5 +1,5 @@
 import type { Client, Stat } from "@quorate/core";
-import { unlessMissing } from "@quorate/core/recipe";
+import { ignoreNoNode } from "@quorate/core/recipe";
 
 /** Sees what a server holds: everything written through any member before, which a plain read may miss. */
 export class Looking {
@@ -12,7 +12,7 @@ export class Looking {
   /** None where the path is gone, as a container is some time after its last child. */
   async children(path: string): Promise<string[]> {
     await this.#client.sync(path, { quorum: true });
-    return ((await unlessMissing(this.#client.children(path))) ?? []).sort();
+    return ((await ignoreNoNode(this.#client.children(path))) ?? []).sort();
   }
 
   async stat(path: string): Promise<Stat | undefined> {

@@ -2,7 +2,7 @@ import { type Client, type ConnectOptions, connect, creatorAcl } from "@quorate/
 import { afterEach, beforeEach, inject, vi } from "vitest";
 import { ownPath } from "../../support/own-path.ts";
 
-/** Two services that may not read each other's znodes, as docs/production.md advises, and a directory open to both. */
+/** Two services that may not read each other's znodes, as docs/operating/production.md advises, and a directory open to both. */
 export interface Identities {
   readonly alice: Client;
   readonly bob: Client;

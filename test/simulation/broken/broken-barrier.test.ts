@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Client } from "@quorate/core";
-import { deletionOf, overLoss, throughSessions } from "@quorate/core/recipe";
+import { waitForDeletion } from "@quorate/core/internal";
+import { retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { Barrier } from "@quorate/sync";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
@@ -43,9 +44,9 @@ function behindFrozenLeader(wait: (client: Client) => Promise<unknown>) {
 }
 
 const behindPlainSync = (client: Client): Promise<unknown> =>
-  throughSessions(client, undefined, async (session) => {
-    await overLoss(() => session.sync(path));
-    await deletionOf(session, path, undefined).done;
+  retryAcrossSessions(client, undefined, async (session) => {
+    await retryOnConnectionLoss(() => session.sync(path));
+    await waitForDeletion(session, path, undefined).done;
     return true;
   });
 

@@ -93,7 +93,7 @@ class Additions {
       const wasUndone = losses.restores.some(
         ({ at, restoredTo = 0 }) => restoredTo < (appliedAt ?? 0) && at >= (appliedAt ?? 0),
       );
-      // After a lost response, a znode that was created and deleted looks like one that never existed (docs/sync-values.md).
+      // After a lost response, a znode that was created and deleted looks like one that never existed (docs/recipes/counters-and-values.md).
       const wasErased = addition.hasCreated === true && this.stored === 0;
       assert.ok(appliedAt === undefined || wasUndone || wasErased, "one call was applied twice");
       addition.appliedAt = world.now;

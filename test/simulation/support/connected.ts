@@ -6,7 +6,7 @@ export const quick = { tickTimeMs: 250 } as const;
 
 /**
  * For leases that never overlap: the margin is a quarter of the timeout, and the time for which a member answers its clients that has lost the
- * leader, five ticks (docs/production.md).
+ * leader, five ticks (docs/operating/production.md).
  */
 export const exclusive: ConnectOptions = { sessionTimeoutMs: 3_000, sessionMarginMs: 2_000 };
 

@@ -1,6 +1,6 @@
 import type { World } from "@quorate/testing/simulation";
 
-/** When all faults are over, milliseconds of the world. docs/simulation.md tells how often shorter runs find planted faults. */
+/** When all faults are over, milliseconds of the world. docs/testing/simulation.md tells how often shorter runs find planted faults. */
 export const calmMs: number = Number(process.env["SIMULATION_STORM_MS"] ?? 12_000);
 
 /** Some six faults, each of which may outlast a session. */

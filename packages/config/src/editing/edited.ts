@@ -1,5 +1,5 @@
 import { getHeapStatistics } from "node:v8";
-import { DecodedSize, type Format, type Invalid, unzipped, utf8 } from "@quorate/core/recipe";
+import { DecodedSize, decompress, type Format, type Invalid, utf8 } from "@quorate/core/internal";
 import { edit, type Path } from "./editor.ts";
 import { EditRefusal, inexactNumbers } from "./exact-numbers.ts";
 import { differenceOf, isMap, isSame, type Members, member, partnersOf } from "./same.ts";
@@ -35,7 +35,7 @@ export async function edited<Value>(
     if (isSame(before.value, after.value)) return { kind: "same" };
     let difference: Path = [];
     for (const isInheriting of [true, false]) {
-      const result = rewritten(syntax, unzipped(data), before.value, after.value, isInheriting);
+      const result = rewritten(syntax, decompress(data), before.value, after.value, isInheriting);
       const reading = await format.decode(result);
       if (reading.kind === "missing") throw new EditRefusal("would leave nothing, which reads as no value");
       const found = reading.kind === "value" ? differenceOf(reading.value, after.value) : [];

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { isPlainObject } from "@quorate/core/recipe";
+import { isPlainObject } from "@quorate/core/internal";
 
 export type Members = Readonly<Record<string, unknown>>;
 

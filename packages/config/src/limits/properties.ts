@@ -1,4 +1,4 @@
-import { DecodedSize, sizes } from "@quorate/core/recipe";
+import { DecodedSize, sizes } from "@quorate/core/internal";
 
 /** The library makes an object for each line and each escape. @throws LimitError */
 export function assertPropertiesWithinLimits(text: string): void {

@@ -1,4 +1,4 @@
-import { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "@quorate/core/recipe";
+import { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "@quorate/core/internal";
 
 const bareKey = /[\w-]+/y;
 const bareValue = /[\w.:+-]+/y;

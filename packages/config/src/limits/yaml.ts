@@ -1,4 +1,4 @@
-import { assertDepth, DecodedSize, LimitError, sizes, slotBytes } from "@quorate/core/recipe";
+import { assertDepth, DecodedSize, LimitError, sizes, slotBytes } from "@quorate/core/internal";
 import type { CST, Document, LineCounter } from "yaml";
 
 type Yaml = typeof import("yaml");

@@ -1,13 +1,14 @@
-import { Format, TypedValue } from "@quorate/core/recipe";
+import { Format } from "@quorate/core/internal";
+import { TypedValue } from "@quorate/core/recipe";
 import { describe, expect, test, vi } from "vitest";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { ConfigInvalidError, MissingPackageError } from "../../src/errors.ts";
 
-const subject = { op: "open", path: "/a" };
+const context = { op: "open", path: "/a" };
 
 async function format(codec: CodecName): Promise<Format<unknown>> {
-  return new Format(await loadCodec(codec, subject));
+  return new Format(await loadCodec(codec, context));
 }
 
 async function written(codec: CodecName, value: unknown): Promise<Uint8Array> {
@@ -135,10 +136,10 @@ describe("a package that cannot be loaded", () => {
 });
 
 test.each([["xml"], [{}], [null], [{ decode: () => 1 }]])("refuses codec %o", async (codec) => {
-  await expect(loadCodec(codec as never, subject)).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path: "/a" });
+  await expect(loadCodec(codec as never, context)).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path: "/a" });
 });
 
 test("a codec that is unknown is told of beside all that are known", async () => {
-  const { message } = (await loadCodec("xml" as never, subject).catch((error: unknown) => error as Error)) as Error;
+  const { message } = (await loadCodec("xml" as never, context).catch((error: unknown) => error as Error)) as Error;
   for (const name of ["json", "text", "bytes", "yaml", "toml", "properties"]) expect(message).toContain(name);
 });

@@ -1,4 +1,4 @@
-import { Format } from "@quorate/core/recipe";
+import { Format } from "@quorate/core/internal";
 import { expect, test } from "vitest";
 import { loadCodec } from "../../src/codecs.ts";
 import { edited } from "../../src/editing/edited.ts";

@@ -121,8 +121,8 @@ test("a znode deleted right after its first write is not written again", async (
   await using config = await ConfigWatcher.open(client, path, { schema, default: { n: 0 }, history: 3 });
   const transaction = client.transaction();
   const commit = transaction.commit.bind(transaction);
-  vi.spyOn(transaction, "commit").mockImplementation(async (bounds) => {
-    const results = await commit(bounds);
+  vi.spyOn(transaction, "commit").mockImplementation(async (callOptions) => {
+    const results = await commit(callOptions);
     await other.delete(path);
     return results;
   });

@@ -1,4 +1,5 @@
-import { Format, type Schema, TypedValue } from "@quorate/core/recipe";
+import { Format, type Schema } from "@quorate/core/internal";
+import { TypedValue } from "@quorate/core/recipe";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
 import { planUpdate } from "../../src/config-watcher.ts";

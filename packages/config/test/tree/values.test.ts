@@ -1,11 +1,11 @@
-import type { Reading, ValueIssue } from "@quorate/core/recipe";
+import type { DecodeResult, ValueIssue } from "@quorate/core/internal";
 import { expect, test } from "vitest";
 import { changesBetween, isConfig, layerValue, merged } from "../../src/config-tree.ts";
 
 function layer(root: string, data: Record<string, string | null>): { value: unknown; issues: ValueIssue[] } {
   const issues: ValueIssue[] = [];
   const stat = { czxid: 1n, mzxid: 1n, version: 0, mtime: 0n };
-  const read = (text: string | null): Reading<unknown> => {
+  const read = (text: string | null): DecodeResult<unknown> => {
     if (text === null || text === "") return { kind: "missing" };
     if (text === "!") return { kind: "invalid", reason: "undecodable", issues: [{ message: "is bad", path: [] }] };
     return { kind: "value", value: JSON.parse(text) as unknown };

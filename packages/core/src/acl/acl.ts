@@ -1,5 +1,5 @@
 import { type Acl, Permission } from "@quorate/protocol";
-import { checkOptions, type OptionNames, settings } from "../arguments.ts";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { credentialDigest } from "./digest.ts";
 
@@ -22,7 +22,7 @@ export interface DigestAclOptions {
   readonly algorithm?: string | undefined;
 }
 
-const digestAclNames: OptionNames<DigestAclOptions> = settings({ algorithm: true });
+const digestAclNames: OptionNames<DigestAclOptions> = defineOptions({ algorithm: true });
 
 /**
  * An entry for a user of the `digest` scheme, which holds a hash of the password.
@@ -42,15 +42,15 @@ export function digestAcl(
 /**
  * @throws InvalidArgumentError on an ACL that no server accepts
  */
-export function checkAcl(acl: readonly Acl[], subject: { readonly op: string; readonly path?: string }): void {
-  if (!Array.isArray(acl) || acl.length === 0) throw new InvalidArgumentError("acl has no entries", subject);
+export function checkAcl(acl: readonly Acl[], context: { readonly op: string; readonly path?: string }): void {
+  if (!Array.isArray(acl) || acl.length === 0) throw new InvalidArgumentError("acl has no entries", context);
   for (const [index, entry] of acl.entries()) {
     const { perms, id }: Partial<Acl> = entry ?? {};
     if (perms === undefined || !Number.isInteger(perms) || perms < 0 || perms > Permission.all) {
-      throw new InvalidArgumentError(`acl entry ${index}: perms ${String(perms)} is not within 0..31`, subject);
+      throw new InvalidArgumentError(`acl entry ${index}: perms ${String(perms)} is not within 0..31`, context);
     }
     if (typeof id?.scheme !== "string" || id.scheme === "" || typeof id.id !== "string") {
-      throw new InvalidArgumentError(`acl entry ${index}: needs an id with a scheme`, subject);
+      throw new InvalidArgumentError(`acl entry ${index}: needs an id with a scheme`, context);
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { Stat } from "@quorate/protocol";
 import type { Logger } from "../logger.ts";
-import { type Caller, subjectOf } from "../operations/caller.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
+import { type RequestExecutor, subjectOf } from "../operations/request-executor.ts";
 import { soon } from "../soon.ts";
 import { timers } from "../timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
@@ -21,7 +21,7 @@ export interface CacheReader {
 
 /** While a server is connected, reads leave at once, many reads of one cache in one write. */
 export function cacheReader(
-  caller: Pick<Caller, "call" | "chroot">,
+  caller: Pick<RequestExecutor, "call" | "chroot">,
   shared: Pick<CacheReader, "watch" | "patrol" | "logger">,
 ): CacheReader {
   const { toServer } = caller.chroot;

@@ -1,5 +1,12 @@
-import { callOptions, checkedFlag, checkOptions, followNames, type OptionNames, shown } from "../arguments.ts";
-import { bounded, onAbort } from "../bounds/bounded.ts";
+import {
+  checkedFlag,
+  checkOptions,
+  defineCallOptions,
+  describeValue,
+  type OptionNames,
+  signalOptionNames,
+} from "../arguments.ts";
+import { onAbort, withDeadlineSignal } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { EventQueue } from "../watch/subscription.ts";
 import { CacheFeed } from "./cache-feed.ts";
@@ -114,7 +121,7 @@ abstract class ZnodeCache implements AsyncDisposable {
    * Finishes when the cache ends; throws if the server refused to go on.
    */
   changes(options: ChangesOptions = {}): AsyncIterableIterator<CacheChange, undefined> {
-    checkOptions(options, followNames, { op: "changes", path: this.path });
+    checkOptions(options, signalOptionNames, { op: "changes", path: this.path });
     const { signal } = options;
     const stream = new ChangeStream(signal, (left) => this.#streams.delete(left));
     if (this.#end !== undefined) stream.end(this.#end.error);
@@ -214,7 +221,7 @@ export interface CacheOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-const cacheOptions: OptionNames<CacheOptions> = callOptions({
+const cacheOptions: OptionNames<CacheOptions> = defineCallOptions({
   mode: true,
   data: true,
   maxDepth: true,
@@ -247,20 +254,24 @@ export async function openCache(
   options: CacheOptions = {},
 ): Promise<NodeCache | ChildrenCache | TreeCache> {
   checkOptions(options, cacheOptions, { op: "cache", path });
-  return bounded({ signal: options.signal, timeoutMs: options.timeoutMs }, { op: "cache", path }, async (signal) => {
-    const cache = makeCache(reader, path, options);
-    const giveUp = (): void => void cache.close();
-    signal.addEventListener("abort", giveUp, { once: true });
-    try {
-      await cache.loaded;
-      return cache;
-    } catch (error) {
-      await cache.close();
-      throw error;
-    } finally {
-      signal.removeEventListener("abort", giveUp);
-    }
-  });
+  return withDeadlineSignal(
+    { signal: options.signal, timeoutMs: options.timeoutMs },
+    { op: "cache", path },
+    async (signal) => {
+      const cache = makeCache(reader, path, options);
+      const giveUp = (): void => void cache.close();
+      signal.addEventListener("abort", giveUp, { once: true });
+      try {
+        await cache.loaded;
+        return cache;
+      } catch (error) {
+        await cache.close();
+        throw error;
+      } finally {
+        signal.removeEventListener("abort", giveUp);
+      }
+    },
+  );
 }
 
 function makeCache(reader: CacheReader, path: string, options: CacheOptions): NodeCache | ChildrenCache | TreeCache {
@@ -287,7 +298,7 @@ function checkedDepth(maxDepth: number, path: string): number {
 }
 
 function refused(option: string, value: unknown, wanted: string, path: string): InvalidArgumentError {
-  return new InvalidArgumentError(`${option} ${shown(value)} is not ${wanted}`, { op: "cache", path });
+  return new InvalidArgumentError(`${option} ${describeValue(value)} is not ${wanted}`, { op: "cache", path });
 }
 
 /** One znode. Made by `client.cache(path, { mode: "node" })`. */

@@ -1,7 +1,14 @@
 import type { Acl } from "@quorate/protocol";
-import { boundNames, callOptions, checkOptions, followNames, type OptionNames, validatePath } from "../arguments.ts";
-import { type Bounds, checkBounds, Gate, type Subject, within } from "../bounds/bounded.ts";
-import { Latest } from "../bounds/latest.ts";
+import {
+  callOptionNames,
+  checkOptions,
+  defineCallOptions,
+  type OptionNames,
+  signalOptionNames,
+  validatePath,
+} from "../arguments.ts";
+import { type CallOptions, checkCallOptions, type ErrorContext, Gate, withDeadline } from "../async/deadline.ts";
+import { LatestValue } from "../async/latest-value.ts";
 import { cacheReader, Patrol } from "../cache/cache-reader.ts";
 import { type CacheMode, type CacheOptions, type CacheTypes, openCache } from "../cache/znode-cache.ts";
 import type { Connected, DriverOptions } from "../driver/driver.ts";
@@ -13,8 +20,14 @@ import {
   SessionExpiredError,
 } from "../errors/client-errors.ts";
 import type { Logger } from "../logger.ts";
-import { Caller, type CallerOptions, type Chroot, chroot, type Route } from "../operations/caller.ts";
 import { type EnsembleConfig, ensembleConfig, type ReconfigOptions, reconfigure } from "../operations/reconfig.ts";
+import {
+  type CallerOptions,
+  type Chroot,
+  chroot,
+  RequestExecutor,
+  type Route,
+} from "../operations/request-executor.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
@@ -29,19 +42,19 @@ import type { ResolvedOptions } from "./options.ts";
 import { Servers } from "./servers.ts";
 import { followService } from "./service-follower.ts";
 
-const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = callOptions({ timeoutMs: true });
+const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = defineCallOptions({ timeoutMs: true });
 
 /** A client of one ensemble. It outlives its sessions: after the loss of one it opens the next by itself. Made by `connect()`. */
 export class Client extends ZnodeOperations implements AsyncDisposable {
   /** Resolves when the client is closed: with the error that forced it (a refused credential), else with undefined. Never rejects. */
   readonly closed: Promise<Error | undefined>;
-  protected readonly caller: Caller;
+  protected readonly caller: RequestExecutor;
   protected readonly defaultAcl: readonly Acl[];
   readonly #options: ResolvedOptions;
   readonly #chroot: Chroot;
   readonly #watches: WatchHub;
   readonly #patrol = new Patrol();
-  readonly #state = new Latest<ConnectionState>("connecting");
+  readonly #state = new LatestValue<ConnectionState>("connecting");
   readonly #gate = new Gate();
   readonly #attempts = new Map<string, ConnectAttempt>();
   readonly #servers: Servers;
@@ -64,7 +77,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       () => this.#core,
       (waiting) => this.#gate.wait(waiting),
     );
-    this.caller = new Caller(route, { ...this.#callerOptions(), outlivesSession: true });
+    this.caller = new RequestExecutor(route, { ...this.#callerOptions(), outlivesSession: true });
     this.closed = new Promise((resolve) => {
       this.#settleClosed = resolve;
     });
@@ -95,7 +108,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   states(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ConnectionState, void, undefined> {
-    checkBounds(options, { op: "states", options: followNames });
+    checkCallOptions(options, { op: "states", options: signalOptionNames });
     return this.#state.follow(options.signal);
   }
 
@@ -160,9 +173,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    *
    * @throws TimeoutError, AbortedError, ClosedError
    */
-  whenConnected(bounds: Bounds = {}): Promise<Session> {
-    const subject: Subject = { op: "whenConnected", options: boundNames, outcome: () => "not-applied" };
-    return within(bounds, subject, async ({ signal }) => {
+  whenConnected(callOptions: CallOptions = {}): Promise<Session> {
+    const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
+    return withDeadline(callOptions, context, async ({ signal }) => {
       await this.#gate.wait({ signal });
       return this.session;
     });
@@ -211,9 +224,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    *
    * @throws InvalidArgumentError; AuthFailedError if it is refused, which closes the client; TimeoutError, AbortedError; ClosedError
    */
-  async addAuth(auth: Auth, bounds: Bounds = {}): Promise<void> {
+  async addAuth(auth: Auth, callOptions: CallOptions = {}): Promise<void> {
     const credential = credentialOf(auth, "addAuth");
-    return within(bounds, { op: "addAuth", options: boundNames }, async ({ signal }) => {
+    return withDeadline(callOptions, { op: "addAuth", options: callOptionNames }, async ({ signal }) => {
       this.#credentials = [...this.#credentials, credential];
       try {
         await this.#core.addCredential(credential);
@@ -242,8 +255,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   }
 
   /** The ensemble's configuration as the servers know it. */
-  ensembleConfig(bounds?: Bounds): Promise<EnsembleConfig> {
-    return ensembleConfig(this.caller, bounds);
+  ensembleConfig(callOptions?: CallOptions): Promise<EnsembleConfig> {
+    return ensembleConfig(this.caller, callOptions);
   }
 
   /**
@@ -263,7 +276,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    * @throws InvalidArgumentError, and nothing else
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
-    checkBounds(options, { op: "close", options: closeOptions });
+    checkCallOptions(options, { op: "close", options: closeOptions });
     const { timeoutMs = 2_000 } = options;
     this.#core.announceClose((error) => this.logger.error("a recipe failed to clean up before close()", { error }));
     this.#shutDown(undefined, timeoutMs);

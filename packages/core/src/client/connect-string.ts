@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- looks at text, opens nothing
 import { isIPv6 } from "node:net";
-import { shown, validatePath } from "../arguments.ts";
+import { describeValue, validatePath } from "../arguments.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
@@ -28,7 +28,7 @@ export function parseConnectString(text: string, op: "connect" | "setServers" = 
   const [scheme] = /^\s*[a-z][a-z\d+.-]*:\/\//i.exec(text) ?? [];
   if (scheme !== undefined) {
     if (serviceScheme.test(text)) return parseService(text.trim().replace(serviceScheme, ""), op);
-    const message = `the connect string begins with ${shown(scheme.trim())}: write host1:2181,host2:2181/chroot without it`;
+    const message = `the connect string begins with ${describeValue(scheme.trim())}: write host1:2181,host2:2181/chroot without it`;
     throw new InvalidArgumentError(message, { op });
   }
   const parts = text.split(",").flatMap((part) => part.trim() || []);
@@ -46,7 +46,7 @@ function parseService(text: string, op: string): ConnectString {
   const path = pathPart.exec(text)?.[0] ?? "";
   const service = text.replace(pathPart, "");
   if (!/^[^\s:,[\]@]+$/.test(service)) {
-    const part = service.includes("@") ? hidden : shown(service);
+    const part = service.includes("@") ? hidden : describeValue(service);
     const message = `${part} in the connect string is not the one name of a service: write dns-srv://_zookeeper._tcp.example.com/chroot`;
     throw new InvalidArgumentError(message, { op });
   }
@@ -66,7 +66,7 @@ function pathOf(parts: readonly string[], op: string): string {
 }
 
 function noServer(text: unknown, op: string): InvalidArgumentError {
-  return new InvalidArgumentError(`connect string ${shown(text)} names no server`, { op });
+  return new InvalidArgumentError(`connect string ${describeValue(text)} names no server`, { op });
 }
 
 function parseChroot(text: string, op: string): string {
@@ -93,16 +93,16 @@ function parseServer(text: string, op: string): ServerAddress {
   const host = name ?? (isIPv6(address) ? address : undefined);
   const port = portText === undefined ? defaultPort : Number(portText);
   if (host === undefined) {
-    const part = text.includes("@") ? hidden : shown(text);
+    const part = text.includes("@") ? hidden : describeValue(text);
     throw new InvalidArgumentError(`server ${part} in the connect string is not host[:port]`, { op });
   }
   const { before = "", last } = portLike.exec(text)?.groups ?? {};
   if (bracketed === undefined && name === undefined && isIPv6(before)) {
-    const message = `server ${shown(text)} in the connect string can be meant in two ways: write [${before}]:${last} or [${text}]`;
+    const message = `server ${describeValue(text)} in the connect string can be meant in two ways: write [${before}]:${last} or [${text}]`;
     throw new InvalidArgumentError(message, { op });
   }
   if (port < 1 || port > 65_535) {
-    throw new InvalidArgumentError(`port ${portText} of server ${shown(text)} is not within 1..65535`, {
+    throw new InvalidArgumentError(`port ${portText} of server ${describeValue(text)} is not within 1..65535`, {
       op,
     });
   }

@@ -1,4 +1,4 @@
-import { bounded } from "../bounds/bounded.ts";
+import { withDeadlineSignal } from "../async/deadline.ts";
 import { type ConnectAttempt, ConnectError, InvalidArgumentError } from "../errors/client-errors.ts";
 import { messageOf } from "../realm.ts";
 import { holdRealTime } from "../timers.ts";
@@ -17,11 +17,11 @@ import { type ConnectOptions, resolveOptions } from "./options.ts";
 export async function connect(servers: string, options: ConnectOptions = {}): Promise<Client> {
   const target = parseConnectString(servers);
   const resolved = resolveOptions(options);
-  const bounds = { signal: options.signal, timeoutMs: resolved.connectTimeoutMs };
+  const callOptions = { signal: options.signal, timeoutMs: resolved.connectTimeoutMs };
   const opened: { client?: Client } = {};
   const releaseRealTime = resolved.driver.isRealTime === true ? holdRealTime() : () => {};
   try {
-    return await bounded(bounds, { op: "connect", hasDefaultTimeout: true }, async (signal) => {
+    return await withDeadlineSignal(callOptions, { op: "connect", hasDefaultTimeout: true }, async (signal) => {
       const client = new Client(target, resolved);
       opened.client = client;
       void client.closed.then(releaseRealTime);

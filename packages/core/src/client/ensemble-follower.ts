@@ -1,9 +1,9 @@
-import { Bell } from "../bounds/bell.ts";
-import { type Bounds, onAbort, pause } from "../bounds/bounded.ts";
+import { type CallOptions, onAbort, pause } from "../async/deadline.ts";
+import { Notifier } from "../async/notifier.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { silentLogger } from "../logger.ts";
-import type { Caller } from "../operations/caller.ts";
 import { configPath, ensembleConfig } from "../operations/reconfig.ts";
+import type { RequestExecutor } from "../operations/request-executor.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../timers.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
@@ -15,18 +15,18 @@ import type { Servers } from "./servers.ts";
 /** The parts of a client that the follower needs. */
 export interface Following<One extends OneServer = OneServer> {
   readonly options: ResolvedOptions;
-  readonly caller: Caller;
+  readonly caller: RequestExecutor;
   readonly watches: Pick<WatchHub, "watch">;
   readonly servers: Servers;
   /** The current session. */
   core(): Pick<SessionCore, "info" | "setServers" | "inLull" | "whenConnected">;
   /** A client of one server alone. */
   alone(server: ServerAddress, options: ResolvedOptions): One;
-  callerOf(client: One): Caller;
+  callerOf(client: One): RequestExecutor;
 }
 
 export interface OneServer {
-  whenConnected(bounds: Bounds): Promise<unknown>;
+  whenConnected(callOptions: CallOptions): Promise<unknown>;
   close(): Promise<void>;
 }
 
@@ -44,7 +44,7 @@ const movePausesMs = [50, 100, 200, 400, 800, 1_600];
  */
 export class EnsembleFollower<One extends OneServer> {
   readonly #client: Following<One>;
-  readonly #bell = new Bell();
+  readonly #bell = new Notifier();
   /** Names of the members that already have their share of the clients. */
   #settled: ReadonlySet<string> | undefined;
 
@@ -55,7 +55,7 @@ export class EnsembleFollower<One extends OneServer> {
   /** Resolves when the signal aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { random, logger, sessionTimeoutMs } = this.#client.options;
-    const ring = (): void => this.#bell.ring();
+    const ring = (): void => this.#bell.notify();
     const unfollow = onAbort(signal, ring);
     void this.#listen(signal);
     let retryMs = minRetryMs;
@@ -68,7 +68,7 @@ export class EnsembleFollower<One extends OneServer> {
       });
       const timer = isComplete ? undefined : timers.setTimeout(ring, retryMs);
       retryMs = isComplete ? minRetryMs : Math.min(2 * retryMs, maxRetryMs);
-      await this.#bell.heard();
+      await this.#bell.wait();
       timers.clearTimeout(timer);
     }
     unfollow();
@@ -77,7 +77,7 @@ export class EnsembleFollower<One extends OneServer> {
   async #listen(signal: AbortSignal): Promise<void> {
     const { watches, options } = this.#client;
     try {
-      for await (const _ of watches.watch(configPath, { signal })) this.#bell.ring();
+      for await (const _ of watches.watch(configPath, { signal })) this.#bell.notify();
     } catch (error) {
       options.logger.warn("the servers do not tell when the ensemble's configuration changes", { error });
     }
@@ -162,7 +162,7 @@ interface Mark {
   readonly root: string;
 }
 
-async function markOf(caller: Caller): Promise<Mark> {
+async function markOf(caller: RequestExecutor): Promise<Mark> {
   // A member that has just joined may lag behind.
   await caller.call({ op: "sync", path: "/" }, "read");
   const { text } = await ensembleConfig(caller);

@@ -1,13 +1,13 @@
 import type { Acl } from "@quorate/protocol";
 import { checkAcl, openAcl } from "../acl/acl.ts";
-import { checkedFlag, checkOptions, type OptionNames, settings, shown } from "../arguments.ts";
+import { checkedFlag, checkOptions, defineOptions, describeValue, type OptionNames } from "../arguments.ts";
 import { isOpen, unsupported } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import type { Credential, SaslCredential } from "../driver/credentials.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { unfailingRandom } from "../guarded.ts";
+import { guardedRandom } from "../guarded.ts";
 import { type Logger, silentLogger, unfailing } from "../logger.ts";
 import { type RandomSource, systemRandom } from "../random.ts";
 import { messageOf } from "../realm.ts";
@@ -75,7 +75,7 @@ export interface ConnectOptions {
 }
 
 /** The order matters for misspelt names: of equally near options, the error suggests the first. */
-const connectOptions: OptionNames<ConnectOptions> = settings({
+const connectOptions: OptionNames<ConnectOptions> = defineOptions({
   connectTimeoutMs: true,
   sessionTimeoutMs: true,
   operationTimeoutMs: true,
@@ -146,7 +146,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     random:
       options.random === undefined
         ? systemRandom
-        : unfailingRandom(withMethods("random", options.random, ["float", "uuid"]), logger),
+        : guardedRandom(withMethods("random", options.random, ["float", "uuid"]), logger),
   };
   checkDriver(resolved);
   return resolved;
@@ -168,7 +168,7 @@ function checkDriver({ driver, tls, sasl, readOnly, acl }: ResolvedOptions): voi
 function withMethods<T extends object>(name: string, value: T, methods: readonly (keyof T & string)[]): T {
   const missing = methods.find((method) => typeof value[method] !== "function");
   if (missing === undefined) return value;
-  throw new InvalidArgumentError(`option ${name}: ${shown(value)} has no method ${missing}`, { op: "connect" });
+  throw new InvalidArgumentError(`option ${name}: ${describeValue(value)} has no method ${missing}`, { op: "connect" });
 }
 
 function tlsOptions(tls: ConnectOptions["tls"], logger: Logger): RenewableTlsOptions | undefined {
@@ -204,5 +204,5 @@ function whole(name: string, value: number): number {
 }
 
 function invalid(name: string, value: unknown, wanted: string): InvalidArgumentError {
-  return new InvalidArgumentError(`option ${name}: ${shown(value)} is not ${wanted}`, { op: "connect" });
+  return new InvalidArgumentError(`option ${name}: ${describeValue(value)} is not ${wanted}`, { op: "connect" });
 }

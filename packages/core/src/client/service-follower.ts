@@ -1,5 +1,5 @@
-import { Bell } from "../bounds/bell.ts";
-import { onAbort } from "../bounds/bounded.ts";
+import { onAbort } from "../async/deadline.ts";
+import { Notifier } from "../async/notifier.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { isError } from "../realm.ts";
 import type { SessionCore } from "../session/session-core.ts";
@@ -32,21 +32,21 @@ export interface Served {
  */
 export async function followService(served: Served, signal: AbortSignal): Promise<void> {
   const { client, servers } = served;
-  const bell = new Bell();
-  const ring = (): void => bell.ring();
+  const bell = new Notifier();
+  const ring = (): void => bell.notify();
   const unfollow = onAbort(signal, ring);
   void ringAtLosses(served, bell, signal);
   while (!signal.aborted && servers.service !== undefined) {
     await look(served, servers.service, signal);
     const timer = timers.setTimeout(ring, client.state === "connected" ? calmMs : urgentMs);
-    await bell.heard();
+    await bell.wait();
     timers.clearTimeout(timer);
   }
   unfollow();
 }
 
-async function ringAtLosses({ client }: Served, bell: Bell, signal: AbortSignal): Promise<void> {
-  for await (const state of client.states({ signal })) if (state !== "connected") bell.ring();
+async function ringAtLosses({ client }: Served, bell: Notifier, signal: AbortSignal): Promise<void> {
+  for await (const state of client.states({ signal })) if (state !== "connected") bell.notify();
 }
 
 async function look({ client, servers, core, failed }: Served, service: string, signal: AbortSignal): Promise<void> {

@@ -121,14 +121,14 @@ export function cannot(means: Means, operation: Operation): UnsupportedError | u
 export function unsupported(
   { name, serverVersion = newest }: Omit<Means, "capabilities">,
   capability: Capability,
-  subject: { readonly op: string; readonly path?: string | undefined },
+  context: { readonly op: string; readonly path?: string | undefined },
 ): UnsupportedError {
   const since = capabilitySince[capability];
   const message =
     since > serverVersion
       ? `the server in use has no ${descriptions[capability]}; ZooKeeper ${since} and newer can`
       : `the ${name} driver has no ${descriptions[capability]}; the default driver (wireDriver of @quorate/core) can`;
-  return new UnsupportedError(`${subject.op}: ${message}`, { ...subject, capability });
+  return new UnsupportedError(`${context.op}: ${message}`, { ...context, capability });
 }
 
 const descriptions: Readonly<Record<Capability, string>> = {

@@ -161,7 +161,7 @@ export function errorFromServer(serverCode: number, details: ServerErrorDetails 
 }
 
 /** Resolves with undefined if the server says that the znode does not exist. */
-export async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
+export async function ignoreNoNode<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {

@@ -2,20 +2,20 @@ import { type Acl, CreateMode, type Operation, type Stat } from "@quorate/protoc
 import { checkAcl } from "../acl/acl.ts";
 import {
   bytesOf,
-  callOptions,
   checkObject,
   type Data,
+  defineCallOptions,
+  defineOptions,
+  describeValue,
   type OptionNames,
-  settings,
-  shown,
   validatePath,
   validateSequentialPath,
 } from "../arguments.ts";
-import type { Bounds } from "../bounds/bounded.ts";
+import type { CallOptions } from "../async/deadline.ts";
 import { ConnectionLossError, InvalidArgumentError, UnsupportedError } from "../errors/client-errors.ts";
-import { NoAuthError, NodeExistsError, NoNodeError, unlessMissing } from "../errors/server-errors.ts";
+import { ignoreNoNode, NoAuthError, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { joinPath, nodeName, parentPath, prefixesOf } from "../path.ts";
-import type { Caller, Chroot } from "./caller.ts";
+import type { Chroot, RequestExecutor } from "./request-executor.ts";
 import type { BasicOperations, Created } from "./znode-types.ts";
 
 /**
@@ -44,9 +44,9 @@ export interface CreateNodeOptions {
 }
 
 const nodeOptions = { mode: true, acl: true, ttlMs: true } as const;
-export const createNodeOptions: OptionNames<CreateNodeOptions> = settings(nodeOptions);
+export const createNodeOptions: OptionNames<CreateNodeOptions> = defineOptions(nodeOptions);
 
-export interface CreateOptions extends CreateNodeOptions, Bounds {
+export interface CreateOptions extends CreateNodeOptions, CallOptions {
   /** Creates missing ancestors, persistent, with the same ACL. `"container"` makes them containers. Default false. */
   readonly parents?: boolean | "container" | undefined;
   /**
@@ -56,7 +56,7 @@ export interface CreateOptions extends CreateNodeOptions, Bounds {
   readonly protected?: boolean | undefined;
 }
 
-export const createOptions: OptionNames<CreateOptions> = callOptions({
+export const createOptions: OptionNames<CreateOptions> = defineCallOptions({
   ...nodeOptions,
   parents: true,
   protected: true,
@@ -99,7 +99,8 @@ export function creation(
   const op = "create";
   checkObject(options, { op, path });
   const mode = options.mode ?? "persistent";
-  if (!Object.hasOwn(flags, mode)) throw new InvalidArgumentError(`mode ${shown(mode)} is unknown`, { op, path });
+  if (!Object.hasOwn(flags, mode))
+    throw new InvalidArgumentError(`mode ${describeValue(mode)} is unknown`, { op, path });
   if (isSequential(mode)) validateSequentialPath(path, op);
   else validatePath(path, op);
   const bytes = data === undefined ? noData : bytesOf(data, { op, path });
@@ -110,7 +111,7 @@ export function creation(
       throw new InvalidArgumentError(`ttlMs goes with persistent modes only, not ${mode}`, { op, path });
     }
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > maxTtlMs) {
-      throw new InvalidArgumentError(`ttlMs ${shown(ttlMs)} is not a whole number within 1..${maxTtlMs}`, {
+      throw new InvalidArgumentError(`ttlMs ${describeValue(ttlMs)} is not a whole number within 1..${maxTtlMs}`, {
         op,
         path,
       });
@@ -128,7 +129,7 @@ export function creation(
  */
 export function checkedParents({ parents = false }: CreateOptions, path: string): Parents {
   if (typeof parents === "boolean" || parents === "container") return parents;
-  const message = `parents ${shown(parents)} is neither a boolean nor "container"`;
+  const message = `parents ${describeValue(parents)} is neither a boolean nor "container"`;
   throw new InvalidArgumentError(message, { op: "create", path });
 }
 
@@ -164,7 +165,7 @@ export interface ProtectedCreate {
   readonly owner: (() => bigint | undefined) | undefined;
   /** Whether to search for as long as it takes: this is for a single session, whose end limits the search. */
   readonly untilKnown: boolean;
-  readonly bounds: Bounds;
+  readonly bounds: CallOptions;
 }
 
 /**
@@ -181,7 +182,7 @@ export async function createProtected(attempt: ProtectedCreate): Promise<Created
       lost = undefined;
       if (found === undefined) return await create();
       if (owner === undefined || found.stat.ephemeralOwner === owner()) return found;
-      await unlessMissing(operations.delete(found.path, bounds));
+      await ignoreNoNode(operations.delete(found.path, bounds));
     } catch (error) {
       if (!(error instanceof ConnectionLossError)) throw error;
       const unknown = lost !== undefined || error.outcome === "unknown";
@@ -194,15 +195,15 @@ export async function createProtected(attempt: ProtectedCreate): Promise<Created
 async function find(
   operations: BasicOperations,
   path: string,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<{ readonly path: string; readonly stat: Stat } | undefined> {
   const parent = parentPath(path);
-  const isBounded = bounds.signal !== undefined || bounds.timeoutMs !== undefined;
-  const names = await (isBounded ? listByPrefix(operations, parent, bounds) : sharedListing(operations, parent));
+  const isBounded = callOptions.signal !== undefined || callOptions.timeoutMs !== undefined;
+  const names = await (isBounded ? listByPrefix(operations, parent, callOptions) : sharedListing(operations, parent));
   const name = names.get(nodeName(path));
   if (name === undefined) return undefined;
   const found = joinPath(parent, name);
-  const stat = await operations.exists(found, bounds);
+  const stat = await operations.exists(found, callOptions);
   return stat === undefined ? undefined : { path: found, stat };
 }
 
@@ -210,11 +211,11 @@ async function find(
 async function listByPrefix(
   operations: BasicOperations,
   parent: string,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<ReadonlyMap<string, string>> {
-  await operations.sync(parent, { ...bounds, quorum: true });
+  await operations.sync(parent, { ...callOptions, quorum: true });
   const names = new Map<string, string>();
-  for (const name of (await unlessMissing(operations.children(parent, bounds))) ?? []) {
+  for (const name of (await ignoreNoNode(operations.children(parent, callOptions))) ?? []) {
     for (const prefix of prefixesOf(name)) names.set(prefix, name);
   }
   return names;
@@ -257,16 +258,16 @@ export async function createParents(
 
 /** Creates a container, so that the server removes it once it is empty; on servers before 3.5.3, creates a persistent znode. */
 export async function createContainerOrPersistent(
-  caller: Caller,
+  caller: RequestExecutor,
   serverPath: string,
   acl: readonly Acl[],
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<void> {
   const request = { path: serverPath, data: caller.noData, acl };
   try {
-    await caller.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", bounds);
+    await caller.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", callOptions);
   } catch (error) {
     if (!(error instanceof UnsupportedError)) throw error;
-    await caller.call({ ...request, op: "create2", flags: CreateMode.persistent }, "write", bounds);
+    await caller.call({ ...request, op: "create2", flags: CreateMode.persistent }, "write", callOptions);
   }
 }

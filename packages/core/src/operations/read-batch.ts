@@ -1,7 +1,7 @@
 import { ErrorCode, type MultiReadOperation, type MultiResult, type Operation, type Reply } from "@quorate/protocol";
 import { UnsupportedError } from "../errors/client-errors.ts";
 import { errorFromServer } from "../errors/server-errors.ts";
-import type { CallSubject } from "./caller.ts";
+import type { CallSubject } from "./request-executor.ts";
 
 /**
  * Reads in one request. The server gets far fewer requests, and the answer is not too long even if every znode is as large as the servers allow

@@ -1,16 +1,16 @@
 import type { Stat } from "@quorate/protocol";
-import { boundNames, callOptions, checkOptions, type OptionNames, shown } from "../arguments.ts";
-import type { Bounds } from "../bounds/bounded.ts";
+import { callOptionNames, checkOptions, defineCallOptions, describeValue, type OptionNames } from "../arguments.ts";
+import type { CallOptions } from "../async/deadline.ts";
 import { unsupported } from "../driver/capabilities.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
-import type { Caller } from "./caller.ts";
+import type { RequestExecutor } from "./request-executor.ts";
 
 /**
  * A change of the ensemble's membership: either `joining` and `leaving`, or all the `members`. Write servers as in zoo.cfg,
  * `server.4=host:2888:3888:participant;2181`; name leaving ones by their number.
  */
-export interface ReconfigOptions extends Bounds {
+export interface ReconfigOptions extends CallOptions {
   readonly joining?: readonly string[] | undefined;
   readonly leaving?: readonly (string | number)[] | undefined;
   readonly members?: readonly string[] | undefined;
@@ -18,7 +18,7 @@ export interface ReconfigOptions extends Bounds {
   readonly fromConfig?: bigint | undefined;
 }
 
-const reconfigOptions: OptionNames<ReconfigOptions> = callOptions({
+const reconfigOptions: OptionNames<ReconfigOptions> = defineCallOptions({
   joining: true,
   leaving: true,
   members: true,
@@ -36,11 +36,11 @@ export interface EnsembleConfig {
 /** This path is outside every chroot. */
 export const configPath = "/zookeeper/config";
 
-export async function reconfigure(caller: Caller, options: ReconfigOptions): Promise<EnsembleConfig> {
+export async function reconfigure(caller: RequestExecutor, options: ReconfigOptions): Promise<EnsembleConfig> {
   checkOptions(options, reconfigOptions, { op: "reconfig" });
   const { joining = [], leaving = [], members = [], fromConfig = -1n } = options;
   for (const [name, list] of Object.entries({ joining, leaving, members })) checkServers(name, list);
-  if (typeof fromConfig !== "bigint") throw invalid(`fromConfig ${shown(fromConfig)} is not a bigint`);
+  if (typeof fromConfig !== "bigint") throw invalid(`fromConfig ${describeValue(fromConfig)} is not a bigint`);
   const incremental = joining.length + leaving.length > 0;
   if (incremental === members.length > 0) {
     throw invalid("reconfig takes either joining and leaving servers or all the members");
@@ -54,10 +54,10 @@ export async function reconfigure(caller: Caller, options: ReconfigOptions): Pro
   return configOf(await caller.call({ op: "reconfig", ...request }, "write", options));
 }
 
-export async function ensembleConfig(caller: Caller, bounds: Bounds = {}): Promise<EnsembleConfig> {
-  checkOptions(bounds, boundNames, { op: "get" });
+export async function ensembleConfig(caller: RequestExecutor, callOptions: CallOptions = {}): Promise<EnsembleConfig> {
+  checkOptions(callOptions, callOptionNames, { op: "get" });
   try {
-    return configOf(await caller.call({ op: "getData", path: configPath, watch: false }, "read", bounds));
+    return configOf(await caller.call({ op: "getData", path: configPath, watch: false }, "read", callOptions));
   } catch (error) {
     if (!(error instanceof NoNodeError)) throw error;
     // Only servers that keep the configuration in a file alone have no such znode.
@@ -71,7 +71,7 @@ function checkServers(name: string, servers: unknown): void {
   for (const server of servers) {
     const isNumber = name === "leaving" && Number.isInteger(server);
     if (isNumber || (typeof server === "string" && /^[^,\n]+$/.test(server))) continue;
-    throw invalid(`${name}: ${shown(server)} is not a server`);
+    throw invalid(`${name}: ${describeValue(server)} is not a server`);
   }
 }
 

@@ -1,17 +1,16 @@
 import type { MultiOperation, MultiResult, Stat } from "@quorate/protocol";
 import {
-  boundNames,
   bytesOf,
+  callOptionNames,
   checkedVersion,
   checkOptions,
   type Data,
+  defineOptions,
   type OptionNames,
-  settings,
   validatePath,
 } from "../arguments.ts";
-import type { Bounds } from "../bounds/bounded.ts";
+import type { CallOptions } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import type { Caller } from "./caller.ts";
 import {
   type CreateNodeOptions,
   type CreationDefaults,
@@ -19,6 +18,7 @@ import {
   creation,
   withServerPath,
 } from "./creation.ts";
+import type { RequestExecutor } from "./request-executor.ts";
 
 /** The result of one operation of a committed transaction. */
 export type TransactionResult =
@@ -42,16 +42,16 @@ export interface Transaction {
    * @throws UnsupportedError, before anything is sent, if the driver has no transactions; the ServerError of the first operation that failed, with
    *   its `index`
    */
-  commit(bounds?: Bounds): Promise<TransactionResult[]>;
+  commit(callOptions?: CallOptions): Promise<TransactionResult[]>;
 }
 
 export class CallerTransaction implements Transaction {
-  readonly #caller: Caller;
+  readonly #caller: RequestExecutor;
   readonly #defaults: CreationDefaults;
   readonly #operations: MultiOperation[] = [];
   #committed = false;
 
-  constructor(caller: Caller, defaults: CreationDefaults) {
+  constructor(caller: RequestExecutor, defaults: CreationDefaults) {
     this.#caller = caller;
     this.#defaults = defaults;
   }
@@ -78,12 +78,12 @@ export class CallerTransaction implements Transaction {
     return this.#add({ op: "delete", path, version: versionIn(options, "delete", path) });
   }
 
-  async commit(bounds: Bounds = {}): Promise<TransactionResult[]> {
-    checkOptions(bounds, boundNames, { op: "transaction" });
+  async commit(callOptions: CallOptions = {}): Promise<TransactionResult[]> {
+    checkOptions(callOptions, callOptionNames, { op: "transaction" });
     if (this.#committed) throw new InvalidArgumentError("this transaction was committed before", { op: "transaction" });
     this.#committed = true;
     if (this.#operations.length === 0) return [];
-    const { results } = await this.#caller.call({ op: "multi", operations: this.#operations }, "write", bounds);
+    const { results } = await this.#caller.call({ op: "multi", operations: this.#operations }, "write", callOptions);
     return results.map((result, index) => this.#resultOf(result, this.#operations[index] as MultiOperation));
   }
 
@@ -114,7 +114,7 @@ interface VersionOption {
   readonly version?: number | undefined;
 }
 
-const versionOption: OptionNames<VersionOption> = settings({ version: true });
+const versionOption: OptionNames<VersionOption> = defineOptions({ version: true });
 
 /** @throws InvalidArgumentError */
 function versionIn(options: VersionOption, op: string, path: string): number {

@@ -1,20 +1,19 @@
 import { type Acl, type ClientInfo, CreateMode, type Operation, type Stat } from "@quorate/protocol";
 import { checkAcl } from "../acl/acl.ts";
 import {
-  boundNames,
   bytesOf,
+  callOptionNames,
   checkedFlag,
   checkedVersion,
   checkOptions,
   type Data,
   validatePath,
 } from "../arguments.ts";
-import type { Bounds } from "../bounds/bounded.ts";
+import type { CallOptions } from "../async/deadline.ts";
 import type { Capability } from "../driver/capability.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { NoNodeError, NotEmptyError, unlessMissing } from "../errors/server-errors.ts";
+import { ignoreNoNode, NoNodeError, NotEmptyError } from "../errors/server-errors.ts";
 import { ancestors, isWithin, joinPath } from "../path.ts";
-import { type CallBounds, type Caller, quorumSync, storedVersion, subject, withinAll } from "./caller.ts";
 import {
   type CreateOperation,
   type CreateOptions,
@@ -30,6 +29,14 @@ import {
   protectedPath,
   withServerPath,
 } from "./creation.ts";
+import {
+  type CallBounds,
+  quorumSync,
+  type RequestExecutor,
+  storedVersion,
+  subject,
+  withinAll,
+} from "./request-executor.ts";
 import { CallerTransaction, type Transaction } from "./transaction.ts";
 import {
   type BasicOperations,
@@ -54,7 +61,7 @@ import {
  * SessionExpiredError; ClosedError; UnsupportedError, before anything is sent, if the driver or the server in use cannot do it.
  */
 export abstract class ZnodeOperations implements BasicOperations {
-  protected abstract readonly caller: Caller;
+  protected abstract readonly caller: RequestExecutor;
   protected abstract readonly defaultAcl: readonly Acl[];
 
   /**
@@ -77,7 +84,9 @@ export abstract class ZnodeOperations implements BasicOperations {
     if (checkedFlag("protected", options.protected, { op: "create", path }))
       return await this.#createProtected(operation, parents, options);
     if (parents === false) return this.#created(await this.#askToCreate(operation, options));
-    return withinAll(options, { op: "create", path }, (bounds) => this.#createBranch(operation, parents, bounds));
+    return withinAll(options, { op: "create", path }, (callOptions) =>
+      this.#createBranch(operation, parents, callOptions),
+    );
   }
 
   get #defaults(): CreationDefaults {
@@ -91,31 +100,31 @@ export abstract class ZnodeOperations implements BasicOperations {
     }
     const findable = { ...operation, path: protectedPath(path, this.caller.random.uuid()) };
     const owner = options.mode === "ephemeral-sequential" ? () => this.caller.sessionId : undefined;
-    return withinAll(options, { op: "create", path }, (bounds) =>
+    return withinAll(options, { op: "create", path }, (callOptions) =>
       createProtected({
         operations: this,
         path: findable.path,
-        create: () => this.#createBranch(findable, parents, bounds),
+        create: () => this.#createBranch(findable, parents, callOptions),
         owner,
         untilKnown: !this.caller.outlivesSession,
-        bounds,
+        bounds: callOptions,
       }),
     );
   }
 
-  #askToCreate(operation: CreateOperation, bounds: CallBounds): Promise<Created> {
-    return this.caller.call(withServerPath(operation, this.caller.chroot), "write", bounds);
+  #askToCreate(operation: CreateOperation, callOptions: CallBounds): Promise<Created> {
+    return this.caller.call(withServerPath(operation, this.caller.chroot), "write", callOptions);
   }
 
   #created({ path, stat }: Created): Created {
     return { path: this.caller.chroot.toClient(path), stat };
   }
 
-  async #createBranch(operation: CreateOperation, parents: Parents, bounds: CallBounds): Promise<Created> {
+  async #createBranch(operation: CreateOperation, parents: Parents, callOptions: CallBounds): Promise<Created> {
     let refused: Error | undefined;
     for (;;) {
       try {
-        return this.#created(await this.#askToCreate(operation, bounds));
+        return this.#created(await this.#askToCreate(operation, callOptions));
       } catch (error) {
         if (!(error instanceof NoNodeError) || parents === false) throw error;
         if (refused !== undefined) throw refused;
@@ -125,19 +134,19 @@ export abstract class ZnodeOperations implements BasicOperations {
         // This repeats because the servers may remove empty containers between the two calls.
         refused = await createParents(missing, (path) =>
           parents === "container"
-            ? createContainerOrPersistent(this.caller, path, acl, bounds)
-            : this.caller.call({ ...request, path, acl }, "write", bounds),
+            ? createContainerOrPersistent(this.caller, path, acl, callOptions)
+            : this.caller.call({ ...request, path, acl }, "write", callOptions),
         );
       }
     }
   }
 
   /** @throws NoNodeError */
-  async get(path: string, bounds?: Bounds): Promise<Znode> {
+  async get(path: string, callOptions?: CallOptions): Promise<Znode> {
     validatePath(path, "get");
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "get", path });
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "get", path });
     const request = { op: "getData", path: this.caller.chroot.toServer(path), watch: false } as const;
-    return await this.caller.call(request, "read", bounds);
+    return await this.caller.call(request, "read", callOptions);
   }
 
   /** @throws NoNodeError, BadVersionError */
@@ -168,12 +177,12 @@ export abstract class ZnodeOperations implements BasicOperations {
   }
 
   /** Undefined if the znode does not exist. */
-  async exists(path: string, bounds?: Bounds): Promise<Stat | undefined> {
+  async exists(path: string, callOptions?: CallOptions): Promise<Stat | undefined> {
     validatePath(path, "exists");
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "exists", path });
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "exists", path });
     const request = { op: "exists", path: this.caller.chroot.toServer(path), watch: false } as const;
     try {
-      return (await this.caller.call(request, "read", bounds)).stat;
+      return (await this.caller.call(request, "read", callOptions)).stat;
     } catch (error) {
       if (error instanceof NoNodeError) return undefined;
       throw error;
@@ -185,18 +194,18 @@ export abstract class ZnodeOperations implements BasicOperations {
    *
    * @throws NoNodeError
    */
-  async children(path: string, bounds?: Bounds): Promise<string[]> {
+  async children(path: string, callOptions?: CallOptions): Promise<string[]> {
     validatePath(path, "children");
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "children", path });
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "children", path });
     const request = { op: "getChildren", path: this.caller.chroot.toServer(path), watch: false } as const;
-    return [...(await this.caller.call(request, "read", bounds)).children];
+    return [...(await this.caller.call(request, "read", callOptions)).children];
   }
 
   /** @throws NoNodeError, NoAuthError */
-  async getAcl(path: string, bounds?: Bounds): Promise<NodeAcl> {
+  async getAcl(path: string, callOptions?: CallOptions): Promise<NodeAcl> {
     validatePath(path, "getAcl");
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "getAcl", path });
-    return await this.caller.call({ op: "getAcl", path: this.caller.chroot.toServer(path) }, "read", bounds);
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "getAcl", path });
+    return await this.caller.call({ op: "getAcl", path: this.caller.chroot.toServer(path) }, "read", callOptions);
   }
 
   /**
@@ -248,12 +257,12 @@ export abstract class ZnodeOperations implements BasicOperations {
   }
 
   /** Paths of the ephemeral znodes this session owns at or below `prefix`. */
-  async ephemerals(prefix: string = "/", bounds?: Bounds): Promise<string[]> {
+  async ephemerals(prefix: string = "/", callOptions?: CallOptions): Promise<string[]> {
     validatePath(prefix, "ephemerals");
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "ephemerals", path: prefix });
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "ephemerals", path: prefix });
     const { toServer, toClient } = this.caller.chroot;
     const root = toServer(prefix);
-    const { ephemerals } = await this.caller.call({ op: "getEphemerals", prefixPath: root }, "read", bounds);
+    const { ephemerals } = await this.caller.call({ op: "getEphemerals", prefixPath: root }, "read", callOptions);
     // The server compares strings: for /a it gives /ab too.
     return ephemerals.filter((path) => isWithin(path, root)).map(toClient);
   }
@@ -263,37 +272,37 @@ export abstract class ZnodeOperations implements BasicOperations {
    *
    * @throws NoNodeError
    */
-  async countDescendants(path: string, bounds?: Bounds): Promise<number> {
+  async countDescendants(path: string, callOptions?: CallOptions): Promise<number> {
     validatePath(path, "countDescendants");
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "countDescendants", path });
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "countDescendants", path });
     const request = { op: "getAllChildrenNumber", path: this.caller.chroot.toServer(path) } as const;
-    return (await this.caller.call(request, "read", bounds)).totalNumber;
+    return (await this.caller.call(request, "read", callOptions)).totalNumber;
   }
 
   /** The identities by which the server knows this session. */
-  async whoAmI(bounds?: Bounds): Promise<readonly ClientInfo[]> {
-    if (bounds !== undefined) checkOptions(bounds, boundNames, { op: "whoAmI" });
+  async whoAmI(callOptions?: CallOptions): Promise<readonly ClientInfo[]> {
+    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "whoAmI" });
     const request: Operation<"whoAmI"> = { op: "whoAmI" };
-    return (await this.caller.call(request, "read", bounds)).clientInfo;
+    return (await this.caller.call(request, "read", callOptions)).clientInfo;
   }
 }
 
 /** Deletes a subtree, deepest first. It also deletes children that others add meanwhile, and accepts that others delete descendants meanwhile. */
 function deleteRecursively(operations: BasicOperations, path: string, options: VersionOptions): Promise<void> {
-  return withinAll(options, { op: "delete", path }, (bounds) => {
+  return withinAll(options, { op: "delete", path }, (callOptions) => {
     const empty = async (node: string): Promise<void> => {
-      const names = await operations.children(node, bounds);
+      const names = await operations.children(node, callOptions);
       for (let start = 0; start < names.length; start += width) {
-        await Promise.all(names.slice(start, start + width).map((name) => unlessMissing(remove(joinPath(node, name)))));
+        await Promise.all(names.slice(start, start + width).map((name) => ignoreNoNode(remove(joinPath(node, name)))));
       }
     };
     const remove = async (node: string, version?: number): Promise<void> => {
       for (;;) {
         try {
-          return await operations.delete(node, version === undefined ? bounds : { ...bounds, version });
+          return await operations.delete(node, version === undefined ? callOptions : { ...callOptions, version });
         } catch (error) {
           if (!(error instanceof NotEmptyError)) throw error;
-          await unlessMissing(empty(node));
+          await ignoreNoNode(empty(node));
         }
       }
     };

@@ -1,4 +1,4 @@
-import { onAbort } from "../bounds/bounded.ts";
+import { onAbort } from "../async/deadline.ts";
 import { LinkedQueue } from "../linked-queue.ts";
 import type { EphemeralLedger } from "../session/ephemeral-ledger.ts";
 import { coreOf, type Session } from "../session/session.ts";

@@ -1,6 +1,6 @@
-import { onAbort } from "../bounds/bounded.ts";
+import { onAbort } from "../async/deadline.ts";
 import { timers } from "../timers.ts";
-import { isLoss } from "./write-over.ts";
+import { isConnectionOrSessionLoss } from "./compare-and-set.ts";
 
 /** An attempt that takes longer lets the next one start: its callback may be slow, or may wait for another change of the same value. Milliseconds. */
 const maxTurnMs = 250;
@@ -31,7 +31,7 @@ export class AttemptQueue {
       return await attempt();
     } catch (error) {
       // Without a server each attempt waits for its own timeout. These waits must not add up.
-      if (isLoss(error)) for (const start of [...this.#waiting]) start(false);
+      if (isConnectionOrSessionLoss(error)) for (const start of [...this.#waiting]) start(false);
       throw error;
     } finally {
       end();

@@ -11,13 +11,13 @@ import { isPlainObject } from "../realm.ts";
  */
 export function checkClient(
   client: Client,
-  subject: { readonly op: string; readonly path?: string | undefined },
+  context: { readonly op: string; readonly path?: string | undefined },
 ): void {
   // No other library has either member, and a partial wrapper or a test double may have only one.
   if (typeof client?.whenConnected === "function" || typeof client?.driverName === "string") return;
   const hint = typeof client === "string" ? ": pass a connect string to connect()" : "";
   const message = `client must be a Quorate client from connect(), got ${describeType(client)}${hint}`;
-  throw new InvalidArgumentError(message, subject);
+  throw new InvalidArgumentError(message, context);
 }
 
 /** Names the type of an argument that should have been one of Quorate's objects. Never shows its content, which may hold credentials. */

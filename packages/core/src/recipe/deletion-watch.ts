@@ -1,4 +1,4 @@
-import { onAbort } from "../bounds/bounded.ts";
+import { onAbort } from "../async/deadline.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { ConnectionLossError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError, ServerError } from "../errors/server-errors.ts";
@@ -51,7 +51,7 @@ export class DeletionWatch {
     this.#czxid = typeof znode === "string" ? undefined : znode.czxid;
     this.onDeleted = onDeleted;
     this.#onRefused = onRefused;
-    this.#stopLooking = lookAgain(session, () => {
+    this.#stopLooking = pollWhileWaiting(session, () => {
       if (this.#unfollow === undefined) this.#arm();
     });
     this.#arm();
@@ -145,7 +145,7 @@ const refusedPauseMs = 500;
  * @returns `done`: resolves when the znode is gone or by `cancel()`; rejects with the session's end, the signal's reason, or NoAuthError if the
  *   session may read neither the znode nor its directory
  */
-export function deletionOf(
+export function waitForDeletion(
   session: Session,
   znode: string | ZnodeIdentity,
   signal: AbortSignal | undefined,
@@ -229,7 +229,7 @@ class Departures {
     this.#session = session;
     this.#directory = directory;
     this.#onUnused = onUnused;
-    this.#stopLooking = lookAgain(session, () => this.#list());
+    this.#stopLooking = pollWhileWaiting(session, () => this.#list());
   }
 
   add(name: string, follower: Follower): () => void {
@@ -309,7 +309,7 @@ const rounds = new WeakMap<Session, Rounds>();
  *
  * @returns a function that ends the calls
  */
-export function lookAgain(session: Session, look: () => void): () => void {
+export function pollWhileWaiting(session: Session, look: () => void): () => void {
   if (session.signal.aborted) return () => {};
   const round = rounds.get(session) ?? new Rounds(session);
   rounds.set(session, round);

@@ -24,18 +24,18 @@ export class Format<Value> {
   }
 
   /** @param total as for `decode()` */
-  read(data: Uint8Array | null, total?: DecodedSize): MaybePromise<Reading<Value>> {
+  read(data: Uint8Array | null, total?: DecodedSize): MaybePromise<DecodeResult<Value>> {
     return chain(this.decode(data, total), (decoded) =>
       decoded.kind === "value" ? this.validate(decoded.value) : decoded,
     );
   }
 
   /** @param total one limit for several values that are held together. Invalid data counts too, which bounds the time spent on it. */
-  decode(stored: Uint8Array | null, total?: DecodedSize): MaybePromise<Reading<unknown>> {
+  decode(stored: Uint8Array | null, total?: DecodedSize): MaybePromise<DecodeResult<unknown>> {
     const size = new DecodedSize();
     // Parsers return slices of the text, which keep all of it in memory.
     let textBytes = stored?.length ?? 0;
-    const counted = (reading: Reading<unknown>): Reading<unknown> => {
+    const counted = (reading: DecodeResult<unknown>): DecodeResult<unknown> => {
       try {
         total?.add(Math.max(textBytes, size.bytes));
         return reading;
@@ -43,16 +43,16 @@ export class Format<Value> {
         return reading.kind === "invalid" ? reading : this.#undecodable(error);
       }
     };
-    const failed = (error: unknown): Reading<unknown> => {
+    const failed = (error: unknown): DecodeResult<unknown> => {
       if (error instanceof LimitError) textBytes = Math.max(textBytes, valueLimits.textBytes);
       return counted(this.#undecodable(error));
     };
-    const measured = (value: unknown): Reading<unknown> => {
+    const measured = (value: unknown): DecodeResult<unknown> => {
       size.addValue(value);
       return counted({ kind: "value", value });
     };
     try {
-      const data = this.#isText ? unzipped(stored ?? empty) : (stored ?? empty);
+      const data = this.#isText ? decompress(stored ?? empty) : (stored ?? empty);
       textBytes = Math.max(textBytes, data.length);
       if (!this.codec.acceptsEmpty && data.length === 0) return { kind: "missing" };
       // Text that is too long for gzip could not be written over a compressed znode.
@@ -64,12 +64,12 @@ export class Format<Value> {
     }
   }
 
-  validate(decoded: unknown): MaybePromise<Reading<Value>> {
+  validate(decoded: unknown): MaybePromise<DecodeResult<Value>> {
     return validate(this.#schema, decoded);
   }
 
   /** Encodes the value and reads it back: a value that is accepted here but refused by every reader would cut them all off. */
-  async write(value: unknown): Promise<({ readonly kind: "value" } & Written<Value>) | Invalid> {
+  async write(value: unknown): Promise<({ readonly kind: "value" } & EncodedValue<Value>) | Invalid> {
     const data = await this.#encode(value);
     if (data === undefined) return exceededLimit(value) ?? this.#unencodable(value);
     const reading = await this.read(data);
@@ -144,7 +144,7 @@ function positionOf(error: unknown): { readonly line: number; readonly column: n
 }
 
 /** The content of a znode, or of a tree of znodes. */
-export type Reading<Value> =
+export type DecodeResult<Value> =
   | { readonly kind: "value"; readonly value: Value }
   /** The znode does not exist, or is empty. */
   | { readonly kind: "missing" }
@@ -157,7 +157,7 @@ export interface Invalid {
 }
 
 /** A value ready to be written, and the value that a reader will get from it. */
-export interface Written<Value> {
+export interface EncodedValue<Value> {
   readonly data: Uint8Array;
   readonly value: Value;
 }
@@ -177,11 +177,11 @@ type SchemaResult<Output> =
 /** @throws InvalidArgumentError */
 export function checkedSchema<S extends Schema>(
   schema: S | undefined,
-  subject: { readonly op: string; readonly path: string },
+  context: { readonly op: string; readonly path: string },
 ): S | undefined {
   if (schema === undefined) return undefined;
   if (typeof (schema as Partial<Schema> | null)?.["~standard"]?.validate === "function") return schema;
-  throw new InvalidArgumentError("schema is no Standard Schema: it has no ~standard.validate", subject);
+  throw new InvalidArgumentError("schema is no Standard Schema: it has no ~standard.validate", context);
 }
 
 /** The schema's result for a value; at once if the schema answers at once. Never throws: a schema's errors may quote the value. */
@@ -247,7 +247,7 @@ export interface ValueIssue {
 }
 
 /** The issue for messages: its place, unless it is the value as a whole, and the offence. */
-export function issueInWords({ path, message }: ValueIssue): string {
+export function formatIssue({ path, message }: ValueIssue): string {
   return path.length === 0 ? message : `${path.map(String).join(".")}: ${message}`;
 }
 
@@ -376,16 +376,16 @@ export interface LoadedCodec extends Codec {
  */
 export function codecOf(
   codec: BuiltInCodecName | Codec,
-  subject: { readonly op: string; readonly path: string },
+  context: { readonly op: string; readonly path: string },
   alsoNamed: readonly string[] = [],
 ): LoadedCodec {
   if (typeof codec === "string") {
     if (Object.hasOwn(builtInCodecs, codec)) return builtInCodecs[codec];
     const names = [...Object.keys(builtInCodecs), ...alsoNamed].join(", ");
-    throw new InvalidArgumentError(`codec ${JSON.stringify(codec)} is none of ${names}`, subject);
+    throw new InvalidArgumentError(`codec ${JSON.stringify(codec)} is none of ${names}`, context);
   }
   if (typeof codec?.decode !== "function" || typeof codec.encode !== "function") {
-    throw new InvalidArgumentError("codec is neither a name nor { decode, encode }", subject);
+    throw new InvalidArgumentError("codec is neither a name nor { decode, encode }", context);
   }
   const { name = "custom" } = codec;
   return {
@@ -488,7 +488,7 @@ export function isGzip(data: Uint8Array | null | undefined): data is Uint8Array 
  *
  * @throws TextError
  */
-export function unzipped(data: Uint8Array): Uint8Array {
+export function decompress(data: Uint8Array): Uint8Array {
   if (!isGzip(data)) return data;
   try {
     return gunzipSync(data, { maxOutputLength: maxBytes });
@@ -506,7 +506,7 @@ export function unzipped(data: Uint8Array): Uint8Array {
 function zippedLike(before: Uint8Array | null | undefined, data: Uint8Array): Uint8Array {
   if (!isGzip(before) || isGzip(data)) return data;
   try {
-    if (Buffer.from(unzipped(before)).equals(data)) return before;
+    if (Buffer.from(decompress(before)).equals(data)) return before;
   } catch {
     // The new data replaces the unreadable bytes.
   }

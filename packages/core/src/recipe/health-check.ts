@@ -1,5 +1,5 @@
-import { checkOptions, type OptionNames, settings } from "../arguments.ts";
-import { bounded, pause } from "../bounds/bounded.ts";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
+import { pause, withDeadlineSignal } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { type Logger, silentLogger } from "../logger.ts";
 
@@ -8,17 +8,17 @@ export type HealthCheck = HealthCheckOptions | HealthCheckOptions["check"];
 
 export interface HealthCheckOptions {
   /** False or an error is a failure. `signal` aborts when the time is up or nobody needs the answer any more. */
-  check(signal: AbortSignal): HealthAnswer | Promise<HealthAnswer>;
+  check(signal: AbortSignal): HealthCheckResult | Promise<HealthCheckResult>;
   /** From the end of one check to the beginning of the next, milliseconds. Default 5 000. */
   readonly intervalMs?: number | undefined;
   /** The time limit of a check, milliseconds: a check that takes longer has failed. Default 5 000. */
   readonly timeoutMs?: number | undefined;
 }
 
-const checkNames: OptionNames<HealthCheckOptions> = settings({ check: true, intervalMs: true, timeoutMs: true });
+const checkNames: OptionNames<HealthCheckOptions> = defineOptions({ check: true, intervalMs: true, timeoutMs: true });
 
 /** False is unhealthy; any other answer, even none, is healthy. */
-export type HealthAnswer = boolean | undefined | void;
+export type HealthCheckResult = boolean | undefined | void;
 
 /** Holds the last answer of a health check. */
 export class HealthGate {
@@ -71,8 +71,8 @@ export class HealthGate {
   async #ask(signal: AbortSignal): Promise<boolean> {
     const { timeoutMs = 5_000 } = this.#options;
     try {
-      const ask = async (inner: AbortSignal): Promise<HealthAnswer> => this.#options.check(inner);
-      return (await bounded({ signal, timeoutMs }, { op: "healthCheck" }, ask)) !== false;
+      const ask = async (inner: AbortSignal): Promise<HealthCheckResult> => this.#options.check(inner);
+      return (await withDeadlineSignal({ signal, timeoutMs }, { op: "healthCheck" }, ask)) !== false;
     } catch (error) {
       // A check that keeps failing is reported once.
       if (!signal.aborted && this.#isHealthy !== false) this.#logger.warn("a health check failed", { error });

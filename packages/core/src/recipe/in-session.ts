@@ -13,7 +13,7 @@ import { checkClient } from "./check-client.ts";
  *
  * @throws the error of an attempt while its session lives; ClosedError; the signal's reason
  */
-export async function throughSessions<T>(
+export async function retryAcrossSessions<T>(
   client: Client,
   signal: AbortSignal | undefined,
   attempt: (session: Session) => Promise<T | undefined>,
@@ -38,7 +38,7 @@ export async function throughSessions<T>(
  *
  * @throws the server's refusal, or the session's end
  */
-export async function overLoss<T>(ask: () => Promise<T>): Promise<T> {
+export async function retryOnConnectionLoss<T>(ask: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await ask();
@@ -54,7 +54,7 @@ export async function overLoss<T>(ask: () => Promise<T>): Promise<T> {
  *
  * @throws the server's refusal, or the session's end
  */
-export async function uninterrupted<T>(session: Session, read: () => Promise<T>): Promise<T> {
+export async function readOnOneConnection<T>(session: Session, read: () => Promise<T>): Promise<T> {
   for (;;) {
     await session.whenConnected();
     let isInterrupted = false;
@@ -62,7 +62,7 @@ export async function uninterrupted<T>(session: Session, read: () => Promise<T>)
       isInterrupted = true;
     });
     try {
-      const result = await overLoss(read);
+      const result = await retryOnConnectionLoss(read);
       if (!isInterrupted) return result;
     } finally {
       off();
@@ -76,12 +76,12 @@ export async function uninterrupted<T>(session: Session, read: () => Promise<T>)
  *
  * @throws the session's end
  */
-export async function untilCertain(session: Session): Promise<void> {
+export async function confirmSession(session: Session): Promise<void> {
   // Real servers may keep a connection whose session has expired, and answer reads and heartbeats. The leader knows its sessions.
-  while (!isCertain(session)) await overLoss(() => session.sync("/", { quorum: true }));
+  while (!isSessionConfirmed(session)) await retryOnConnectionLoss(() => session.sync("/", { quorum: true }));
 }
 
-export function isCertain(session: Session): boolean {
+export function isSessionConfirmed(session: Session): boolean {
   return timers.performance.now() < session.validUntil;
 }
 
@@ -100,7 +100,7 @@ const tidyMs = 500;
  * For `within()` around waits that leave something at the servers: it is gone when the caller learns that a bound was hit, unless it cannot be
  * removed now.
  */
-export function tidyTime(client: Client): () => number {
+export function cleanupTimeoutMs(client: Client): () => number {
   return () => (client.state === "connected" ? tidyMs : 0);
 }
 
@@ -114,13 +114,13 @@ const finalCodes: ReadonlySet<unknown> = new Set<unknown>([
 ]);
 
 /** Whether a repeat cannot help: for recipes that go on by themselves. An error that is not the SDK's own is a mistake, and stays one. */
-export function isFinalRefusal(error: unknown): boolean {
+export function isPermanentError(error: unknown): boolean {
   if (!QuorateError.isQuorateError(error)) return true;
   return finalCodes.has(error.code) || lastingRefusals.has(error.code);
 }
 
 /** Resolves with `"unreadable"` if the session may not read the znode, which exists all the same. */
-export async function unlessUnreadable<T>(reading: Promise<T>): Promise<T | "unreadable"> {
+export async function catchNoAuth<T>(reading: Promise<T>): Promise<T | "unreadable"> {
   try {
     return await reading;
   } catch (error) {
@@ -137,8 +137,8 @@ export async function unlessUnreadable<T>(reading: Promise<T>): Promise<T | "unr
 export function requireCapability(
   client: Pick<Client, "driverName" | "serverVersion" | "capabilities">,
   capability: Capability,
-  subject: { readonly op: string; readonly path?: string },
+  context: { readonly op: string; readonly path?: string },
 ): void {
   const { capabilities, driverName: name, serverVersion } = client;
-  if (!capabilities.has(capability)) throw unsupported({ name, serverVersion }, capability, subject);
+  if (!capabilities.has(capability)) throw unsupported({ name, serverVersion }, capability, context);
 }

@@ -1,6 +1,6 @@
 import type { Acl } from "@quorate/protocol";
-import { bytesOf, callOptions, checkOptions, type Data, type OptionNames, validatePath } from "../arguments.ts";
-import type { Bounds } from "../bounds/bounded.ts";
+import { bytesOf, checkOptions, type Data, defineCallOptions, type OptionNames, validatePath } from "../arguments.ts";
+import type { CallOptions } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import type { CreateOptions } from "../operations/creation.ts";
 import type { HealthCheck } from "./health-check.ts";
@@ -18,7 +18,7 @@ import type { HealthCheck } from "./health-check.ts";
 export type KeepMode = "ephemeral" | "ephemeral-sequential" | "ttl" | "container" | "persistent";
 
 /** The bounds apply to the first appearance. */
-export interface KeepOptions extends Bounds {
+export interface KeepOptions extends CallOptions {
   /** Default `ephemeral`. */
   readonly mode?: KeepMode | undefined;
   /** For mode `ttl`, milliseconds: how long the node outlives its process. */
@@ -29,7 +29,7 @@ export interface KeepOptions extends Bounds {
   readonly healthCheck?: HealthCheck | undefined;
 }
 
-export const keepOptions: OptionNames<KeepOptions> = callOptions({
+export const keepOptions: OptionNames<KeepOptions> = defineCallOptions({
   mode: true,
   ttlMs: true,
   acl: true,

@@ -1,12 +1,12 @@
 import type { Stat } from "@quorate/protocol";
 import { bytesOf, type Data } from "../arguments.ts";
-import { NodeExistsError, ServerError, unlessMissing } from "../errors/server-errors.ts";
+import { ignoreNoNode, NodeExistsError, ServerError } from "../errors/server-errors.ts";
 import type { TransactionResult } from "../operations/transaction.ts";
 import { joinPath } from "../path.ts";
 import type { Session } from "../session/session.ts";
-import { overLoss, unlessUnreadable } from "./in-session.ts";
+import { isStoredIn } from "./compare-and-set.ts";
+import { catchNoAuth, retryOnConnectionLoss } from "./in-session.ts";
 import { type Creation, isSessionBound } from "./keep-options.ts";
-import { isStoredIn } from "./write-over.ts";
 
 /** The owner of the znode at a keeper's path. `other`: a later process, or a znode of another kind. */
 type Owner = "self" | "predecessor" | "other";
@@ -100,7 +100,7 @@ export class Ownership {
     if (this.#unconfirmed === undefined || isSessionBound(this.#creation)) return false;
     const { path } = this.#creation;
     const data = bytesOf(this.#unconfirmed.data, { op: "keep", path }) ?? new Uint8Array();
-    const node = await unlessUnreadable(unlessMissing(overLoss(() => session.get(path))));
+    const node = await catchNoAuth(ignoreNoNode(retryOnConnectionLoss(() => session.get(path))));
     return node !== "unreadable" && node?.stat.mzxid === stat.mzxid && isStoredIn(node, data);
   }
 
@@ -200,7 +200,7 @@ export async function takeOver(session: Session, creation: Creation, data: Data,
     // An earlier attempt lost its connection.
     if (!(error instanceof NodeExistsError)) throw error;
   });
-  await unlessMissing(overLoss(() => session.delete(mark)));
+  await ignoreNoNode(retryOnConnectionLoss(() => session.delete(mark)));
   return session.set(path, data, { version });
 }
 

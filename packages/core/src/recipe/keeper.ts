@@ -1,8 +1,8 @@
 import type { Stat } from "@quorate/protocol";
 import type { Data } from "../arguments.ts";
-import { Bell } from "../bounds/bell.ts";
-import { clampDelay, onAbort, pause } from "../bounds/bounded.ts";
-import { Latest } from "../bounds/latest.ts";
+import { clampDelay, onAbort, pause } from "../async/deadline.ts";
+import { LatestValue } from "../async/latest-value.ts";
+import { Notifier } from "../async/notifier.ts";
 import { unknownStat } from "../cache/cached-node.ts";
 import type { Client } from "../client/client.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
@@ -19,7 +19,7 @@ import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../timers.ts";
 import { watchOnce } from "./deletion-watch.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
-import { isFinalRefusal, overLoss } from "./in-session.ts";
+import { isPermanentError, retryOnConnectionLoss } from "./in-session.ts";
 import { type Creation, isSessionBound, type NodeState } from "./keep-options.ts";
 import { createProvisional, Ownership, takeOver } from "./keep-ownership.ts";
 
@@ -40,14 +40,14 @@ interface WriteOutcome {
  * the work: every event rings its bell, and the loop looks for things to do.
  */
 export class Keeper {
-  readonly state: Latest<NodeState> = new Latest<NodeState>({ kind: "absent", reason: "starting" });
+  readonly state: LatestValue<NodeState> = new LatestValue<NodeState>({ kind: "absent", reason: "starting" });
   #written: WriteOutcome = { revision: 0 };
   /** The callers that wait for a write, and their revisions in ascending order. */
   readonly #writers = new Map<(outcome: WriteOutcome | undefined) => void, number>();
   readonly #client: Client;
   readonly #creation: Creation;
   readonly #gate: HealthGate | undefined;
-  readonly #bell = new Bell();
+  readonly #bell = new Notifier();
   readonly #stop = new AbortController();
   readonly #ended: Promise<void>;
   readonly #ownership: Ownership;
@@ -71,7 +71,7 @@ export class Keeper {
     this.#ownership = new Ownership(creation);
     this.#wanted = { data, revision: 0 };
     this.#accepted = data;
-    this.#gate = healthCheck && new HealthGate(healthCheck, () => this.#bell.ring(), client.logger);
+    this.#gate = healthCheck && new HealthGate(healthCheck, () => this.#bell.notify(), client.logger);
     this.#ended = this.#run();
   }
 
@@ -89,7 +89,7 @@ export class Keeper {
   want(data: Data): number {
     const revision = this.#wanted.revision + 1;
     this.#wanted = { data, revision };
-    this.#bell.ring();
+    this.#bell.notify();
     return revision;
   }
 
@@ -110,7 +110,7 @@ export class Keeper {
   close({ isLeft = false }: { readonly isLeft?: boolean } = {}): Promise<void> {
     this.#isLeft ||= isLeft;
     this.#stop.abort();
-    this.#bell.ring();
+    this.#bell.notify();
     return this.#ended;
   }
 
@@ -132,7 +132,7 @@ export class Keeper {
 
   /** Resolves when the keeper was closed. Throws the session's end, or the server's refusal. */
   async #liveIn(session: Session): Promise<void> {
-    const ring = (): void => this.#bell.ring();
+    const ring = (): void => this.#bell.notify();
     const unfollow = onAbort(session.signal, ring);
     // A session can outlive a restore from a backup, and no watch reports data that went back.
     const stopChecking = coreOf(session).onSuspended(() => void session.whenConnected().then(ring, () => {}));
@@ -152,11 +152,11 @@ export class Keeper {
           if (this.#stop.signal.aborted) return;
           this.#enter({ kind: "absent", reason: "unhealthy" });
           this.#skipWriteIfSuperseded();
-          await this.#bell.heard();
+          await this.#bell.wait();
         } else if (this.#node !== undefined) {
           await this.#stay(this.#node);
         } else if (this.#gate !== undefined && this.#gate.isHealthy === undefined) {
-          await this.#bell.heard();
+          await this.#bell.wait();
         } else {
           await this.#appear(session);
         }
@@ -188,7 +188,7 @@ export class Keeper {
       const isError = isLasting && !(isLater && this.#wasThere);
       this.#enter({ kind: "absent", reason: "occupied", error: isError ? error : undefined });
       this.#skipWriteIfSuperseded();
-      const timer = leavesInMs ? timers.setTimeout(() => this.#bell.ring(), leavesInMs) : undefined;
+      const timer = leavesInMs ? timers.setTimeout(() => this.#bell.notify(), leavesInMs) : undefined;
       const occupant = { isSame: ({ czxid }: Stat) => czxid === stat?.czxid, isOwn: false };
       await this.#waitWhile(session, this.#creation.path, occupant).finally(() => timers.clearTimeout(timer));
       if (isLater && this.#creation.mode === "container") await pause(headStartMs, this.#stop.signal, session.signal);
@@ -261,18 +261,18 @@ export class Keeper {
   #inspect(stat: Stat): boolean {
     if (this.#ownership.isRolledBack(stat)) {
       this.#isTouchDue = true;
-      this.#bell.ring();
+      this.#bell.notify();
     }
     return this.#ownership.isIntact(stat);
   }
 
   /** Waits for the bell while the path holds this znode. @returns false if it does not */
   async #waitWhile(session: Session, path: string, which: Watched): Promise<boolean> {
-    const { isThere, cancel } = watchStanding(session, path, which, () => this.#bell.ring());
+    const { isThere, cancel } = watchStanding(session, path, which, () => this.#bell.notify());
     try {
       // A znode that was deleted and created again unseen is another one.
       if (!(await isThere)) return false;
-      await this.#bell.heard();
+      await this.#bell.wait();
     } catch (error) {
       if (!(error instanceof ConnectionLossError)) throw error;
       await session.whenConnected();
@@ -291,7 +291,7 @@ export class Keeper {
       this.#accepted = data;
       this.#wrote({ revision });
     } catch (error) {
-      if (!isFinalRefusal(error)) throw error;
+      if (!isPermanentError(error)) throw error;
       this.#isTouchDue = false;
       // Otherwise the next session could not create the node at all.
       if (this.#wanted.revision === revision) this.#wanted = { data: this.#accepted, revision };
@@ -317,7 +317,7 @@ export class Keeper {
     this.#touchTimer = timers.setTimeout(
       () => {
         this.#isTouchDue = true;
-        this.#bell.ring();
+        this.#bell.notify();
       },
       clampDelay(ttlMs / 3),
     );
@@ -420,7 +420,7 @@ async function appear(session: Session, creation: Creation, data: Data, ownershi
       } catch (failure) {
         if (!(failure instanceof ServerError)) ownership.unconfirmed(data);
         if (isConflict(failure)) continue;
-        if (!isFinalRefusal(failure)) throw failure;
+        if (!isPermanentError(failure)) throw failure;
         return { kind: "present", path, stat, isAdopted: true, unmarked: failure as Error };
       }
     }
@@ -513,7 +513,7 @@ async function changeOwn(
 
 /** Resolves with the refusal if the znode exists and may not be read. */
 function statOrRefusal(session: Session, path: string): Promise<Stat | NoAuthError | undefined> {
-  return overLoss(() => session.exists(path)).catch((error: unknown) => {
+  return retryOnConnectionLoss(() => session.exists(path)).catch((error: unknown) => {
     if (error instanceof NoAuthError) return error;
     throw error;
   });
@@ -522,7 +522,7 @@ function statOrRefusal(session: Session, path: string): Promise<Stat | NoAuthErr
 /** Whether this session created the znode. This works even for a znode that it may not read. */
 async function isOwnEphemeral(session: Session, path: string): Promise<boolean> {
   if (!session.capabilities.has("ephemerals")) return false;
-  return (await overLoss(() => session.ephemerals(path))).includes(path);
+  return (await retryOnConnectionLoss(() => session.ephemerals(path))).includes(path);
 }
 
 interface Watched {

@@ -1,6 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
-import { type Data, shown } from "../arguments.ts";
-import { type Bounds, onAbort } from "../bounds/bounded.ts";
+import { type Data, describeValue } from "../arguments.ts";
+import { type CallOptions, onAbort } from "../async/deadline.ts";
 import {
   ClosedError,
   InvalidArgumentError,
@@ -16,8 +16,8 @@ import { coreOf, pooled, type Session } from "../session/session.ts";
 import { timers } from "../timers.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../tracing.ts";
 import { DeletionWatch } from "./deletion-watch.ts";
-import { overLoss } from "./in-session.ts";
-import { Loss } from "./loss.ts";
+import { retryOnConnectionLoss } from "./in-session.ts";
+import { LeaseLoss } from "./lease-loss.ts";
 
 /** Every exclusive recipe gives a lease to its holder. The lease proves the hold, and tells the truth about how long it lasts. */
 export interface Lease extends AsyncDisposable {
@@ -51,7 +51,7 @@ export interface Lease extends AsyncDisposable {
 /** A transaction guarded by a lease. Indexes of errors and results count the caller's operations from 0, without the guard. */
 export interface LeaseTransaction extends Transaction {
   /** @throws LeaseLostError when the lease is gone: nothing was applied then; the errors of any other transaction */
-  commit(bounds?: Bounds): Promise<TransactionResult[]>;
+  commit(callOptions?: CallOptions): Promise<TransactionResult[]>;
 }
 
 /**
@@ -67,11 +67,11 @@ export type SuspendedPolicy = "hold-until-deadline" | "abort";
  */
 export function suspendedPolicy(
   policy: SuspendedPolicy = "hold-until-deadline",
-  subject: { readonly op: string; readonly path: string },
+  context: { readonly op: string; readonly path: string },
 ): SuspendedPolicy {
   if (policy === "hold-until-deadline" || policy === "abort") return policy;
-  const message = `onSuspended ${shown(policy)} is neither "hold-until-deadline" nor "abort"`;
-  throw new InvalidArgumentError(message, subject);
+  const message = `onSuspended ${describeValue(policy)} is neither "hold-until-deadline" nor "abort"`;
+  throw new InvalidArgumentError(message, context);
 }
 
 export interface NodeLeaseOptions {
@@ -164,7 +164,7 @@ export class NodeLease implements Lease {
   readonly #subject: string;
   readonly #resource: LeasedResource | undefined;
   readonly #logger: Logger;
-  readonly #loss = new Loss();
+  readonly #loss = new LeaseLoss();
   readonly #stopListening: () => void;
   readonly #takeBack: () => Promise<void>;
   #stopWaiting: (() => void) | undefined;
@@ -300,7 +300,7 @@ export class NodeLease implements Lease {
 
   /** A znode that is known to be gone is not deleted: its path may belong to another holder by now. */
   #deleteZnode(): Promise<void> {
-    return this.#watch?.isGone === true ? Promise.resolve() : deleteOwn(this.#session, this.path);
+    return this.#watch?.isGone === true ? Promise.resolve() : deleteOwnNode(this.#session, this.path);
   }
 
   async #endBy(write: () => Promise<void>): Promise<void> {
@@ -371,7 +371,7 @@ export class NodeLease implements Lease {
 }
 
 /** Several leases of one session as one: it is lost as soon as one of them is. */
-export class JointLease implements Lease {
+export class CompositeLease implements Lease {
   /** The greatest token of all parts, which is that of the part taken last. */
   readonly fencingToken: bigint;
   readonly #session: Session;
@@ -475,10 +475,10 @@ class FencedTransaction implements LeaseTransaction {
     return this;
   }
 
-  async commit(bounds?: Bounds): Promise<TransactionResult[]> {
+  async commit(callOptions?: CallOptions): Promise<TransactionResult[]> {
     for (const fence of this.#fences) fence.assertHeld();
     try {
-      return (await this.#inner.commit(bounds)).slice(this.#fences.length);
+      return (await this.#inner.commit(callOptions)).slice(this.#fences.length);
     } catch (error) {
       if (!(error instanceof ServerError) || error.index === undefined) throw error;
       const { serverCode, op, path, cause, index } = error;
@@ -498,9 +498,9 @@ class FencedTransaction implements LeaseTransaction {
  *
  * @throws the server's refusal, such as NoAuthError
  */
-export async function deleteOwn(session: Session, path: string): Promise<void> {
+export async function deleteOwnNode(session: Session, path: string): Promise<void> {
   try {
-    await overLoss(() => pooled(session).delete(path));
+    await retryOnConnectionLoss(() => pooled(session).delete(path));
   } catch (error) {
     const isGone = error instanceof NoNodeError || error instanceof SessionExpiredError || session.signal.aborted;
     if (!isGone) throw error;

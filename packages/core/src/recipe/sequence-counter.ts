@@ -2,7 +2,7 @@ import type { Stat } from "@quorate/protocol";
 import { SequenceExhaustedError } from "../errors/client-errors.ts";
 import { parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
-import { overLoss } from "./in-session.ts";
+import { retryOnConnectionLoss } from "./in-session.ts";
 
 /** A directory's sequence counter stays at `max` on servers from 3.6 on (ZOOKEEPER-3249). Older servers wrap to negative numbers. */
 export const sequenceLimits: { readonly warning: number; readonly max: number } = {
@@ -38,7 +38,7 @@ export function checkSequence(
 
 /** The stat tells a stuck counter from one that has wrapped, whose numbers are still unique. */
 async function rejectIfStuck(session: Session, directory: string): Promise<void> {
-  const stat = await overLoss(() => session.exists(directory));
+  const stat = await retryOnConnectionLoss(() => session.exists(directory));
   if (stat === undefined || nextSequence(stat) !== sequenceLimits.max) return;
   const message = `the sequence counter of ${directory} is exhausted, so its numbers repeat: ${cure(directory)}`;
   throw new SequenceExhaustedError(message, { op: "create", path: directory });

@@ -1,23 +1,23 @@
 import { QuorateError, type QuorateErrorDetails, type Stat } from "@quorate/protocol";
-import { boundNames } from "../arguments.ts";
-import { type Bounds, pause, withCallerSignal } from "../bounds/bounded.ts";
+import { callOptionNames } from "../arguments.ts";
+import { type CallOptions, pause, withCallerSignal } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
+import { type CompareAndSetOptions, compareAndSet, conflictBackoffMs } from "./compare-and-set.ts";
 import {
+  type EncodedValue,
   type Format,
+  formatIssue,
   type Invalid,
   type InvalidReason,
-  issueInWords,
   type ValueIssue,
-  type Written,
 } from "./format.ts";
-import { backOffMs, type WriteOverOptions, writeOver } from "./write-over.ts";
 
 export interface TypedValueOptions<Value, E extends InvalidValueError>
-  extends Pick<WriteOverOptions, "acl" | "parents"> {
+  extends Pick<CompareAndSetOptions, "acl" | "parents"> {
   readonly format: Format<Value>;
   /** The value while the znode is missing or empty. It is checked when it is first needed, and is never written by itself. Default: none. */
   readonly standIn?: unknown;
@@ -66,7 +66,7 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
   }
 
   /** @throws the recipe's error for a value that no reader could read */
-  async written(value: unknown, op: string, name = "the value"): Promise<Written<Value>> {
+  async written(value: unknown, op: string, name = "the value"): Promise<EncodedValue<Value>> {
     const written = await this.format.write(value);
     if (written.kind === "value") return written;
     throw this.refusal(`${name} is refused`, written, op);
@@ -84,37 +84,41 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
    * someone else wrote first, it is called again after a random time. Retries run one at a time, and so do first attempts while many
    * changes are in progress.
    *
-   * @throws the errors of `attempt` and of `writeOver()`; TimeoutError, AbortedError with the `outcome`
+   * @throws the errors of `attempt` and of `compareAndSet()`; TimeoutError, AbortedError with the `outcome`
    */
   change<Result>(
     op: string,
-    bounds: Bounds,
-    attempt: (write: Write, inner: Bounds, overtaken: number) => Promise<Result | undefined>,
+    callOptions: CallOptions,
+    attempt: (write: Write, inner: CallOptions, overtaken: number) => Promise<Result | undefined>,
   ): Promise<Result> {
     let outcome: Outcome = "not-applied";
     const { path, format } = this;
     const { acl, parents } = this.#options;
-    return withCallerSignal(bounds, { op, path, options: boundNames, outcome: () => outcome }, async (inner) => {
-      const write: Write = async (base, data, together) => {
-        outcome = "unknown";
-        const bytes = format.packedLike(base?.data, data);
-        const result = await writeOver(this.#client, path, base, bytes, { ...inner, acl, parents, ...together });
-        if (result.kind === "written") return result.stat;
-        outcome = "not-applied";
-        return undefined;
-      };
-      const isCrowded = ++this.#changes > maxConcurrentChanges;
-      try {
-        for (let overtaken = 0; ; overtaken++) {
-          const run = (): Promise<Result | undefined> => attempt(write, inner, overtaken);
-          const result = await (overtaken === 0 && !isCrowded ? run() : this.#queue.run(inner.signal, run));
-          if (result !== undefined) return result;
-          await pause(backOffMs(overtaken), inner.signal);
+    return withCallerSignal(
+      callOptions,
+      { op, path, options: callOptionNames, outcome: () => outcome },
+      async (inner) => {
+        const write: Write = async (base, data, together) => {
+          outcome = "unknown";
+          const bytes = format.packedLike(base?.data, data);
+          const result = await compareAndSet(this.#client, path, base, bytes, { ...inner, acl, parents, ...together });
+          if (result.kind === "written") return result.stat;
+          outcome = "not-applied";
+          return undefined;
+        };
+        const isCrowded = ++this.#changes > maxConcurrentChanges;
+        try {
+          for (let overtaken = 0; ; overtaken++) {
+            const run = (): Promise<Result | undefined> => attempt(write, inner, overtaken);
+            const result = await (overtaken === 0 && !isCrowded ? run() : this.#queue.run(inner.signal, run));
+            if (result !== undefined) return result;
+            await pause(conflictBackoffMs(overtaken), inner.signal);
+          }
+        } finally {
+          this.#changes--;
         }
-      } finally {
-        this.#changes--;
-      }
-    });
+      },
+    );
   }
 }
 
@@ -131,11 +135,11 @@ export interface Present<Value> {
   readonly isStored: boolean;
 }
 
-/** Writes over `base` and over nothing else, like `writeOver()`. Undefined if someone else wrote first. */
+/** Writes over `base` and over nothing else, like `compareAndSet()`. Undefined if someone else wrote first. */
 export type Write = (
   base: Znode | undefined,
   data: Uint8Array,
-  options?: Pick<WriteOverOptions, "isIdempotent" | "isUnconditional" | "transaction">,
+  options?: Pick<CompareAndSetOptions, "isIdempotent" | "isUnconditional" | "transaction">,
 ) => Promise<Stat | undefined>;
 
 /** The details of a value that does not fit. */
@@ -154,7 +158,7 @@ export abstract class InvalidValueError extends QuorateError {
 
   constructor(about: string, details: Partial<InvalidValueDetails> = {}) {
     const { reason = "undecodable", issues = [] } = details;
-    const offences = issues.map(issueInWords).join("; ");
+    const offences = issues.map(formatIssue).join("; ");
     super(offences === "" ? about : `${about}: ${offences}`, details);
     this.reason = reason;
     this.issues = issues;

@@ -1,7 +1,7 @@
 import { QuorateError, type Stat } from "@quorate/protocol";
-import type { Bounds } from "../bounds/bounded.ts";
+import type { CallOptions } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
-import { unlessMissing } from "../errors/server-errors.ts";
+import { ignoreNoNode } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { timers } from "../timers.ts";
 
@@ -28,8 +28,12 @@ export function isFresh({ stat }: Znode): boolean {
 }
 
 /** Reads the base for `writeOver()`, which does not read it again if it is called in the same tick. Undefined if the znode does not exist. */
-export async function readBase(client: Pick<Client, "get">, path: string, bounds?: Bounds): Promise<Znode | undefined> {
-  const node = await unlessMissing(client.get(path, bounds));
+export async function readBase(
+  client: Pick<Client, "get">,
+  path: string,
+  callOptions?: CallOptions,
+): Promise<Znode | undefined> {
+  const node = await ignoreNoNode(client.get(path, callOptions));
   if (node !== undefined) markFresh(node.stat);
   return node;
 }

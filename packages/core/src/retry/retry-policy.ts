@@ -1,4 +1,4 @@
-import { checkOptions, type OptionNames, settings } from "../arguments.ts";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
 /** How the client repeats reads over connection loss. The delay doubles from retry to retry, and jitter adds up to as much again. */
@@ -11,7 +11,7 @@ export interface RetryOptions {
   readonly maxDelayMs?: number | undefined;
 }
 
-const retryOptions: OptionNames<RetryOptions> = settings({ retries: true, minDelayMs: true, maxDelayMs: true });
+const retryOptions: OptionNames<RetryOptions> = defineOptions({ retries: true, minDelayMs: true, maxDelayMs: true });
 
 export type RetryPolicy = { readonly [Key in keyof RetryOptions]-?: number };
 

@@ -1,5 +1,5 @@
 import pRetry from "p-retry";
-import { pause } from "../bounds/bounded.ts";
+import { pause } from "../async/deadline.ts";
 import type { RandomSource } from "../random.ts";
 import type { RetryPolicy } from "./retry-policy.ts";
 

@@ -1,5 +1,5 @@
-import { NoAuthError, NoNodeError, unlessMissing } from "../errors/server-errors.ts";
-import type { Route } from "../operations/caller.ts";
+import { ignoreNoNode, NoAuthError, NoNodeError } from "../errors/server-errors.ts";
+import type { Route } from "../operations/request-executor.ts";
 import { joinPath, parentPath, prefixesOf } from "../path.ts";
 
 export type EphemeralsLink = Pick<Route, "request" | "capabilities" | "sessionId">;
@@ -27,7 +27,7 @@ export async function listEphemerals(
 async function withPrefixes(link: EphemeralsLink, prefixes: readonly string[]): Promise<string[]> {
   const wanted = new Set(prefixes);
   const listings = [...new Set(prefixes.map(parentPath))].map(async (parent) => {
-    const listing = await unlessMissing(link.request({ op: "getChildren", path: parent, watch: false }));
+    const listing = await ignoreNoNode(link.request({ op: "getChildren", path: parent, watch: false }));
     return (listing?.children ?? []).map((name) => joinPath(parent, name));
   });
   return (await Promise.all(listings)).flat().filter((path) => prefixesOf(path).some((prefix) => wanted.has(prefix)));

@@ -1,5 +1,5 @@
 import type { Operation, OperationName, Reply } from "@quorate/protocol";
-import { clampDelay, Gate, onAbort, type WaitOptions } from "../bounds/bounded.ts";
+import { clampDelay, Gate, onAbort, type WaitOptions } from "../async/deadline.ts";
 import { certainUntil, marginOf } from "../clock.ts";
 import { allCapabilities, cannot, type Means, offeredBy } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
@@ -7,7 +7,7 @@ import type { Credential } from "../driver/credentials.ts";
 import type { CloseOptions, Connected, Driver, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
 import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
 import type { Logger } from "../logger.ts";
-import type { Route } from "../operations/caller.ts";
+import type { Route } from "../operations/request-executor.ts";
 import { isSimulated, outsideSimulation } from "../simulation-scope.ts";
 import { timers } from "../timers.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";

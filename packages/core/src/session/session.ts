@@ -1,8 +1,8 @@
 import type { Acl } from "@quorate/protocol";
-import { boundNames } from "../arguments.ts";
-import { type Bounds, type Subject, within } from "../bounds/bounded.ts";
-import { Caller, type CallerOptions, type Chroot } from "../operations/caller.ts";
-import { Pool } from "../operations/pool.ts";
+import { callOptionNames } from "../arguments.ts";
+import { type CallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
+import { type CallerOptions, type Chroot, RequestExecutor } from "../operations/request-executor.ts";
+import { WriteBatcher } from "../operations/write-batcher.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { sharedState } from "../shared-state.ts";
 import type { SessionCore } from "./session-core.ts";
@@ -12,7 +12,7 @@ export class Session extends ZnodeOperations {
   readonly id: bigint;
   /** Negotiated session timeout, milliseconds. */
   readonly negotiatedTimeoutMs: number;
-  protected readonly caller: Caller;
+  protected readonly caller: RequestExecutor;
   protected readonly defaultAcl: readonly Acl[];
   readonly #core: SessionCore;
 
@@ -24,7 +24,7 @@ export class Session extends ZnodeOperations {
     super();
     this.id = info.sessionId;
     this.negotiatedTimeoutMs = info.negotiatedTimeoutMs;
-    this.caller = new Caller(core, { ...options, outlivesSession: false });
+    this.caller = new RequestExecutor(core, { ...options, outlivesSession: false });
     this.defaultAcl = options.acl;
     this.#core = core;
     cores.set(this, core);
@@ -56,9 +56,9 @@ export class Session extends ZnodeOperations {
   }
 
   /** Resolves at once while connected, else when a server serves the session again. Rejects once the session has ended. */
-  whenConnected(bounds: Bounds = {}): Promise<void> {
-    const subject: Subject = { op: "whenConnected", options: boundNames, outcome: () => "not-applied" };
-    return within(bounds, subject, ({ signal }) => this.#core.whenConnected({ signal }));
+  whenConnected(callOptions: CallOptions = {}): Promise<void> {
+    const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
+    return withDeadline(callOptions, context, ({ signal }) => this.#core.whenConnected({ signal }));
   }
 }
 
@@ -71,14 +71,14 @@ export function coreOf(session: Session): SessionCore {
 
 /** The operations that `pooled()` returns. */
 class PooledOperations extends ZnodeOperations {
-  protected readonly caller: Caller;
+  protected readonly caller: RequestExecutor;
   protected readonly defaultAcl: readonly Acl[];
-  readonly #pool: Pool;
+  readonly #pool: WriteBatcher;
 
   constructor(core: SessionCore, options: Omit<CallerOptions, "outlivesSession"> & { readonly acl: readonly Acl[] }) {
     super();
-    this.#pool = new Pool(core);
-    this.caller = new Caller(core, { ...options, outlivesSession: false, pool: this.#pool });
+    this.#pool = new WriteBatcher(core);
+    this.caller = new RequestExecutor(core, { ...options, outlivesSession: false, pool: this.#pool });
     this.defaultAcl = options.acl;
   }
 

@@ -7,7 +7,7 @@ import {
   WatcherType,
 } from "@quorate/protocol";
 import type { WatchEvent } from "../driver/driver.ts";
-import { NoNodeError, unlessMissing } from "../errors/server-errors.ts";
+import { ignoreNoNode, NoNodeError } from "../errors/server-errors.ts";
 import type { Logger } from "../logger.ts";
 import type { SessionLink } from "../session/session-link.ts";
 
@@ -243,7 +243,7 @@ function readWatched(
     case "children":
       return link.request({ op: "getChildren2", path, watch });
     case "exists":
-      return unlessMissing(link.request({ op: "exists", path, watch }));
+      return ignoreNoNode(link.request({ op: "exists", path, watch }));
   }
 }
 

@@ -1,5 +1,5 @@
 import type { WatchEventType } from "@quorate/protocol";
-import { onAbort } from "../bounds/bounded.ts";
+import { onAbort } from "../async/deadline.ts";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
 import { isWithin } from "../path.ts";
 import type { Resync, Watch, WatchMode, ZnodeEvent } from "./watch.ts";

@@ -1,6 +1,6 @@
 import { WatcherType } from "@quorate/protocol";
-import { shown } from "../arguments.ts";
-import { checkBounds } from "../bounds/bounded.ts";
+import { describeValue } from "../arguments.ts";
+import { checkCallOptions } from "../async/deadline.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { type Logger, silentLogger } from "../logger.ts";
@@ -124,15 +124,18 @@ export class WatchHub {
    */
   watch(path: string, options: HubWatchOptions = {}): Subscription {
     const { toClient = (same) => same, signal, listener } = options;
-    const subject = { op: "watch", path: toClient(path) };
-    checkBounds({ signal }, subject);
+    const context = { op: "watch", path: toClient(path) };
+    checkCallOptions({ signal }, context);
     const { mode = "node", bufferSize = defaultBufferSize } = options;
     const { watchAt = path } = options;
     if (!Number.isInteger(bufferSize) || bufferSize < 1) {
-      throw new InvalidArgumentError(`bufferSize ${shown(bufferSize)} is not a whole number from 1 up`, subject);
+      throw new InvalidArgumentError(
+        `bufferSize ${describeValue(bufferSize)} is not a whole number from 1 up`,
+        context,
+      );
     }
     if (mode !== "node" && mode !== "children" && mode !== "recursive") {
-      throw new InvalidArgumentError(`mode ${shown(mode)} is not "node", "children" or "recursive"`, subject);
+      throw new InvalidArgumentError(`mode ${describeValue(mode)} is not "node", "children" or "recursive"`, context);
     }
     if (watchAt !== path && (mode !== "recursive" || !isWithin(path, watchAt))) {
       throw new InvalidArgumentError(

@@ -1,5 +1,5 @@
 import type { WatchEventType } from "@quorate/protocol";
-import { callOptions, type OptionNames } from "../arguments.ts";
+import { defineCallOptions, type OptionNames } from "../arguments.ts";
 
 export interface WatchOptions {
   /** Default `"node"`. */
@@ -15,7 +15,7 @@ export interface WatchOptions {
   readonly bufferSize?: number | undefined;
 }
 
-export const watchOptions: OptionNames<WatchOptions> = callOptions({
+export const watchOptions: OptionNames<WatchOptions> = defineCallOptions({
   mode: true,
   watchAt: true,
   signal: true,

@@ -1,4 +1,4 @@
-import { checkOptions, type OptionNames, settings } from "../arguments.ts";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
 import { allCapabilities } from "../driver/capabilities.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { TlsOptions } from "../driver/tls-options.ts";
@@ -14,7 +14,7 @@ export interface WireDriverOptions {
   readonly transport?: Transport;
 }
 
-const driverOptions: OptionNames<WireDriverOptions> = settings({ transport: true });
+const driverOptions: OptionNames<WireDriverOptions> = defineOptions({ transport: true });
 
 /** Speaks ZooKeeper's protocol in TypeScript: everything that a server of 3.8 offers a client. */
 export function wireDriver(options: WireDriverOptions = {}): Driver {

@@ -6,7 +6,7 @@ import {
   type WatcherEvent,
   watchEventTypes,
 } from "@quorate/protocol";
-import { clampDelay } from "../bounds/bounded.ts";
+import { clampDelay } from "../async/deadline.ts";
 import { certainUntil } from "../clock.ts";
 import type { Credential } from "../driver/credentials.ts";
 import type { CloseOptions, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { bounded, clampDelay, within } from "../../src/bounds/bounded.ts";
+import { clampDelay, withDeadline, withDeadlineSignal } from "../../src/async/deadline.ts";
 import { AbortedError, InvalidArgumentError, TimeoutError } from "../../src/errors/client-errors.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { rejection, turns } from "../support/turns.ts";
 
-const subject = { op: "get", path: "/a" };
+const context = { op: "get", path: "/a" };
 
 /** Never settles. */
 function forever(): Promise<never> {
@@ -18,9 +18,11 @@ describe("bounded", () => {
   it("passes on what comes in time, and leaves no timer and no listener", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
-    const bounds = { signal: controller.signal, timeoutMs: 10 };
-    expect(await bounded(bounds, subject, async () => "value")).toBe("value");
-    expect(await rejection(bounded(bounds, subject, () => Promise.reject(new Error("mine"))))).toMatchObject({
+    const callOptions = { signal: controller.signal, timeoutMs: 10 };
+    expect(await withDeadlineSignal(callOptions, context, async () => "value")).toBe("value");
+    expect(
+      await rejection(withDeadlineSignal(callOptions, context, () => Promise.reject(new Error("mine")))),
+    ).toMatchObject({
       message: "mine",
     });
     expect([vi.getTimerCount(), listeners.count]).toEqual([0, 0]);
@@ -28,14 +30,14 @@ describe("bounded", () => {
 
   it("starts at once", () => {
     const run = vi.fn(forever);
-    void bounded({ timeoutMs: 10 }, subject, run);
+    void withDeadlineSignal({ timeoutMs: 10 }, context, run);
     expect(run).toHaveBeenCalledOnce();
   });
 
   it("rejects with TimeoutError when the time is up, and tells what runs on by the very same error", async () => {
     let inner: AbortSignal | undefined;
     const result = rejection(
-      bounded({ timeoutMs: 10 }, subject, (signal) => {
+      withDeadlineSignal({ timeoutMs: 10 }, context, (signal) => {
         inner = signal;
         return forever();
       }),
@@ -53,8 +55,8 @@ describe("bounded", () => {
   it("rejects with AbortedError when the signal aborts, its reason the cause", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
-    const bounds = { signal: controller.signal, timeoutMs: 10 };
-    const result = rejection(bounded(bounds, { ...subject, outcome: () => "not-applied" }, forever));
+    const callOptions = { signal: controller.signal, timeoutMs: 10 };
+    const result = rejection(withDeadlineSignal(callOptions, { ...context, outcome: () => "not-applied" }, forever));
     controller.abort("enough");
     const error = await result;
     expect(error).toBeInstanceOf(AbortedError);
@@ -64,24 +66,24 @@ describe("bounded", () => {
 
   it("runs nothing under a signal that is aborted already", async () => {
     const run = vi.fn(forever);
-    const error = await rejection(bounded({ signal: AbortSignal.abort() }, subject, run));
+    const error = await rejection(withDeadlineSignal({ signal: AbortSignal.abort() }, context, run));
     expect(error).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
     expect(run).not.toHaveBeenCalled();
   });
 
   it("gives what comes too late to be seen to `discard`, and nothing else", async () => {
     const discarded: string[] = [];
-    const late = bounded(
+    const late = withDeadlineSignal(
       { timeoutMs: 10 },
-      subject,
+      context,
       () => new Promise<string>((resolve) => setTimeout(() => resolve("late"), 20)),
       (value) => discarded.push(value),
     );
     await Promise.all([rejection(late), vi.advanceTimersByTimeAsync(20)]);
     expect(discarded).toEqual(["late"]);
-    await bounded(
+    await withDeadlineSignal(
       { timeoutMs: 10 },
-      subject,
+      context,
       async () => "in time",
       (value) => discarded.push(value),
     );
@@ -92,9 +94,9 @@ describe("bounded", () => {
     for (let delay = 0; delay < 10; delay++) {
       const controller = new AbortController();
       let discarded = 0;
-      const result = bounded(
+      const result = withDeadlineSignal(
         { signal: controller.signal },
-        subject,
+        context,
         async () => "value",
         () => discarded++,
       ).then(
@@ -109,7 +111,7 @@ describe("bounded", () => {
   });
 
   it("swallows what fails after a bound was hit", async () => {
-    const result = bounded({ timeoutMs: 1 }, subject, async (signal) => {
+    const result = withDeadlineSignal({ timeoutMs: 1 }, context, async (signal) => {
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
       throw new Error("nobody listens");
     });
@@ -118,7 +120,7 @@ describe("bounded", () => {
 
   it("rejects, and leaves nothing, when what it runs throws at once", async () => {
     const error = await rejection(
-      bounded({ timeoutMs: 10 }, subject, () => {
+      withDeadlineSignal({ timeoutMs: 10 }, context, () => {
         throw new Error("at once");
       }),
     );
@@ -127,20 +129,20 @@ describe("bounded", () => {
   });
 
   it.each([-1, Number.NaN, "5" as unknown as number])("rejects timeoutMs %j", async (timeoutMs) => {
-    const error = await rejection(bounded({ timeoutMs }, subject, forever));
+    const error = await rejection(withDeadlineSignal({ timeoutMs }, context, forever));
     expect(error).toBeInstanceOf(InvalidArgumentError);
     expect(error.message).toContain(String(timeoutMs));
-    expect(await rejection(within({ timeoutMs }, subject, forever))).toBeInstanceOf(InvalidArgumentError);
+    expect(await rejection(withDeadline({ timeoutMs }, context, forever))).toBeInstanceOf(InvalidArgumentError);
   });
 
   it("does not take a time beyond what timers can do for none at all", async () => {
     let state = "pending";
-    bounded({ timeoutMs: 2 ** 40 }, subject, forever).catch(() => {
+    withDeadlineSignal({ timeoutMs: 2 ** 40 }, context, forever).catch(() => {
       state = "failed";
     });
     await vi.advanceTimersByTimeAsync(1_000);
     expect(state).toBe("pending");
-    bounded({ timeoutMs: Number.POSITIVE_INFINITY }, subject, forever).catch(() => {});
+    withDeadlineSignal({ timeoutMs: Number.POSITIVE_INFINITY }, context, forever).catch(() => {});
     expect(vi.getTimerCount()).toBe(1);
     expect(clampDelay(-5)).toBe(0);
   });
@@ -149,15 +151,15 @@ describe("bounded", () => {
 describe("within", () => {
   it("adds nothing where there are no bounds", async () => {
     const run = vi.fn(async (bounds: object) => bounds);
-    expect(await within({}, subject, run)).toEqual({});
+    expect(await withDeadline({}, context, run)).toEqual({});
     expect(vi.getTimerCount()).toBe(0);
   });
 
   it("keeps the time once, and tells what it runs whether it is kept", async () => {
-    const inner = await within({ timeoutMs: 10 }, subject, async (bounds) => bounds);
+    const inner = await withDeadline({ timeoutMs: 10 }, context, async (callOptions) => callOptions);
     expect(inner).toEqual({ signal: expect.any(AbortSignal), timeoutMs: Number.POSITIVE_INFINITY });
     const { signal } = new AbortController();
-    const untimed = await within({ signal }, subject, async (bounds) => bounds);
+    const untimed = await withDeadline({ signal }, context, async (callOptions) => callOptions);
     expect(untimed).toEqual({ signal: expect.any(AbortSignal), timeoutMs: undefined });
   });
 });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { Gate, type WaitLimit } from "../../src/bounds/bounded.ts";
+import { Gate, type WaitLimit } from "../../src/async/deadline.ts";
 import { ConnectionLossError } from "../../src/errors/client-errors.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { rejection, turns, watched } from "../support/turns.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Latest } from "../../src/bounds/latest.ts";
+import { LatestValue } from "../../src/async/latest-value.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { turns, watched } from "../support/turns.ts";
 
@@ -9,7 +9,7 @@ async function collect<T>(values: AsyncIterable<T>, into: T[]): Promise<void> {
 
 describe("Latest", () => {
   it("gives the value now, then each newer one, and finishes after the last", async () => {
-    const latest = new Latest("a");
+    const latest = new LatestValue("a");
     const seen: string[] = [];
     const reading = collect(latest.follow(), seen);
     await turns();
@@ -23,7 +23,7 @@ describe("Latest", () => {
   });
 
   it("lets a slow reader miss what was overtaken, never the newest", async () => {
-    const latest = new Latest(0);
+    const latest = new LatestValue(0);
     const values = latest.follow();
     expect(await values.next()).toEqual({ done: false, value: 0 });
     for (const value of [1, 2, 3]) latest.set(value);
@@ -33,7 +33,7 @@ describe("Latest", () => {
   });
 
   it("tells nothing when the same value is set again, nor after the end", async () => {
-    const latest = new Latest(1);
+    const latest = new LatestValue(1);
     const values = latest.follow();
     await values.next();
     const next = watched(values.next());
@@ -48,7 +48,7 @@ describe("Latest", () => {
   });
 
   it("serves several readers alike", async () => {
-    const latest = new Latest("a");
+    const latest = new LatestValue("a");
     const [first, second]: [string[], string[]] = [[], []];
     const reading = Promise.all([collect(latest.follow(), first), collect(latest.follow(), second)]);
     await turns();
@@ -65,7 +65,7 @@ describe("Latest", () => {
   it("finishes when the signal aborts, and leaves no listener behind", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
-    const latest = new Latest("a");
+    const latest = new LatestValue("a");
     const [values, left] = [latest.follow(controller.signal), latest.follow(controller.signal)];
     await values.next();
     await left.next();
@@ -78,7 +78,7 @@ describe("Latest", () => {
   });
 
   it("lets a reader go at once, also while it waits", async () => {
-    const latest = new Latest("a");
+    const latest = new LatestValue("a");
     const values = latest.follow();
     await values.next();
     const waiting = values.next();

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { onAbort } from "../../src/bounds/bounded.ts";
+import { onAbort } from "../../src/async/deadline.ts";
 import { listenersOf } from "../support/listeners.ts";
 
 describe("onAbort", () => {

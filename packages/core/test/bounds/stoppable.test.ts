@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { stoppable } from "../../src/bounds/latest.ts";
+import { stoppable } from "../../src/async/latest-value.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 

@@ -4,7 +4,7 @@ import { cacheReader } from "../../src/cache/cache-reader.ts";
 import { openCache, type TreeCache } from "../../src/cache/znode-cache.ts";
 import { ClosedError, ConnectionLossError, TooLargeError } from "../../src/errors/client-errors.ts";
 import { NoAuthError, NoNodeError } from "../../src/errors/server-errors.ts";
-import { chroot } from "../../src/operations/caller.ts";
+import { chroot } from "../../src/operations/request-executor.ts";
 import { WatchHub } from "../../src/watch/watch-hub.ts";
 import { stat } from "../support/stat.ts";
 import { FakeLink, settle } from "../watch/fake-link.ts";

@@ -1,14 +1,14 @@
 import type { Operation } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { Bell } from "../../src/bounds/bell.ts";
-import { onAbort } from "../../src/bounds/bounded.ts";
+import { onAbort } from "../../src/async/deadline.ts";
+import { Notifier } from "../../src/async/notifier.ts";
 import { formatServer } from "../../src/client/connect-string.ts";
 import { EnsembleFollower, type Following } from "../../src/client/ensemble-follower.ts";
 import { Servers } from "../../src/client/servers.ts";
 import type { ServerAddress } from "../../src/driver/driver.ts";
 import { silentLogger } from "../../src/logger.ts";
-import type { Caller } from "../../src/operations/caller.ts";
+import type { RequestExecutor } from "../../src/operations/request-executor.ts";
 
 /** What a server answers: the configuration, and the stat of the root. */
 interface Answers {
@@ -22,7 +22,7 @@ const ours = (...ids: readonly number[]): Answers => ({ config: ids.map(member).
 let controller: AbortController;
 /** What the servers that can be reached answer; the first is the one that the clients are connected to. */
 let reachable: Map<string, Answers>;
-const bells = new Set<Bell>();
+const bells = new Set<Notifier>();
 
 beforeEach(() => {
   controller = new AbortController();
@@ -32,14 +32,14 @@ beforeEach(() => {
 
 afterEach(() => controller.abort());
 
-function callerAt(server: string): Caller {
+function callerAt(server: string): RequestExecutor {
   const call = async ({ op }: Operation): Promise<unknown> => {
     const answers = reachable.get(server);
     if (answers === undefined) throw new Error("no server");
     if (op === "getData") return { data: Buffer.from(answers.config), stat: {} };
     return op === "exists" ? { stat: { pzxid: answers.pzxid, cversion: 1 } } : {};
   };
-  return { call } as unknown as Caller;
+  return { call } as unknown as RequestExecutor;
 }
 
 /**
@@ -59,12 +59,12 @@ function follow(float: () => number = () => 0, refusals = 0) {
     inLull: async (action: () => void) => action(),
     whenConnected: async () => {},
   };
-  const bell = new Bell();
+  const bell = new Notifier();
   bells.add(bell);
   async function* watch(_: string, { signal }: { signal?: AbortSignal | undefined } = {}) {
-    onAbort(signal, () => bell.ring());
+    onAbort(signal, () => bell.notify());
     for (;;) {
-      await bell.heard();
+      await bell.wait();
       if (signal?.aborted === true) return;
       yield;
     }
@@ -88,7 +88,7 @@ function follow(float: () => number = () => 0, refusals = 0) {
 
 function change(answers: Answers): void {
   for (const server of reachable.keys()) reachable.set(server, answers);
-  for (const bell of bells) bell.ring();
+  for (const bell of bells) bell.notify();
 }
 
 it("uses members that can be reached and are of the same ensemble, and never gives up those it was given", async () => {

@@ -3,7 +3,7 @@ import { ErrorCode, QuorateError } from "@quorate/protocol";
 import { describe, expect, it, test } from "vitest";
 import { errorFromServer } from "../../src/errors/server-errors.ts";
 import * as core from "../../src/index.ts";
-import { isFinalRefusal } from "../../src/recipe/in-session.ts";
+import { isPermanentError } from "../../src/recipe/in-session.ts";
 
 /** What a recipe that goes on by itself does about it: tells its caller, or tries again. */
 type Then = "told" | "again";
@@ -45,7 +45,7 @@ const table: Record<keyof typeof ErrorCode, [Class: unknown, retryable: boolean,
   THROTTLED_OP: [core.ServerError, true, "again"],
 };
 
-const docs = readFileSync(new URL("../../../../docs/errors.md", import.meta.url), "utf8");
+const docs = readFileSync(new URL("../../../../docs/reference/errors.md", import.meta.url), "utf8");
 
 describe("a server's error code", () => {
   it.each(Object.entries(table))("%s", (name, [Class, retryable, then]) => {
@@ -55,7 +55,7 @@ describe("a server's error code", () => {
     expect(error).toMatchObject({ retryable, path: "/a", op: "create" });
     // In words: a name in capitals tells nobody anything.
     expect(error.message).toMatch(/^create( \/a)?: [a-z][^_]+/);
-    expect(isFinalRefusal(error)).toBe(then === "told");
+    expect(isPermanentError(error)).toBe(then === "told");
     expect(docs).toContain(`\n### \`${name}\`\n`);
     if (error instanceof core.ServerError) expect(error).toMatchObject({ code: name, serverCode });
   });
@@ -64,17 +64,17 @@ describe("a server's error code", () => {
     const error = errorFromServer(-9999);
     expect(error).toMatchObject({ code: "UNKNOWN_SERVER_ERROR", serverCode: -9999, retryable: false });
     expect(error.message).toContain("-9999");
-    expect(isFinalRefusal(error)).toBe(true);
+    expect(isPermanentError(error)).toBe(true);
   });
 });
 
 test("errors of this side are final where the same would be refused again", () => {
   const final = [new core.InvalidArgumentError("x"), new core.TooLargeError("x"), new core.UnsupportedError("x")];
   for (const error of [...final, new core.EncodingError("x"), new TypeError("x")]) {
-    expect(isFinalRefusal(error)).toBe(true);
+    expect(isPermanentError(error)).toBe(true);
   }
   const passing = [new core.ConnectionLossError("x"), new core.SessionExpiredError("x"), new core.ProtocolError("x")];
-  for (const error of passing) expect(isFinalRefusal(error)).toBe(false);
+  for (const error of passing) expect(isPermanentError(error)).toBe(false);
 });
 
 test("an error of another copy of the packages is known by its code", () => {
@@ -84,5 +84,5 @@ test("an error of another copy of the packages is known by its code", () => {
   Object.defineProperty(Foreign.prototype, Symbol.for("@quorate/error"), { value: true });
   const error = new Foreign("x");
   expect(error).not.toBeInstanceOf(QuorateError);
-  expect(isFinalRefusal(error)).toBe(false);
+  expect(isPermanentError(error)).toBe(false);
 });

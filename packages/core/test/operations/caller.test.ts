@@ -1,6 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import type { Bounds } from "../../src/bounds/bounded.ts";
+import type { CallOptions } from "../../src/async/deadline.ts";
 import type { ZnodeOperations } from "../../src/operations/znode-operations.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { type Opened, openClient } from "../support/open-client.ts";
@@ -86,12 +86,12 @@ describe("a request", () => {
     expect(vi.getTimerCount()).toBeLessThanOrEqual(1);
   });
 
-  it.each<[name: string, call: (operations: ZnodeOperations, bounds: Bounds) => Promise<unknown>]>([
-    ["get", (client, bounds) => client.get("/a", bounds)],
-    ["set", (client, bounds) => client.set("/a", "x", bounds)],
-    ["create", (client, bounds) => client.create("/a", "x", { ...bounds, parents: true })],
-    ["delete", (client, bounds) => client.delete("/a", { ...bounds, recursive: true })],
-    ["transaction", (client, bounds) => client.transaction().delete("/a").commit(bounds)],
+  it.each<[name: string, call: (operations: ZnodeOperations, callOptions: CallOptions) => Promise<unknown>]>([
+    ["get", (client, callOptions) => client.get("/a", callOptions)],
+    ["set", (client, callOptions) => client.set("/a", "x", callOptions)],
+    ["create", (client, callOptions) => client.create("/a", "x", { ...callOptions, parents: true })],
+    ["delete", (client, callOptions) => client.delete("/a", { ...callOptions, recursive: true })],
+    ["transaction", (client, callOptions) => client.transaction().delete("/a").commit(callOptions)],
   ])("%s waits for a connection as long as its own timeoutMs says, not operationTimeoutMs", async (op, call) => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 500 });
@@ -368,9 +368,9 @@ describe("retry", () => {
     await opened.client.close();
     opened = await openClient({ retry: { retries: 2 } });
     const { client, driver } = opened;
-    for (const bounds of [{}, { timeoutMs: 60_000 }]) {
+    for (const callOptions of [{}, { timeoutMs: 60_000 }]) {
       driver.session.takeLog();
-      const result = rejection(client.get("/a", bounds));
+      const result = rejection(client.get("/a", callOptions));
       for (let attempt = 0; attempt < 3; attempt++) {
         await turns();
         await driver.session.disconnect();

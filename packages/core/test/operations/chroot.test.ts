@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { chroot } from "../../src/operations/caller.ts";
+import { chroot } from "../../src/operations/request-executor.ts";
 
 describe("chroot", () => {
   it.each(["", "/"])("%j maps nothing", (path) => {

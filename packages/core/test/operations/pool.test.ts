@@ -1,8 +1,8 @@
 import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { allCapabilities } from "../../src/driver/capabilities.ts";
-import type { Route } from "../../src/operations/caller.ts";
-import { Pool } from "../../src/operations/pool.ts";
+import type { Route } from "../../src/operations/request-executor.ts";
+import { WriteBatcher } from "../../src/operations/write-batcher.ts";
 import { pooled } from "../../src/session/session.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 import { stat } from "../support/stat.ts";
@@ -102,7 +102,7 @@ describe("what recipes create and delete in one go", () => {
       sent.push(op);
       return {};
     };
-    const pool = new Pool({ capabilities, request } as unknown as Route);
+    const pool = new WriteBatcher({ capabilities, request } as unknown as Route);
     await Promise.all(["/a", "/b"].map((path) => pool.request({ op: "delete", path, version: -1 })));
     expect(sent).toEqual(["delete", "delete"]);
   });
@@ -145,7 +145,7 @@ describe("lists that recipes ask for in one go", () => {
       sent.push(op);
       return { children: [] };
     };
-    const pool = new Pool({ capabilities, request } as unknown as Route);
+    const pool = new WriteBatcher({ capabilities, request } as unknown as Route);
     const lists = pool.gather(() =>
       ["/a", "/b"].map((path) => pool.request({ op: "getChildren", path, watch: false })),
     );

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { type BuiltInCodecName, codecOf, Format } from "../../src/recipe/format.ts";
 
-const subject = { op: "open", path: "/a" };
+const context = { op: "open", path: "/a" };
 
 function format(codec: BuiltInCodecName): Format<unknown> {
-  return new Format(codecOf(codec, subject));
+  return new Format(codecOf(codec, context));
 }
 
 describe("the built-in codecs", () => {
@@ -69,7 +69,7 @@ describe("the built-in codecs", () => {
 });
 
 test.each([["xml"], ["toString"], [{}], [null], [{ decode: () => 1 }]])("refuses codec %o", (codec) => {
-  expect(() => codecOf(codec as never, subject, ["yaml"])).toThrow(
+  expect(() => codecOf(codec as never, context, ["yaml"])).toThrow(
     expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/a" }),
   );
 });
@@ -84,7 +84,7 @@ test("an own codec may be asynchronous, and what it throws is not shown", async 
       },
       encode: async (value) => String(value),
     },
-    subject,
+    context,
   );
   const own = new Format<unknown>(codec);
   const written = await own.write("x");
@@ -95,6 +95,6 @@ test("an own codec may be asynchronous, and what it throws is not shown", async 
     reason: "undecodable",
     issues: [{ message: "is not valid custom", path: [] }],
   });
-  const useless = new Format<unknown>(codecOf({ decode: () => 1, encode: () => 5 as never }, subject));
+  const useless = new Format<unknown>(codecOf({ decode: () => 1, encode: () => 5 as never }, context));
   expect(await useless.write("x")).toMatchObject({ kind: "invalid", reason: "unencodable" });
 });

@@ -1,7 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { NoAuthError } from "../../src/errors/server-errors.ts";
-import { DeletionWatch, deletionOf } from "../../src/recipe/deletion-watch.ts";
+import { DeletionWatch, waitForDeletion } from "../../src/recipe/deletion-watch.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 
@@ -165,7 +165,7 @@ describe("of a znode that the session may not read", () => {
 
   it("is refused where the directory may not be read either", async () => {
     const { session } = opened.driver;
-    const waiting = watched(deletionOf(opened.client.session, "/a", undefined).done);
+    const waiting = watched(waitForDeletion(opened.client.session, "/a", undefined).done);
     await session.refuse(ErrorCode.NO_AUTH);
     await session.refuse(ErrorCode.NO_AUTH);
     expect(await rejection(waiting.promise)).toBeInstanceOf(NoAuthError);

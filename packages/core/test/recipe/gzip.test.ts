@@ -2,14 +2,14 @@ import { gzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
 import { codecOf, Format, isGzip } from "../../src/recipe/format.ts";
 
-const subject = { op: "test", path: "/" };
-const json = new Format(codecOf("json", subject));
+const context = { op: "test", path: "/" };
+const json = new Format(codecOf("json", context));
 const zipped = (text: string | Uint8Array): Uint8Array => gzipSync(text);
 
 describe("compressed text", () => {
   it("is read like any other", () => {
     expect(json.read(zipped('{"a":1}'))).toEqual({ kind: "value", value: { a: 1 } });
-    expect(new Format(codecOf("text", subject)).read(zipped("Zoë"))).toEqual({ kind: "value", value: "Zoë" });
+    expect(new Format(codecOf("text", context)).read(zipped("Zoë"))).toEqual({ kind: "value", value: "Zoë" });
     expect(json.read(zipped(""))).toEqual({ kind: "missing" });
   });
 
@@ -35,8 +35,8 @@ describe("compressed text", () => {
 
   it("is left to codecs that are not for text", () => {
     const data = zipped("x");
-    expect(new Format(codecOf("bytes", subject)).read(data)).toEqual({ kind: "value", value: Uint8Array.from(data) });
-    const own = new Format(codecOf({ decode: (bytes) => bytes[0], encode: () => "" }, subject));
+    expect(new Format(codecOf("bytes", context)).read(data)).toEqual({ kind: "value", value: Uint8Array.from(data) });
+    const own = new Format(codecOf({ decode: (bytes) => bytes[0], encode: () => "" }, context));
     expect(own.read(data)).toEqual({ kind: "value", value: 0x1f });
     expect(own.packedLike(data, Buffer.from("y"))).toEqual(Buffer.from("y"));
   });

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { silentLogger } from "../../src/logger.ts";
-import { type HealthAnswer, type HealthCheckOptions, HealthGate } from "../../src/recipe/health-check.ts";
+import { type HealthCheckOptions, type HealthCheckResult, HealthGate } from "../../src/recipe/health-check.ts";
 import { turns } from "../support/turns.ts";
 
 let gate: HealthGate | undefined;
@@ -25,7 +25,7 @@ async function open(check: HealthCheckOptions["check"], options: Partial<HealthC
 
 describe("a health gate", () => {
   it("asks at once, and again every interval after the answer; tells changes alone", async () => {
-    const answers: HealthAnswer[] = [true, undefined, false, false, true];
+    const answers: HealthCheckResult[] = [true, undefined, false, false, true];
     let asked = 0;
     await open(() => answers[asked++], { intervalMs: 100 });
     expect([asked, gate?.isHealthy, changes]).toEqual([1, true, [true]]);

@@ -2,7 +2,7 @@ import { type } from "arktype";
 import * as v from "valibot";
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
-import { builtInCodecs, Format, issueInWords, safeIssues, type ValueIssue } from "../../src/recipe/format.ts";
+import { builtInCodecs, Format, formatIssue, safeIssues, type ValueIssue } from "../../src/recipe/format.ts";
 
 const { json } = builtInCodecs;
 
@@ -22,7 +22,7 @@ describe.each(Object.entries(schemas))("issues of %s", (_, schema) => {
   test("tell where, and never what", async () => {
     const issues = await issuesOf({ port: 'hunter2"x', mode: "s3cr3t", pin: 734 });
     expect(issues.map(({ path }) => path.join(".")).sort()).toEqual(["mode", "pin", "port"]);
-    const shown = `${JSON.stringify(issues)} ${issues.map(issueInWords).join("; ")}`;
+    const shown = `${JSON.stringify(issues)} ${issues.map(formatIssue).join("; ")}`;
     for (const secret of ["hunter2", "s3cr3t", "734"]) expect(shown).not.toContain(secret);
   });
 

@@ -1,7 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { Client } from "../../src/client/client.ts";
-import { EphemeralNode } from "../../src/recipe/keep.ts";
+import { EphemeralNode } from "../../src/recipe/keep-alive.ts";
 import type { KeepOptions } from "../../src/recipe/keep-options.ts";
 import type { FakeDriver } from "../support/fake-driver.ts";
 import { openClient } from "../support/open-client.ts";

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { isFirst, lineUp, untilFirst, type WaitingLine, type WaitResult } from "../../src/recipe/first-in-line.ts";
+import { enqueue, isFirst, type WaitQueue, type WaitResult, waitUntilFirst } from "../../src/recipe/acquire.ts";
 import { type Opened, openClient } from "../support/open-client.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 
-const line: WaitingLine = { directory: "/l", marker: "lock-" };
+const line: WaitQueue = { directory: "/l", marker: "lock-" };
 
 let opened: Opened;
 
@@ -22,7 +22,7 @@ function sent(): string[] {
 describe("lining up", () => {
   it("lists the line once for all who do so together, behind the last of them", async () => {
     const { session } = opened.client;
-    const places = Promise.all(Array.from({ length: 3 }, () => lineUp(session, line)));
+    const places = Promise.all(Array.from({ length: 3 }, () => enqueue(session, line)));
     await turns();
     expect(sent()).toEqual(["create2", "create2", "create2", "getChildren"]);
     await opened.driver.session.serve();
@@ -31,9 +31,9 @@ describe("lining up", () => {
 
   it("lists anew for who comes later", async () => {
     const { session } = opened.client;
-    const first = lineUp(session, line);
+    const first = enqueue(session, line);
     await turns();
-    const second = lineUp(session, line);
+    const second = enqueue(session, line);
     await turns();
     expect(sent()).toEqual(["create2", "getChildren", "create2", "getChildren"]);
     await opened.driver.session.serve();
@@ -43,7 +43,7 @@ describe("lining up", () => {
   it("tells each of them when the listing has been asked for, so that more can be asked right behind it", async () => {
     const { session } = opened.client;
     const onListing = (): void => void session.exists("/l").catch(() => {});
-    const places = Promise.all([lineUp(session, line, { onListing }), lineUp(session, line, { onListing })]);
+    const places = Promise.all([enqueue(session, line, { onListing }), enqueue(session, line, { onListing })]);
     await turns();
     expect(sent()).toEqual(["create2", "create2", "getChildren", "exists", "exists"]);
     await opened.driver.session.serve();
@@ -58,10 +58,10 @@ describe("a long line in one session", () => {
     signals: readonly AbortSignal[] = [],
   ): Promise<(readonly [string, Promise<WaitResult>])[]> {
     const { client, driver } = opened;
-    const lining = Promise.all(Array.from({ length }, () => lineUp(client.session, line)));
+    const lining = Promise.all(Array.from({ length }, () => enqueue(client.session, line)));
     await driver.session.serve();
     const waiting = (await lining).map((place, index) => {
-      const turn = untilFirst(place, signals[index]);
+      const turn = waitUntilFirst(place, signals[index]);
       turn.catch(() => {});
       return [place.path, turn] as const;
     });
@@ -102,9 +102,9 @@ describe("a turn that comes when the session's time is up, as to a process that 
   async function lateTurn(): Promise<ReturnType<typeof watched>> {
     const { driver, client } = opened;
     const { path: other } = driver.tree.create("/l/lock-0000000000");
-    const lining = lineUp(client.session, line);
+    const lining = enqueue(client.session, line);
     await driver.session.serve();
-    const turn = watched(untilFirst(await lining, undefined));
+    const turn = watched(waitUntilFirst(await lining, undefined));
     await driver.session.serve();
     driver.session.takeLog();
     driver.session.acknowledgedAt = performance.now() - 60_000;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { beginAnew } from "../../src/clock.ts";
+import { resetClock } from "../../src/clock.ts";
 import { ServerClock } from "../../src/recipe/server-clock.ts";
 import { type Clocks, movedClocks } from "../support/clocks.ts";
 
@@ -11,13 +11,13 @@ let clock: ServerClock;
 
 beforeEach(() => {
   clocks = movedClocks();
-  beginAnew();
+  resetClock();
   clock = new ServerClock();
 });
 
 afterEach(() => {
   vi.restoreAllMocks();
-  beginAnew();
+  resetClock();
 });
 
 /** A write with a round trip of 10 ms. */

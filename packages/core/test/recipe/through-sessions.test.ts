@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { throughSessions } from "../../src/recipe/in-session.ts";
+import { retryAcrossSessions } from "../../src/recipe/in-session.ts";
 import type { Session } from "../../src/session/session.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
@@ -8,7 +8,7 @@ const opened = clientForEach();
 
 /** Asks for a znode that comes to be. */
 const asking = (sessions: Session[] = [], signal?: AbortSignal): Promise<string> =>
-  throughSessions(opened.client, signal, async (session) => {
+  retryAcrossSessions(opened.client, signal, async (session) => {
     sessions.push(session);
     return (await session.exists("/a")) === undefined ? undefined : "found";
   });
@@ -37,10 +37,10 @@ it("goes on in the next session when one is lost under it", async () => {
 });
 
 it("ends with what fails while the session lives, with the signal, and with the client", async () => {
-  const refused = throughSessions(opened.client, undefined, () => Promise.reject(new Error("no")));
+  const refused = retryAcrossSessions(opened.client, undefined, () => Promise.reject(new Error("no")));
   expect(await rejection(refused)).toEqual(new Error("no"));
   const controller = new AbortController();
-  const aborted = throughSessions(opened.client, controller.signal, async () => {
+  const aborted = retryAcrossSessions(opened.client, controller.signal, async () => {
     controller.abort(new Error("enough"));
     await opened.driver.session.expire();
     controller.signal.throwIfAborted();

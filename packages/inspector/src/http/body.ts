@@ -1,5 +1,5 @@
 import type { IncomingMessage } from "node:http";
-import { LimitError, parseJson } from "@quorate/core/recipe";
+import { LimitError, parseJson } from "@quorate/core/internal";
 import { Refusal } from "./refusal.ts";
 
 /** A znode holds 1 MiB at most, and JSON may write a character of it as six. */

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
-import { bounded, pause } from "@quorate/core/recipe";
+import { pause, withDeadlineSignal } from "@quorate/core/internal";
 import type { Update } from "../view.ts";
 import { whatOf } from "./refusal.ts";
 
@@ -39,7 +39,7 @@ export async function sendEvents(
     response.write(eventOf("settings", settings));
     for await (const update of updates) {
       if (!response.write(eventOf("update", update))) {
-        await bounded(drained, { op: "updates" }, (stopped) => once(response, "drain", { signal: stopped }));
+        await withDeadlineSignal(drained, { op: "updates" }, (stopped) => once(response, "drain", { signal: stopped }));
       }
       await pause(gatherMs, signal);
     }

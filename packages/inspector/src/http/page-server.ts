@@ -93,33 +93,37 @@ export class PageServer {
       await sendEvents(response, settings, this.#inspection.updates({ signal }), signal);
       return;
     }
-    const bounds = { signal, timeoutMs: answerMs };
-    sendJson(response, 200, isChange ? await this.#change(request, bounds) : await this.#read(name, query, bounds));
+    const callOptions = { signal, timeoutMs: answerMs };
+    sendJson(
+      response,
+      200,
+      isChange ? await this.#change(request, callOptions) : await this.#read(name, query, callOptions),
+    );
   }
 
-  #read(name: string, query: URLSearchParams, bounds: Bounds): Promise<unknown> {
+  #read(name: string, query: URLSearchParams, callOptions: Bounds): Promise<unknown> {
     const path = query.get("path") ?? "/";
     const after = query.get("after");
     switch (name) {
       case "tree":
-        return this.#inspection.tree(path, { ...(after !== null && { after }), ...bounds });
+        return this.#inspection.tree(path, { ...(after !== null && { after }), ...callOptions });
       case "znode":
-        return this.#inspection.znode(path, bounds);
+        return this.#inspection.znode(path, callOptions);
       case "search":
-        return this.#inspection.search(query.get("text") ?? "", bounds);
+        return this.#inspection.search(query.get("text") ?? "", callOptions);
       case "versions":
-        return this.#inspection.configVersions(path, bounds);
+        return this.#inspection.configVersions(path, callOptions);
       default:
         throw new Refusal(404, "INVALID_ARGUMENT", "there is no such page");
     }
   }
 
-  async #change(request: IncomingMessage, bounds: Bounds): Promise<unknown> {
+  async #change(request: IncomingMessage, callOptions: Bounds): Promise<unknown> {
     refuseStrangers(request);
     const asked = await jsonOf(request);
     if (typeof asked !== "object" || asked === null) throw new Refusal(400, "INVALID_ARGUMENT", "this is no change");
     const author = this.#authorOf?.(request);
-    await this.#inspection.change(asked as Change, { ...(author !== undefined && { author }), ...bounds });
+    await this.#inspection.change(asked as Change, { ...(author !== undefined && { author }), ...callOptions });
     return {};
   }
 }

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/core";
-import { messageOf } from "@quorate/core/recipe";
+import { messageOf } from "@quorate/core/internal";
 
 /** A request that makes no sense or is not permitted. */
 export class Refusal extends Error {

@@ -1,4 +1,4 @@
-import { Bell, onAbort, stoppable, wallClockMs } from "@quorate/core/recipe";
+import { Notifier, onAbort, stoppable, wallClockMs } from "@quorate/core/internal";
 import type { Item, Tenure, Update } from "../view.ts";
 import { keyOf } from "./items.ts";
 
@@ -31,7 +31,7 @@ export class Bulletin {
     const names = ["connection", "complete", "sessions"] as const;
     if (names.every((name) => next[name] === this.#circumstances[name])) return;
     this.#circumstances = next;
-    for (const reader of this.#readers) reader.bell.ring();
+    for (const reader of this.#readers) reader.bell.notify();
   }
 
   /** @param gone the keys of items that there are no more */
@@ -45,14 +45,14 @@ export class Bulletin {
         for (const tenure of tenures) reader.tenures.set(tenure.id, tenure);
         reader.isBehind = reader.items.size + reader.tenures.size > maxWaiting;
       }
-      reader.bell.ring();
+      reader.bell.notify();
     }
   }
 
   /** Every iteration finishes, or fails with the error. */
   end(error?: Error): void {
     this.#end ??= { error };
-    for (const reader of this.#readers) reader.bell.ring();
+    for (const reader of this.#readers) reader.bell.notify();
   }
 
   follow(signal: AbortSignal | undefined): AsyncIterableIterator<Update, void, undefined> {
@@ -60,13 +60,13 @@ export class Bulletin {
   }
 
   async *#updates(signal: AbortSignal): AsyncGenerator<Update, void, undefined> {
-    const reader: Reader = { items: new Map(), tenures: new Map(), isBehind: true, bell: new Bell() };
-    reader.bell.ring();
-    const unfollow = onAbort(signal, () => reader.bell.ring());
+    const reader: Reader = { items: new Map(), tenures: new Map(), isBehind: true, bell: new Notifier() };
+    reader.bell.notify();
+    const unfollow = onAbort(signal, () => reader.bell.notify());
     this.#readers.add(reader);
     this.#readersChanged(this.#readers.size);
     try {
-      for (await reader.bell.heard(); !signal.aborted && this.#end === undefined; await reader.bell.heard()) {
+      for (await reader.bell.wait(); !signal.aborted && this.#end === undefined; await reader.bell.wait()) {
         const update = reader.isBehind ? this.#all() : this.#changesFor(reader);
         reader.items.clear();
         reader.tenures.clear();
@@ -103,5 +103,5 @@ interface Reader {
   readonly tenures: Map<number, Tenure>;
   /** Whether it needs everything: it is new, or has missed too much. */
   isBehind: boolean;
-  readonly bell: Bell;
+  readonly bell: Notifier;
 }

@@ -1,18 +1,17 @@
 import { hostname } from "node:os";
 import { type Client, type ConnectionState, InvalidArgumentError, type TlsOptions } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
   checkClient,
   checkOptions,
-  followNames,
+  defineCallOptions,
   isWithin,
   type OptionNames,
   onAbort,
+  signalOptionNames,
   validatePath,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { Change, ConfigVersion, SearchResult, ServerItem, TreePage, Update, ZnodeView } from "../view.ts";
 import { Bulletin } from "./bulletin.ts";
 import { ChangeRefusedError } from "./changes/change-refused-error.ts";
@@ -23,7 +22,7 @@ import { watchServers } from "./servers/server-watch.ts";
 import { search, treePage } from "./tree/tree-page.ts";
 import { znodeView } from "./tree/znode-view.ts";
 
-export interface InspectionOptions extends Bounds {
+export interface InspectionOptions extends CallOptions {
   /** The subtree to look at. Default `/`. */
   readonly path?: string | undefined;
   /** Whether `change()` may change anything. Default false. */
@@ -32,7 +31,7 @@ export interface InspectionOptions extends Bounds {
   readonly tls?: TlsOptions | undefined;
 }
 
-const inspectionOptions: OptionNames<InspectionOptions> = callOptions({
+const inspectionOptions: OptionNames<InspectionOptions> = defineCallOptions({
   path: true,
   allowChanges: true,
   tls: true,
@@ -40,19 +39,19 @@ const inspectionOptions: OptionNames<InspectionOptions> = callOptions({
   timeoutMs: true,
 });
 
-export interface TreeOptions extends Bounds {
+export interface TreeOptions extends CallOptions {
   /** The `next` of the page before. Default: the first page. */
   readonly after?: string | undefined;
 }
 
-const treeOptions: OptionNames<TreeOptions> = callOptions({ after: true, signal: true, timeoutMs: true });
+const treeOptions: OptionNames<TreeOptions> = defineCallOptions({ after: true, signal: true, timeoutMs: true });
 
-export interface ChangeOptions extends Bounds {
+export interface ChangeOptions extends CallOptions {
   /** The name of the person, for the history of a configuration. Default `inspector@<host name>`. */
   readonly author?: string | undefined;
 }
 
-const changeOptions: OptionNames<ChangeOptions> = callOptions({ author: true, signal: true, timeoutMs: true });
+const changeOptions: OptionNames<ChangeOptions> = defineCallOptions({ author: true, signal: true, timeoutMs: true });
 
 /**
  * A live view of everything that recipes keep in ZooKeeper. It holds the names and stats of all znodes in memory, about 1 KB for each, and
@@ -90,10 +89,10 @@ export class Inspection implements AsyncDisposable {
    */
   static async open(client: Client, options: InspectionOptions = {}): Promise<Inspection> {
     const { path = "/", signal, timeoutMs } = options;
-    const subject = { op: "inspect", path };
-    checkClient(client, subject);
-    checkOptions(options, inspectionOptions, subject);
-    validatePath(path, subject.op);
+    const context = { op: "inspect", path };
+    checkClient(client, context);
+    checkOptions(options, inspectionOptions, context);
+    validatePath(path, context.op);
     await client.whenConnected({ signal, timeoutMs });
     return new Inspection(client, options);
   }
@@ -106,7 +105,7 @@ export class Inspection implements AsyncDisposable {
    * @throws the server's refusal, if the tree cannot be followed
    */
   updates(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<Update, void, undefined> {
-    checkOptions(options, followNames, { op: "updates" });
+    checkOptions(options, signalOptionNames, { op: "updates" });
     return this.#bulletin.follow(options.signal);
   }
 
@@ -122,13 +121,13 @@ export class Inspection implements AsyncDisposable {
    *
    * @throws NoNodeError; TimeoutError, AbortedError; ClosedError
    */
-  znode(path: string, options: Bounds = {}): Promise<ZnodeView> {
-    return this.#within("znode", path, options, boundNames, (inner) => znodeView(this.#client, path, inner));
+  znode(path: string, options: CallOptions = {}): Promise<ZnodeView> {
+    return this.#within("znode", path, options, callOptionNames, (inner) => znodeView(this.#client, path, inner));
   }
 
   /** The first 200 znodes whose name contains the text, from memory. */
-  search(text: string, options: Bounds = {}): Promise<SearchResult> {
-    return this.#within("search", this.path, options, boundNames, async () => {
+  search(text: string, options: CallOptions = {}): Promise<SearchResult> {
+    return this.#within("search", this.path, options, callOptionNames, async () => {
       const tree = await this.#picture.tree;
       return search(tree.entries(), text);
     });
@@ -140,8 +139,8 @@ export class Inspection implements AsyncDisposable {
    * @throws ChangeRefusedError if they are larger than 16 MB together; ConfigInvalidError if the present one is no text; NoAuthError; TimeoutError,
    *   AbortedError; ClosedError
    */
-  configVersions(path: string, options: Bounds = {}): Promise<readonly ConfigVersion[]> {
-    return this.#within("configVersions", path, options, boundNames, async (inner) => {
+  configVersions(path: string, options: CallOptions = {}): Promise<readonly ConfigVersion[]> {
+    return this.#within("configVersions", path, options, callOptionNames, async (inner) => {
       const tree = await this.#picture.tree;
       return versionsOf({ client: this.#client, tree, path, author: defaultAuthor }, inner);
     });
@@ -175,15 +174,15 @@ export class Inspection implements AsyncDisposable {
     return this.close();
   }
 
-  #within<Options extends Bounds, T>(
+  #within<Options extends CallOptions, T>(
     op: string,
     path: string,
     options: Options,
     names: OptionNames<Options>,
-    run: (inner: Bounds) => Promise<T>,
+    run: (inner: CallOptions) => Promise<T>,
   ): Promise<T> {
     const { signal, timeoutMs } = options;
-    return within({ signal, timeoutMs }, { op, path }, async (inner) => {
+    return withDeadline({ signal, timeoutMs }, { op, path }, async (inner) => {
       checkOptions(options, names, { op, path });
       validatePath(path, op);
       if (!isWithin(path, this.path)) throw new InvalidArgumentError(`${path} is not in ${this.path}`, { op, path });

@@ -1,6 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
-import { nodeName } from "@quorate/core/recipe";
+import { nodeName } from "@quorate/core/internal";
 
 /** A schedule with its history of up to 1,000 fires. */
 const maxOfSchedule = 256 * 1024;

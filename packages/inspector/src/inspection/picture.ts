@@ -1,5 +1,5 @@
 import type { Client, TreeCache } from "@quorate/core";
-import { Bell, clampDelay, onAbort, parentPath, pause, wallClockMs } from "@quorate/core/recipe";
+import { clampDelay, Notifier, onAbort, parentPath, pause, wallClockMs } from "@quorate/core/internal";
 import type { Item, ItemKind, Tenure } from "../view.ts";
 import type { Bulletin } from "./bulletin.ts";
 import { Items } from "./items.ts";
@@ -24,7 +24,7 @@ export class Picture {
   readonly #signal: AbortSignal;
   readonly #sessions = new Sessions();
   readonly #tenures = new Tenures();
-  readonly #bell = new Bell();
+  readonly #bell = new Notifier();
   #items: Items | undefined;
   /** Whether everything has been looked at once. */
   #isComplete = false;
@@ -58,13 +58,13 @@ export class Picture {
     let isOver = false;
     const listening = this.#listen(changes, items).finally(() => {
       isOver = true;
-      this.#bell.ring();
+      this.#bell.notify();
     });
     listening.catch(() => {});
-    const unfollow = onAbort(this.#signal, () => this.#bell.ring());
+    const unfollow = onAbort(this.#signal, () => this.#bell.notify());
     while (!isOver) {
-      const timer = setTimeout(() => this.#bell.ring(), clampDelay(items.nextMs - wallClockMs()));
-      await this.#bell.heard();
+      const timer = setTimeout(() => this.#bell.notify(), clampDelay(items.nextMs - wallClockMs()));
+      await this.#bell.wait();
       clearTimeout(timer);
       if (isOver) break;
       await this.#settled(cache);
@@ -88,14 +88,14 @@ export class Picture {
       }
       await pause(0);
     }
-    this.#bell.ring();
+    this.#bell.notify();
   }
 
   async #listen(changes: ReturnType<TreeCache["changes"]>, items: Items): Promise<void> {
     for await (const change of changes) {
       items.changed(change);
       this.#sessions.changed(change);
-      this.#bell.ring();
+      this.#bell.notify();
     }
   }
 
@@ -114,7 +114,7 @@ export class Picture {
       const witness = tenure.end === "unknown" ? this.#sessions.witnessOf(tenure.party.session) : undefined;
       if (witness !== undefined) void this.#lookForLoss(tenure, witness);
     }
-    if (items.isChanged) this.#bell.ring();
+    if (items.isChanged) this.#bell.notify();
     else {
       this.#sessions.settle();
       this.#isComplete = true;

@@ -1,5 +1,5 @@
 import type { CacheChange, CachedNode } from "@quorate/core";
-import { hex, nodeName } from "@quorate/core/recipe";
+import { hex, nodeName } from "@quorate/core/internal";
 import type { Tenure } from "../view.ts";
 
 /** The sessions that own znodes, as far as the tree shows them. The servers tell nobody when a session ends. */

@@ -1,5 +1,5 @@
 import { gzipSync } from "node:zlib";
-import { unknownStat } from "@quorate/core/recipe";
+import { unknownStat } from "@quorate/core/internal";
 import { expect, test } from "vitest";
 import { keptData } from "../../src/inspection/kept-data.ts";
 

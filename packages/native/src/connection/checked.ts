@@ -9,19 +9,19 @@ const roomForTheRest = 4096;
 /** Finds arguments that the binding would silently take for something else, or that would end the process. `undefined` if there are none. */
 export function check(operation: Operation, maxRequestBytes: number): Error | undefined {
   const { op } = operation;
-  const subject = { op, path: "path" in operation ? operation.path : undefined };
+  const context = { op, path: "path" in operation ? operation.path : undefined };
   const wrong = texts(operation).find((text) => typeof text !== "string");
-  if (wrong !== undefined) return new EncodingError(`${op}: a path or name is not a string`, subject);
+  if (wrong !== undefined) return new EncodingError(`${op}: a path or name is not a string`, context);
   // A null character would end the text for the C client. A server answers with the same error.
-  if (texts(operation).some((text) => text.includes("\0"))) return errorFromServer(ErrorCode.BAD_ARGUMENTS, subject);
+  if (texts(operation).some((text) => text.includes("\0"))) return errorFromServer(ErrorCode.BAD_ARGUMENTS, context);
   if ("version" in operation && !isInt32(operation.version)) {
-    return new EncodingError(`${op}: version is not an int32`, subject);
+    return new EncodingError(`${op}: version is not an int32`, context);
   }
   if ("flags" in operation && !isInt32(operation.flags)) {
-    return new EncodingError(`${op}: flags is not an int32`, subject);
+    return new EncodingError(`${op}: flags is not an int32`, context);
   }
   if ("data" in operation && operation.data !== null && !types.isUint8Array(operation.data)) {
-    return new EncodingError(`${op}: data is neither bytes nor null`, subject);
+    return new EncodingError(`${op}: data is neither bytes nor null`, context);
   }
   if (operation.op === "reconfig" && !Number.isSafeInteger(Number(operation.curConfigId))) {
     const message = `${op}: the native driver cannot name a configuration above 2^53`;

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
 import { doingConnected, serverCommand } from "../shared/command.ts";

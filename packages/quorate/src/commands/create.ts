@@ -1,5 +1,5 @@
 import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
 import { doingConnected, serverCommand } from "../shared/command.ts";
 import { parseDuration } from "../shared/duration.ts";

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { doing, serverCommand } from "../shared/command.ts";
 import { type ConnectionOptions, connectOptionsOf, withClient } from "../shared/connection.ts";

@@ -1,4 +1,4 @@
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import type { QuorumState, ServerReport } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import { doing, serverCommand } from "../shared/command.ts";

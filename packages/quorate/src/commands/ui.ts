@@ -18,7 +18,7 @@ export function ui(): Command {
       name: "ui",
       summary: "Open a live page of locks, leaders, services, queues and configuration",
       details:
-        "The page is for this machine alone, and for whoever has its address: that has a token. It ends with Ctrl-C. To host it for a team, behind a login, see docs/inspector.md.",
+        "The page is for this machine alone, and for whoever has its address: that has a token. It ends with Ctrl-C. To host it for a team, behind a login, see docs/operating/inspector.md.",
       examples: [
         ["ui", "in the browser, until Ctrl-C"],
         ["ui --path /apps/orders", "only what is there and below"],

@@ -56,8 +56,8 @@ function optionsOf(command: Command, words: readonly string[]): ConnectionOption
 async function childrenOf(path: string, options: ConnectionOptions): Promise<readonly string[]> {
   const { connect } = await import("@quorate/core");
   const signal = aborted(boundMs);
-  const bounds = { connectTimeoutMs: boundMs, signal };
-  const client = await connect(options.connect, { ...(await connectOptionsOf(options)), ...bounds });
+  const callOptions = { connectTimeoutMs: boundMs, signal };
+  const client = await connect(options.connect, { ...(await connectOptionsOf(options)), ...callOptions });
   try {
     return await client.children(path, { signal });
   } finally {

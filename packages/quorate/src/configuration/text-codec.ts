@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { type Codec, codecNamed } from "@quorate/config";
-import { DecodedSize, LimitError, sizes, unzipped, utf8, valueLimits } from "@quorate/core/recipe";
+import { DecodedSize, decompress, LimitError, sizes, utf8, valueLimits } from "@quorate/core/internal";
 import { UsageError } from "../shared/exit-status.ts";
 
 export const formats = ["json", "yaml", "toml", "properties", "text"] as const;
@@ -18,7 +18,7 @@ export async function textCodec(
   // Text that Curator has compressed stays compressed when it is written again, because its readers may take nothing else.
   let isCompressed = false;
   const textIn = (stored: Uint8Array): string => {
-    const data = unzipped(stored);
+    const data = decompress(stored);
     isCompressed = data !== stored;
     return utf8(data);
   };

@@ -1,4 +1,4 @@
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import type { StandingEnsemble, StandingMemberStatus } from "@quorate/testing";
 import type { Run } from "../shared/run.ts";
 

@@ -1,5 +1,5 @@
 import type { TreeCache } from "@quorate/core";
-import { nodeName, pause } from "@quorate/core/recipe";
+import { nodeName, pause } from "@quorate/core/internal";
 import { isContender, type LockLine, locksAt } from "@quorate/inspector/parts";
 import { contenderOf, type LockContender } from "@quorate/lock";
 

@@ -1,4 +1,4 @@
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import type { LockContender } from "@quorate/lock";
 import { shownDuration } from "../shared/duration.ts";
 import { columns, type Output } from "../shared/output.ts";

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { hex, nextSequence, sequenceLimits } from "@quorate/core/recipe";
+import { hex, nextSequence, sequenceLimits } from "@quorate/core/internal";
 import { safeLine } from "../shared/safe-text.ts";
 import { kindOf } from "../shared/stat-text.ts";
 import { readSubtree, type SubtreeNode } from "../shared/subtree.ts";

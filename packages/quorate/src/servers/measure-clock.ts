@@ -1,5 +1,5 @@
 import { type ConnectOptions, connect, formatServer } from "@quorate/core";
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import { fourLetterWord, type Question, WordForbiddenError } from "@quorate/inspector/parts";
 import { parseHttpDate, wallClockMs } from "../shared/time.ts";
 

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { codeOf } from "./exit-status.ts";
 import { safeLine } from "./safe-text.ts";
 

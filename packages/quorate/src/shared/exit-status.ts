@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/core";
 
-/** The exit statuses of the command. The table for people is in docs/command.md. */
+/** The exit statuses of the command. The table for people is in docs/operating/command.md. */
 export const ExitStatus = {
   ok: 0,
   /** The answer to the question is no: no quorum, nobody leads, a check failed. */

@@ -1,5 +1,5 @@
 import { getHeapStatistics } from "node:v8";
-import { LimitError, parseJson } from "@quorate/core/recipe";
+import { LimitError, parseJson } from "@quorate/core/internal";
 import { parseAclEntry } from "./acl-text.ts";
 import { UsageError } from "./exit-status.ts";
 import type { InputLimit } from "./named-file.ts";

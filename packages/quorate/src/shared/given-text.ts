@@ -1,4 +1,4 @@
-import { TextError, unzipped, utf8 } from "@quorate/core/recipe";
+import { decompress, TextError, utf8 } from "@quorate/core/internal";
 import { UsageError } from "./exit-status.ts";
 import { type InputLimit, readNamedFile } from "./named-file.ts";
 
@@ -11,7 +11,7 @@ import { type InputLimit, readNamedFile } from "./named-file.ts";
  */
 export function givenText(bytes: Uint8Array, what: string): string {
   try {
-    const data = unzipped(bytes);
+    const data = decompress(bytes);
     // The bytes are valid UTF-8, but nobody means that: there are zeros between the letters.
     if (isUnmarkedUtf16(data)) throw new TextError("is not UTF-8, but UTF-16 without a byte order mark");
     return utf8(data);

@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { TlsOptions } from "@quorate/core";
-import { utf8 } from "@quorate/core/recipe";
+import { utf8 } from "@quorate/core/internal";
 import { UsageError } from "./exit-status.ts";
 import type { NamedBytes } from "./named-file.ts";
 

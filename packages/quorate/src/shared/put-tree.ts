@@ -1,5 +1,5 @@
 import { type Client, NodeExistsError } from "@quorate/core";
-import { validatePath } from "@quorate/core/recipe";
+import { validatePath } from "@quorate/core/internal";
 import { parseAclEntry } from "./acl-text.ts";
 import { continueNumbering } from "./continue-numbering.ts";
 import { CommandError, ExitStatus } from "./exit-status.ts";

@@ -1,5 +1,5 @@
 import type { Stat } from "@quorate/core";
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import { isoTime } from "./time.ts";
 
 export type NodeKind = "persistent" | "ephemeral";

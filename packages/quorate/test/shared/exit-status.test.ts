@@ -28,8 +28,8 @@ test.each([
   expect(statusOfError(error)).toBe(status);
 });
 
-test("the table of docs/command.md has every status, and no other", async () => {
-  const text = await readFile(new URL("../../../../docs/command.md", import.meta.url), "utf8");
+test("the table of docs/operating/command.md has every status, and no other", async () => {
+  const text = await readFile(new URL("../../../../docs/operating/command.md", import.meta.url), "utf8");
   const cells = [...text.matchAll(/^\| (\d+(?:, \d+)*) +\|/gm)].flatMap(([, cell = ""]) => cell.split(", "));
   const ofSignals = ["SIGHUP", "SIGINT", "SIGTERM"].map((name) => 128 + constants.signals[name as NodeJS.Signals]);
   const ascending = (statuses: readonly number[]) => [...statuses].sort((a, b) => a - b);

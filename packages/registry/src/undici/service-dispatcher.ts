@@ -1,5 +1,12 @@
 import { ClosedError, InvalidArgumentError, type Logger, UnsupportedError } from "@quorate/core";
-import { checkOptions, describeType, guarded, isPromise, type OptionNames, settings } from "@quorate/core/recipe";
+import {
+  checkOptions,
+  defineOptions,
+  describeType,
+  guarded,
+  isPromise,
+  type OptionNames,
+} from "@quorate/core/internal";
 import * as undici from "undici";
 import { Agent, Dispatcher, fetch as undiciFetch } from "undici";
 import { NoInstanceError, resolve } from "../entry.ts";
@@ -21,7 +28,7 @@ export interface DispatcherOptions extends HostOptions {
   readonly dispatcher?: Dispatcher | undefined;
 }
 
-const dispatcherOptions: OptionNames<DispatcherOptions> = settings({
+const dispatcherOptions: OptionNames<DispatcherOptions> = defineOptions({
   strategy: true,
   filter: true,
   ejection: true,

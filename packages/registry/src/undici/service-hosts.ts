@@ -1,5 +1,5 @@
 import { ClosedError, InvalidArgumentError, type Logger, NoAuthError } from "@quorate/core";
-import type { Bounds } from "@quorate/core/recipe";
+import type { CallOptions } from "@quorate/core/recipe";
 import { AmbiguousNameError } from "../entry.ts";
 import type { Service } from "../service.ts";
 import type { ServiceNames } from "../service-names.ts";
@@ -25,7 +25,7 @@ export class ServiceHosts {
   readonly #registry: ServiceRegistry;
   readonly #logger: Logger;
   readonly #closing = new AbortController();
-  readonly #bounds: Bounds;
+  readonly #bounds: CallOptions;
   readonly #suffix: string;
   readonly #given = new Map<string, string>();
   readonly #views: ServiceViews;
@@ -123,8 +123,8 @@ export class NamesByHost {
   }
 
   /** It knows no names if this client may not list them. Otherwise rejects as `services()` does. */
-  static async open(registry: ServiceRegistry, suffix: string, bounds: Bounds): Promise<NamesByHost> {
-    const names = await registry.services(bounds).catch((error: unknown) => {
+  static async open(registry: ServiceRegistry, suffix: string, callOptions: CallOptions): Promise<NamesByHost> {
+    const names = await registry.services(callOptions).catch((error: unknown) => {
       if (!(error instanceof NoAuthError)) throw error;
       const { logger, basePath } = registry;
       logger.warn(`${basePath} may not be listed: services are found only by names that are hosts as they stand`);

@@ -1,4 +1,4 @@
-import { onAbort } from "@quorate/core/recipe";
+import { onAbort } from "@quorate/core/internal";
 import { errors } from "undici";
 
 /** undici accepts an `AbortSignal`, or an `EventEmitter` that emits `abort`. */

@@ -2,20 +2,19 @@ import { hostname } from "node:os";
 import { pid } from "node:process";
 import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  callOptionNames,
   checkClient,
   checkOptions,
-  deleteOwn,
+  cleanupTimeoutMs,
+  defineOptions,
+  deleteOwnNode,
   joinPath,
   NodeLease,
   type OptionNames,
   requireCapability,
-  settings,
-  tidyTime,
   validatePath,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { checkCount } from "../counts.ts";
 import { type Entered, enter } from "./enter.ts";
 import { leave } from "./leave.ts";
@@ -31,7 +30,7 @@ export interface DoubleBarrierOptions {
   readonly id?: string;
 }
 
-const barrierOptions: OptionNames<DoubleBarrierOptions> = settings({ members: true, id: true });
+const barrierOptions: OptionNames<DoubleBarrierOptions> = defineOptions({ members: true, id: true });
 
 /**
  * The stay inside the barrier: a lease on a place among the members. `signal` aborts when the others may take this member for gone. `release()`,
@@ -90,23 +89,23 @@ export class DoubleBarrier {
    *   this object is inside or entering already; UnsupportedError, before anything is sent, if the driver has no transactions; ServerError;
    *   ClosedError
    */
-  async enter(bounds: Bounds = {}): Promise<BarrierStay> {
-    const subject = { op: "enter", path: this.path, options: boundNames };
-    requireCapability(this.#barrier.client, "transactions", subject);
+  async enter(callOptions: CallOptions = {}): Promise<BarrierStay> {
+    const context = { op: "enter", path: this.path, options: callOptionNames };
+    requireCapability(this.#barrier.client, "transactions", context);
     if (this.#isEntering || this.#inside?.lease.isOver === false) {
       throw new InvalidArgumentError(
         `a member of ${this.path} is inside or entering already: make another one`,
-        subject,
+        context,
       );
     }
     this.#isEntering = true;
     try {
-      this.#inside = await within(
-        bounds,
-        subject,
+      this.#inside = await withDeadline(
+        callOptions,
+        context,
         async ({ signal }) => this.#stay(await enter(this.#barrier, this.#former, signal)),
         ({ lease }) => lease.forsake(),
-        tidyTime(this.#barrier.client),
+        cleanupTimeoutMs(this.#barrier.client),
       );
       return this.#inside.lease;
     } finally {
@@ -121,11 +120,11 @@ export class DoubleBarrier {
    * @throws LeaseLostError if this member was lost while inside: the others are told so; TimeoutError, AbortedError by the bounds;
    *   InvalidArgumentError if it is not inside; ServerError; ClosedError
    */
-  async leave(bounds: Bounds = {}): Promise<BarrierRound> {
-    const subject = { op: "leave", path: this.path };
-    checkOptions(bounds, boundNames, subject);
+  async leave(callOptions: CallOptions = {}): Promise<BarrierRound> {
+    const context = { op: "leave", path: this.path };
+    checkOptions(callOptions, callOptionNames, context);
     const inside = this.#inside;
-    if (inside === undefined) throw new InvalidArgumentError(`this member of ${this.path} is not inside`, subject);
+    if (inside === undefined) throw new InvalidArgumentError(`this member of ${this.path} is not inside`, context);
     this.#inside = undefined;
     const { entered, lease } = inside;
     try {
@@ -136,7 +135,7 @@ export class DoubleBarrier {
     }
     let ending: RoundEnding | undefined;
     lease.takeBack = async () => {
-      const leaving = async ({ signal }: Bounds): Promise<RoundEnding> => {
+      const leaving = async ({ signal }: CallOptions): Promise<RoundEnding> => {
         try {
           return await leave(this.#barrier, entered, { signal, waits: true });
         } catch (error) {
@@ -144,7 +143,7 @@ export class DoubleBarrier {
           throw error;
         }
       };
-      ending = await within(bounds, subject, leaving, undefined, tidyTime(this.#barrier.client));
+      ending = await withDeadline(callOptions, context, leaving, undefined, cleanupTimeoutMs(this.#barrier.client));
     };
     await lease.release();
     this.#former.delete(entered.path);
@@ -205,7 +204,7 @@ class Stay extends NodeLease implements BarrierStay {
 
   /** Gives the place back unused. The others see this member as lost. */
   async forsake(): Promise<void> {
-    this.takeBack = () => deleteOwn(this.#entered.session, this.path);
+    this.takeBack = () => deleteOwnNode(this.#entered.session, this.path);
     await this[Symbol.asyncDispose]();
   }
 

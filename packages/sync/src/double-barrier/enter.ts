@@ -1,20 +1,18 @@
 import { hostname } from "node:os";
 import { type Acl, NodeExistsError, type Session, systemRandom, type Transaction } from "@quorate/core";
 import {
-  Bell,
+  catchNoAuth,
   DeletionWatch,
-  deleteOwn,
-  deletionOf,
-  lookAgain,
+  deleteOwnNode,
+  Notifier,
   type OneShot,
   onAbort,
-  overLoss,
-  throughSessions,
+  pollWhileWaiting,
   timers,
-  unlessMissing,
-  unlessUnreadable,
+  waitForDeletion,
   watchOnce,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { CountMismatchError } from "../counts.ts";
 import {
   attempted,
@@ -78,9 +76,9 @@ function nextStep({ ready, names }: Look, name: string, size: number): EntryStep
  * @param former znodes from earlier sessions of this member, which may still exist and must not be counted
  */
 export function enter(barrier: Rendezvous, former: Set<string>, signal: AbortSignal | undefined): Promise<Entered> {
-  return throughSessions(barrier.client, signal, async (session) => {
+  return retryAcrossSessions(barrier.client, signal, async (session) => {
     for (const path of former) {
-      await deleteOwn(session, path);
+      await deleteOwnNode(session, path);
       if (!session.signal.aborted) former.delete(path);
     }
     signal?.throwIfAborted();
@@ -95,7 +93,7 @@ export function enter(barrier: Rendezvous, former: Set<string>, signal: AbortSig
     } finally {
       if (arrival?.kind !== "inside") await giveUp(barrier, session, path);
     }
-    if (arrival.kind === "aside") await deletionOf(session, memberPath(barrier, arrival.blocker), signal).done;
+    if (arrival.kind === "aside") await waitForDeletion(session, memberPath(barrier, arrival.blocker), signal).done;
     return undefined;
   });
 }
@@ -112,10 +110,10 @@ type Seat = Pick<Entered, "session" | "name" | "path" | "czxid">;
 
 async function arrive(barrier: Rendezvous, seat: Seat, signal: AbortSignal | undefined): Promise<Arrival> {
   const { session, name, path } = seat;
-  const bell = new Bell();
-  const ring = (): void => bell.ring();
+  const bell = new Notifier();
+  const ring = (): void => bell.notify();
   // A `ready` that may not be read sends no event. Only another look finds the refusal.
-  const offs = [onAbort(signal, ring), onAbort(session.signal, ring), lookAgain(session, ring)];
+  const offs = [onAbort(signal, ring), onAbort(session.signal, ring), pollWhileWaiting(session, ring)];
   const watch = new DeletionWatch(session, path, ring);
   let shot: OneShot | undefined;
   let isInside = false;
@@ -149,7 +147,7 @@ async function arrive(barrier: Rendezvous, seat: Seat, signal: AbortSignal | und
       if (step.kind === "wait" || isAnothers) {
         const patienceMs = 200 + systemRandom.float() * 10 * seen.names.length;
         const timer = isAnothers ? timers.setTimeout(overdue, patienceMs) : undefined;
-        await bell.heard();
+        await bell.wait();
         timers.clearTimeout(timer);
         continue;
       }
@@ -183,7 +181,7 @@ async function act(
       const [found, acl] = await Promise.all([
         rosterOf(barrier, session, seen.names),
         // If the directory was deleted, the transaction fails its checks and the member enters again.
-        unlessMissing(sharedAcl(session, barrier.path)),
+        ignoreNoNode(sharedAcl(session, barrier.path)),
       ]);
       if (found === undefined) return undefined;
       const transaction = session.transaction();
@@ -238,7 +236,7 @@ async function isUnderWay(
   if (own.czxid < own.ready) return true;
   const others = names.filter((name) => name !== own.name);
   const stats = await Promise.all(
-    others.map((name) => unlessUnreadable(overLoss(() => session.exists(memberPath(barrier, name))))),
+    others.map((name) => catchNoAuth(retryOnConnectionLoss(() => session.exists(memberPath(barrier, name))))),
   );
   return stats.some((stat) => stat === "unreadable" || (stat !== undefined && stat.czxid < own.ready));
 }
@@ -253,7 +251,7 @@ async function rosterOf(
   const members: Record<string, string> = {};
   const guests: Record<string, string> = {};
   const znodes = names.map((name) =>
-    unlessMissing(unlessUnreadable(overLoss(() => session.get(memberPath(barrier, name))))),
+    ignoreNoNode(catchNoAuth(retryOnConnectionLoss(() => session.get(memberPath(barrier, name))))),
   );
   for (const [index, znode] of (await Promise.all(znodes)).entries()) {
     if (znode === undefined) return undefined;
@@ -273,11 +271,11 @@ async function makeSeat(barrier: Rendezvous, session: Session, path: string): Pr
   const options = { mode: "ephemeral", parents: "container" } as const;
   for (;;) {
     try {
-      return (await overLoss(() => session.create(path, JSON.stringify(data), options))).stat.czxid;
+      return (await retryOnConnectionLoss(() => session.create(path, JSON.stringify(data), options))).stat.czxid;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
       // Nobody else has this name, so the answer to an earlier attempt was lost.
-      const stat = await overLoss(() => session.exists(path));
+      const stat = await retryOnConnectionLoss(() => session.exists(path));
       if (stat !== undefined) return stat.czxid;
     }
   }
@@ -285,7 +283,7 @@ async function makeSeat(barrier: Rendezvous, session: Session, path: string): Pr
 
 async function giveUp(barrier: Rendezvous, session: Session, path: string): Promise<void> {
   try {
-    await deleteOwn(session, path);
+    await deleteOwnNode(session, path);
   } catch (error) {
     barrier.client.logger.error(`could not leave the double barrier ${barrier.path}`, { error });
   }
@@ -307,7 +305,7 @@ function nobody(): ReturnType<typeof endingOf> {
  * @returns undefined, for the client's own, if the servers do not show all of it: they hide digests from clients that may not change it
  */
 async function sharedAcl(session: Session, directory: string): Promise<readonly Acl[] | undefined> {
-  const { acl } = await overLoss(() => session.getAcl(directory));
+  const { acl } = await retryOnConnectionLoss(() => session.getAcl(directory));
   const isHidden = acl.some(({ id }) => id.scheme === "digest" && id.id.endsWith(":x"));
   return isHidden ? undefined : acl;
 }

@@ -1,5 +1,6 @@
 import { LeaseLostError, type Session, systemRandom } from "@quorate/core";
-import { deletionOf, overLoss, pause, throughSessions, unlessMissing } from "@quorate/core/recipe";
+import { pause, waitForDeletion } from "@quorate/core/internal";
+import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Entered } from "./enter.ts";
 import {
   attempted,
@@ -83,7 +84,7 @@ export async function leave(
   let attempts = 0;
   let hasLookedAgain = false;
   let hasBegun = false;
-  return throughSessions(barrier.client, signal, async (session) => {
+  return retryAcrossSessions(barrier.client, signal, async (session) => {
     for (;;) {
       signal?.throwIfAborted();
       const seen = await look(session, barrier);
@@ -127,10 +128,10 @@ async function take(
 ): Promise<boolean> {
   switch (step.kind) {
     case "wait":
-      await deletionOf(session, memberPath(barrier, step.blocker), signal).done;
+      await waitForDeletion(session, memberPath(barrier, step.blocker), signal).done;
       return true;
     case "go":
-      await unlessMissing(overLoss(() => session.delete(path)));
+      await ignoreNoNode(retryOnConnectionLoss(() => session.delete(path)));
       return true;
     case "say": {
       const transaction = session.transaction().check(barrier.path, seen.version);

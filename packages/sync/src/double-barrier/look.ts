@@ -1,5 +1,6 @@
 import { type Client, ConnectionLossError, type Session, type Transaction } from "@quorate/core";
-import { isOvertaken, joinPath, uninterrupted, unlessMissing } from "@quorate/core/recipe";
+import { joinPath, readOnOneConnection } from "@quorate/core/internal";
+import { ignoreNoNode, isConflict } from "@quorate/core/recipe";
 
 /** Curator's name for the znode that marks the beginning of a round. */
 export const readyName = "ready";
@@ -28,11 +29,11 @@ export interface Look {
 
 /** Takes one round trip. */
 export function look(session: Session, { path, ready: readyPath }: Rendezvous): Promise<Look> {
-  return uninterrupted(session, async () => {
+  return readOnOneConnection(session, async () => {
     const [own, ready, names] = await Promise.all([
-      unlessMissing(session.get(path)),
-      unlessMissing(session.get(readyPath)),
-      unlessMissing(session.children(path)),
+      ignoreNoNode(session.get(path)),
+      ignoreNoNode(session.get(readyPath)),
+      ignoreNoNode(session.children(path)),
     ]);
     return {
       version: own?.stat.version ?? 0,
@@ -157,7 +158,7 @@ export async function attempted(transaction: Transaction): Promise<boolean> {
     await transaction.commit();
     return true;
   } catch (error) {
-    if (!isOvertaken(error) && !(error instanceof ConnectionLossError)) throw error;
+    if (!isConflict(error) && !(error instanceof ConnectionLossError)) throw error;
     return false;
   }
 }

@@ -1,5 +1,6 @@
 import type { Client, Lease, Session, Stat, Transaction } from "@quorate/core";
-import { firstInLine, onAbort, overLoss } from "@quorate/core/recipe";
+import { onAbort } from "@quorate/core/internal";
+import { acquireLease, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 
 /** The state of the items' directory before a put. */
@@ -40,7 +41,7 @@ export class Capacity {
       return { stat: await layout.statOf(session, layout.items), free: this.#maxItems, guard: () => {} };
     }
     for (;;) {
-      const [capacity, stat] = await overLoss(() =>
+      const [capacity, stat] = await retryOnConnectionLoss(() =>
         Promise.all([session.exists(layout.capacity), session.exists(layout.items)]),
       );
       if (stat === undefined) {
@@ -90,7 +91,7 @@ export class Capacity {
   }
 
   async #fits(session: Session, wanted: number): Promise<boolean> {
-    const stat = await overLoss(() => session.exists(this.#layout.items));
+    const stat = await retryOnConnectionLoss(() => session.exists(this.#layout.items));
     return (stat?.numChildren ?? 0) + wanted <= this.#maxItems;
   }
 
@@ -98,7 +99,7 @@ export class Capacity {
   async #enqueue(session: Session, signal: AbortSignal): Promise<boolean> {
     if (this.#position?.session === session) return true;
     const { waiting } = this.#layout;
-    const lease = await firstInLine(
+    const lease = await acquireLease(
       session,
       { directory: waiting, marker: "put-" },
       {

@@ -8,16 +8,8 @@ import {
   type Transaction,
   type Znode,
 } from "@quorate/core";
-import {
-  beforeClose,
-  errorFromServer,
-  isOvertaken,
-  isStoredIn,
-  joinPath,
-  type NodeLeaseOptions,
-  overLoss,
-  unlessMissing,
-} from "@quorate/core/recipe";
+import { beforeClose, errorFromServer, isStoredIn, joinPath, type NodeLeaseOptions } from "@quorate/core/internal";
+import { ignoreNoNode, isConflict, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
 import type { Marker, MarkerPool } from "./marker.ts";
@@ -65,7 +57,7 @@ export function completionOf(error: unknown, own: readonly string[]): Completion
   if (!(error instanceof ServerError) || error.index === undefined) throw error;
   const { serverCode, op, path, cause, index } = error;
   if (index >= own.length) throw errorFromServer(serverCode, { op, path, cause, index: index - own.length });
-  if (path !== own[index] || !isOvertaken(error)) throw error;
+  if (path !== own[index] || !isConflict(error)) throw error;
   return { kind: "lost", cause: error };
 }
 
@@ -135,7 +127,7 @@ export class EphemeralClaim implements Claim {
       await this.#marker.open();
       isAcquired = await this.#acquire(counts);
     } catch (error) {
-      if (!isOvertaken(error) && !(error instanceof ConnectionLossError)) throw error;
+      if (!isConflict(error) && !(error instanceof ConnectionLossError)) throw error;
     } finally {
       if (!isAcquired) await this.release();
     }
@@ -181,7 +173,7 @@ export class EphemeralClaim implements Claim {
     if (counts && item.token !== undefined && (await this.#count(create))) return true;
 
     this.#czxid = (await this.#commit((transaction) => create(transaction.check(path, znode.stat.version)))).zxid;
-    const stat = await overLoss(() => session.exists(path));
+    const stat = await retryOnConnectionLoss(() => session.exists(path));
     if (stat?.czxid !== znode.stat.czxid || stat.cversion !== znode.stat.cversion) return false;
     if (counts && item.token === undefined) await this.#count((transaction) => transaction.check(this.#path));
     return true;
@@ -203,7 +195,7 @@ export class EphemeralClaim implements Claim {
       this.#czxid ??= zxid;
       this.#isCounted = true;
       // The cversion may have changed since the item was read.
-      const stat = results === undefined ? await overLoss(() => session.exists(path)) : statAt(results, 0);
+      const stat = results === undefined ? await retryOnConnectionLoss(() => session.exists(path)) : statAt(results, 0);
       this.#stat = { ...(stat ?? znode.stat), version: version + 1 };
       return true;
     } catch (error) {
@@ -241,7 +233,7 @@ export class EphemeralClaim implements Claim {
       await this.#marker.commit((transaction) => transaction.check(this.#read.path, version).delete(this.#path));
       return true;
     } catch (error) {
-      if (isOvertaken(error) || error instanceof ConnectionLossError) return false;
+      if (isConflict(error) || error instanceof ConnectionLossError) return false;
       throw error;
     }
   }
@@ -256,13 +248,13 @@ export class EphemeralClaim implements Claim {
   /** Removes a claim that has outlived its item or its marker. The version check keeps it from deleting a later claim on the item. */
   async #deleteIfOwn(): Promise<void> {
     const { session, path } = this.#read;
-    await overLoss(async () => {
-      const [item, claim] = await Promise.all([session.exists(path), unlessMissing(session.get(this.#path))]);
+    await retryOnConnectionLoss(async () => {
+      const [item, claim] = await Promise.all([session.exists(path), ignoreNoNode(session.get(this.#path))]);
       if (!isStoredIn(claim, this.#data)) return;
       const transaction = session.transaction().delete(this.#path);
       if (item !== undefined) transaction.check(path, item.version);
       await transaction.commit().catch((error: unknown) => {
-        if (!isOvertaken(error)) throw error;
+        if (!isConflict(error)) throw error;
       });
     });
   }

@@ -1,5 +1,6 @@
 import { NoNodeError, type Session, type Stat, systemRandom } from "@quorate/core";
-import { joinPath, overLoss, ServerClock } from "@quorate/core/recipe";
+import { joinPath, ServerClock } from "@quorate/core/internal";
+import { retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 import { isQuotaExceeded, statAt } from "./results.ts";
 
@@ -16,7 +17,7 @@ export class QueueClock extends ServerClock {
   async read(session: Session): Promise<void> {
     for (;;) {
       try {
-        return await overLoss(() => this.refresh(() => this.#stamp(session)));
+        return await retryOnConnectionLoss(() => this.refresh(() => this.#stamp(session)));
       } catch (error) {
         // The queue is new, or it was deleted.
         if (!(error instanceof NoNodeError)) throw error;

@@ -1,5 +1,6 @@
 import { type Client, type Session, systemRandom, type Znode } from "@quorate/core";
-import { type Format, joinPath, overLoss, pause, throughSessions, unlessMissing } from "@quorate/core/recipe";
+import { type Format, joinPath, pause } from "@quorate/core/internal";
+import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { Chooser, ItemsView } from "./items-view.ts";
@@ -55,7 +56,7 @@ export class Consumer<Value> {
    */
   next(signal: AbortSignal): Promise<LeasedItem<Value>> {
     const { client, view } = this.#parts;
-    return throughSessions(client, signal, async (session) => {
+    return retryAcrossSessions(client, signal, async (session) => {
       const item = await view.reserve(this.#choose, signal);
       const end = endOnce(view, item, session);
       let taken: LeasedItem<Value> | undefined;
@@ -123,7 +124,7 @@ export class Consumer<Value> {
   }
 
   #get(session: Session, { name }: ItemName): Promise<Znode | undefined> {
-    return unlessMissing(overLoss(() => session.get(joinPath(this.#parts.layout.items, name))));
+    return ignoreNoNode(retryOnConnectionLoss(() => session.get(joinPath(this.#parts.layout.items, name))));
   }
 
   /** @returns undefined if another consumer has the item, or the item has changed or is gone */

@@ -1,13 +1,6 @@
 import { type Client, InvalidArgumentError, type Stat } from "@quorate/core";
-import {
-  type Bounds,
-  boundNames,
-  errorFromServer,
-  type Format,
-  joinPath,
-  unlessMissing,
-  within,
-} from "@quorate/core/recipe";
+import { callOptionNames, errorFromServer, type Format, joinPath } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { compareItems, type ItemName, itemId, parseItemId, parseItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
 import { readItems, type SeenItem } from "./listed-item.ts";
@@ -37,10 +30,10 @@ export class FailedItems<Value> {
   async list(options: ListOptions = {}): Promise<FailedItem<Value>[]> {
     const path = this.#layout.failed;
     const limit = checkedLimit(options, { op: "list", path });
-    return within(options, { op: "list", path, options: listOptions }, async (bounds) => {
-      const names = (await this.#names(bounds)).map(parseItemName).filter((name) => name !== undefined);
+    return withDeadline(options, { op: "list", path, options: listOptions }, async (callOptions) => {
+      const names = (await this.#names(callOptions)).map(parseItemName).filter((name) => name !== undefined);
       const items = names.sort(compareItems).slice(0, limit);
-      const read = await readItems(this.#client, path, items, this.#format, bounds);
+      const read = await readItems(this.#client, path, items, this.#format, callOptions);
       return read.filter((item) => item !== undefined);
     });
   }
@@ -50,13 +43,13 @@ export class FailedItems<Value> {
    *
    * @throws NoNodeError if it is not there; as `queue.put()`
    */
-  async putBack(id: string, bounds: Bounds = {}): Promise<void> {
+  async putBack(id: string, callOptions: CallOptions = {}): Promise<void> {
     const op = "putBack";
     const item = this.#parsed(id, op);
     const path = joinPath(this.#layout.failed, item.name);
     let unit: Unit | undefined;
     const outcome = (): "unknown" | "not-applied" => (unit?.isSent === true ? "unknown" : "not-applied");
-    await within(bounds, { op, path, options: boundNames, outcome }, async (inner) => {
+    await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
       const { data, stat } = await this.#client.get(path, inner);
       if (!identifies(id, item, stat)) throw errorFromServer(noNodeCode, { op, path });
       const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
@@ -70,14 +63,14 @@ export class FailedItems<Value> {
    *
    * @throws ConnectionLossError (`outcome: "unknown"`); ServerError such as NoAuthError; TimeoutError, AbortedError
    */
-  async delete(id: string, bounds: Bounds = {}): Promise<void> {
+  async delete(id: string, callOptions: CallOptions = {}): Promise<void> {
     const item = this.#parsed(id, "delete");
     const path = joinPath(this.#layout.failed, item.name);
-    await within(bounds, { op: "delete", path, options: boundNames }, async (inner) => {
+    await withDeadline(callOptions, { op: "delete", path, options: callOptionNames }, async (inner) => {
       const stat = await this.#client.exists(path, inner);
       // A server that lags may not have the item yet. With a version, the client may retry the deletion.
       const isOther = stat === undefined ? id !== item.name : !identifies(id, item, stat);
-      if (!isOther) await unlessMissing(this.#client.delete(path, { ...inner, version: stat?.version ?? 0 }));
+      if (!isOther) await ignoreNoNode(this.#client.delete(path, { ...inner, version: stat?.version ?? 0 }));
     });
   }
 
@@ -87,8 +80,8 @@ export class FailedItems<Value> {
     throw new InvalidArgumentError("id is not that of an item", { op, path: this.#layout.failed });
   }
 
-  async #names(bounds: Bounds): Promise<readonly string[]> {
-    return (await unlessMissing(this.#client.children(this.#layout.failed, bounds))) ?? [];
+  async #names(callOptions: CallOptions): Promise<readonly string[]> {
+    return (await ignoreNoNode(this.#client.children(this.#layout.failed, callOptions))) ?? [];
   }
 }
 

@@ -1,5 +1,5 @@
 import { type Stat, systemRandom } from "@quorate/core";
-import { hex, nodeName, wallClockMs } from "@quorate/core/recipe";
+import { hex, nodeName, wallClockMs } from "@quorate/core/internal";
 
 /** The facts in an item's name, so that consumers can sort items without reading them. */
 export interface ItemName {

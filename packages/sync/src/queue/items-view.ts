@@ -1,15 +1,6 @@
 import { type Client, ClosedError, type Session, type Watch, type ZnodeChange } from "@quorate/core";
-import {
-  LinkedQueue,
-  nodeName,
-  onAbort,
-  overLoss,
-  parentPath,
-  pause,
-  throughSessions,
-  timers,
-  unlessMissing,
-} from "@quorate/core/recipe";
+import { LinkedQueue, nodeName, onAbort, parentPath, pause, timers } from "@quorate/core/internal";
+import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
 import { ItemIndex } from "./item-index.ts";
 import type { ItemName } from "./item-name.ts";
@@ -150,7 +141,7 @@ export class ItemsView {
     if (this.#isReadingClock || this.#running === undefined) return;
     const { signal } = this.#running;
     this.#isReadingClock = true;
-    await throughSessions(this.#client, signal, (session) => this.#clock.read(session).then(() => true)).catch(
+    await retryAcrossSessions(this.#client, signal, (session) => this.#clock.read(session).then(() => true)).catch(
       (error: unknown) => this.#fail(error, signal),
     );
     this.#isReadingClock = false;
@@ -220,6 +211,6 @@ export class ItemsView {
   }
 
   async #names(directory: string): Promise<readonly string[]> {
-    return (await unlessMissing(overLoss(() => this.#client.children(directory)))) ?? [];
+    return (await ignoreNoNode(retryOnConnectionLoss(() => this.#client.children(directory)))) ?? [];
   }
 }

@@ -1,5 +1,6 @@
 import { type Acl, NodeExistsError, type Session, type Stat, UnsupportedError } from "@quorate/core";
-import { joinPath, overLoss, unlessUnreadable } from "@quorate/core/recipe";
+import { catchNoAuth, joinPath } from "@quorate/core/internal";
+import { retryOnConnectionLoss } from "@quorate/core/recipe";
 
 /** The places of a queue's data. */
 export class Layout {
@@ -29,13 +30,15 @@ export class Layout {
 
   /** Makes missing directories, as containers if the servers support containers. Existing ones stay as they are. */
   async make(session: Session, ...directories: readonly string[]): Promise<void> {
-    await Promise.all(directories.map((directory) => overLoss(() => makeDirectory(session, directory, this.acl))));
+    await Promise.all(
+      directories.map((directory) => retryOnConnectionLoss(() => makeDirectory(session, directory, this.acl))),
+    );
   }
 
   /** The stat of a directory, which is created if it is missing. Undefined if the session has no read permission for it. */
   async statOf(session: Session, directory: string): Promise<Stat | undefined> {
     for (;;) {
-      const stat = await unlessUnreadable(overLoss(() => session.exists(directory)));
+      const stat = await catchNoAuth(retryOnConnectionLoss(() => session.exists(directory)));
       if (stat !== undefined) return stat === "unreadable" ? undefined : stat;
       await this.make(session, directory);
     }

@@ -1,5 +1,6 @@
 import { type Client, TooLargeError } from "@quorate/core";
-import { type Bounds, DecodedSize, type Format, joinPath, unlessMissing } from "@quorate/core/recipe";
+import { DecodedSize, type Format, joinPath } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
 import { claimPath } from "./claim.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId, parseItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -59,10 +60,10 @@ export async function readItems<Value>(
   directory: string,
   items: readonly ItemName[],
   format: Format<Value>,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<(SeenItem<Value> | undefined)[]> {
   const znodes = await Promise.all(
-    items.map(({ name }) => unlessMissing(client.get(joinPath(directory, name), bounds))),
+    items.map(({ name }) => ignoreNoNode(client.get(joinPath(directory, name), callOptions))),
   );
   const seen: (SeenItem<Value> | undefined)[] = [];
   const size = new DecodedSize(Number.POSITIVE_INFINITY);
@@ -95,29 +96,29 @@ export async function listedItems<Value>(
   layout: Layout,
   format: Format<Value>,
   limit: number,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<ListedItem<Value>[]> {
   const [names = [], held = []] = await Promise.all([
-    unlessMissing(client.children(layout.items, bounds)),
-    unlessMissing(client.children(layout.claims, bounds)),
+    ignoreNoNode(client.children(layout.items, callOptions)),
+    ignoreNoNode(client.children(layout.claims, callOptions)),
   ]);
   const claimed = new Set(held);
   const rank = ({ name, dueMs = 0 }: ItemName): number => (claimed.has(name) ? -1 : dueMs);
   const items = names.map(parseItemName).filter((item) => item !== undefined);
   const first = items.sort((a, b) => rank(a) - rank(b) || compareItems(a, b)).slice(0, limit);
   const [seen, holders] = await Promise.all([
-    readItems(client, layout.items, first, format, bounds),
+    readItems(client, layout.items, first, format, callOptions),
     Promise.all(
       first.map(async (item) =>
-        claimed.has(item.name) ? holderOf(client, claimPath(layout, item), bounds) : undefined,
+        claimed.has(item.name) ? holderOf(client, claimPath(layout, item), callOptions) : undefined,
       ),
     ),
   ]);
   return seen.flatMap((item, index) => (item ? { ...item, dueMs: first[index]?.dueMs, holder: holders[index] } : []));
 }
 
-async function holderOf(client: Client, claim: string, bounds: Bounds): Promise<ItemHolder | undefined> {
-  const znode = await unlessMissing(client.get(claim, bounds));
+async function holderOf(client: Client, claim: string, callOptions: CallOptions): Promise<ItemHolder | undefined> {
+  const znode = await ignoreNoNode(client.get(claim, callOptions));
   if (znode === undefined) return undefined;
   return { id: claimantIn(znode.data), sessionId: znode.stat.ephemeralOwner, since: Number(znode.stat.ctime) };
 }

@@ -11,16 +11,8 @@ import {
   type TransactionResult,
   type Znode,
 } from "@quorate/core";
-import {
-  deleteOwn,
-  isPromise,
-  isStoredIn,
-  joinPath,
-  overLoss,
-  parentPath,
-  timers,
-  unlessMissing,
-} from "@quorate/core/recipe";
+import { deleteOwnNode, isPromise, isStoredIn, joinPath, parentPath, timers } from "@quorate/core/internal";
+import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 import { determineOutcome, statAt } from "./results.ts";
 
@@ -76,7 +68,7 @@ export class Marker {
   async open(): Promise<void> {
     while (this.#state === "new") {
       try {
-        await overLoss(() => this.session.create(this.path, tagOf(0), { mode: "ephemeral" }));
+        await retryOnConnectionLoss(() => this.session.create(this.path, tagOf(0), { mode: "ephemeral" }));
       } catch (error) {
         if (error instanceof NoNodeError) {
           await this.#layout.make(this.session, parentPath(this.path));
@@ -116,7 +108,7 @@ export class Marker {
   async remove(): Promise<void> {
     if (this.#state === "new") return;
     this.#state = "broken";
-    await deleteOwn(this.session, this.path);
+    await deleteOwnNode(this.session, this.path);
   }
 
   /** @returns the connection loss if the transaction was sent and provably not applied */
@@ -145,9 +137,9 @@ export class Marker {
   }
 
   #readNewest(): Promise<Znode | undefined> {
-    return overLoss(async () => {
+    return retryOnConnectionLoss(async () => {
       await this.session.sync(this.path, { quorum: true });
-      return await unlessMissing(this.session.get(this.path));
+      return await ignoreNoNode(this.session.get(this.path));
     });
   }
 

@@ -1,14 +1,12 @@
 import { type Acl, type Client, InvalidArgumentError, type SuspendedPolicy } from "@quorate/core";
 import {
-  type Bounds,
   type BuiltInCodecName,
   type Codec,
-  callOptions,
-  InvalidValueError,
+  defineCallOptions,
+  defineOptions,
   type OptionNames,
-  settings,
-  unlessMissing,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, InvalidValueError, ignoreNoNode } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { parseItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -42,7 +40,7 @@ export interface QueueOptions<Value = unknown, Input = Value> {
   readonly onSuspended?: SuspendedPolicy | undefined;
 }
 
-export const queueOptions: OptionNames<QueueOptions> = settings({
+export const queueOptions: OptionNames<QueueOptions> = defineOptions({
   codec: true,
   schema: true,
   maxItems: true,
@@ -52,14 +50,14 @@ export const queueOptions: OptionNames<QueueOptions> = settings({
   onSuspended: true,
 });
 
-export interface PutOptions extends Bounds {
+export interface PutOptions extends CallOptions {
   /** A whole number within -9 999..9 999; the highest is taken first. Default 0. */
   readonly priority?: number | undefined;
   /** The delay before the earliest delivery, milliseconds by the servers' clock; at most ten years. Default 0. */
   readonly delayMs?: number | undefined;
 }
 
-export const putOptions: OptionNames<PutOptions> = callOptions({
+export const putOptions: OptionNames<PutOptions> = defineCallOptions({
   priority: true,
   delayMs: true,
   signal: true,
@@ -73,12 +71,12 @@ export interface ConsumeOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-export interface ListOptions extends Bounds {
+export interface ListOptions extends CallOptions {
   /** The largest number of items to list; the first ones come first. Default 100. */
   readonly limit?: number | undefined;
 }
 
-export const listOptions: OptionNames<ListOptions> = callOptions({ limit: true, signal: true, timeoutMs: true });
+export const listOptions: OptionNames<ListOptions> = defineCallOptions({ limit: true, signal: true, timeoutMs: true });
 
 /** The settings that consumers use. */
 export interface QueueSettings {
@@ -109,38 +107,42 @@ const maxPriority = 9_999;
 const maxDelayMs = 315_360_000_000;
 
 /** @throws InvalidArgumentError */
-export function checkedPriority(priority: number, subject: Subject): void {
+export function checkedPriority(priority: number, context: Subject): void {
   if (Number.isInteger(priority) && Math.abs(priority) <= maxPriority) return;
-  throw refused("priority", priority, `a whole number within ${-maxPriority}..${maxPriority}`, subject);
+  throw refused("priority", priority, `a whole number within ${-maxPriority}..${maxPriority}`, context);
 }
 
 /** @throws InvalidArgumentError */
-export function checkedDelay(delayMs: number, subject: Subject): void {
+export function checkedDelay(delayMs: number, context: Subject): void {
   if (typeof delayMs === "number" && delayMs >= 0 && delayMs <= maxDelayMs) return;
-  throw refused("delayMs", delayMs, `a number of milliseconds within 0..${maxDelayMs}`, subject);
+  throw refused("delayMs", delayMs, `a number of milliseconds within 0..${maxDelayMs}`, context);
 }
 
 /** @throws InvalidArgumentError */
-export function checkedCount(option: string, value: number, subject: Subject): void {
+export function checkedCount(option: string, value: number, context: Subject): void {
   if ((Number.isInteger(value) && value >= 1) || value === Number.POSITIVE_INFINITY) return;
-  throw refused(option, value, "a whole number from 1 up, or Infinity", subject);
+  throw refused(option, value, "a whole number from 1 up, or Infinity", context);
 }
 
 /** @throws InvalidArgumentError */
-export function checkedLimit({ limit = 100 }: ListOptions, subject: Subject): number {
+export function checkedLimit({ limit = 100 }: ListOptions, context: Subject): number {
   if (limit >= 1) return limit;
-  throw refused("limit", limit, "a number from 1 up", subject);
+  throw refused("limit", limit, "a number from 1 up", context);
 }
 
-function refused(option: string, value: unknown, wanted: string, subject: Subject): InvalidArgumentError {
-  return new InvalidArgumentError(`${option} ${String(value)} is not ${wanted}`, subject);
+function refused(option: string, value: unknown, wanted: string, context: Subject): InvalidArgumentError {
+  return new InvalidArgumentError(`${option} ${String(value)} is not ${wanted}`, context);
 }
 
-export async function statsOf(client: Client, { items, claims, failed }: Layout, bounds: Bounds): Promise<QueueStats> {
+export async function statsOf(
+  client: Client,
+  { items, claims, failed }: Layout,
+  callOptions: CallOptions,
+): Promise<QueueStats> {
   const [names, held, aside] = await Promise.all([
-    namesIn(client, items, bounds),
-    namesIn(client, claims, bounds),
-    client.exists(failed, bounds),
+    namesIn(client, items, callOptions),
+    namesIn(client, claims, callOptions),
+    client.exists(failed, callOptions),
   ]);
   const taken = new Set(held);
   const stats = { ready: 0, delayed: 0, claimed: 0, failed: aside?.numChildren ?? 0 };
@@ -152,8 +154,8 @@ export async function statsOf(client: Client, { items, claims, failed }: Layout,
   return stats;
 }
 
-async function namesIn(client: Client, directory: string, bounds: Bounds): Promise<readonly string[]> {
-  return (await unlessMissing(client.children(directory, bounds))) ?? [];
+async function namesIn(client: Client, directory: string, callOptions: CallOptions): Promise<readonly string[]> {
+  return (await ignoreNoNode(client.children(directory, callOptions))) ?? [];
 }
 
 /** A value that does not fit the queue's schema, or that its codec cannot write. Nothing was put. */

@@ -9,7 +9,7 @@ import {
   TooLargeError,
   type Transaction,
 } from "@quorate/core";
-import { asNotApplied, elapsedSince, joinPath, onAbort, timers } from "@quorate/core/recipe";
+import { asNotApplied, elapsedSince, joinPath, onAbort, timers } from "@quorate/core/internal";
 import type { Capacity, Vacancy } from "./capacity.ts";
 import type { QueueClock } from "./clock.ts";
 import type { ItemNamer } from "./item-name.ts";

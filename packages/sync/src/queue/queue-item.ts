@@ -8,15 +8,14 @@ import {
   type SuspendedPolicy,
 } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
-  callOptions,
+  callOptionNames,
   checkOptions,
+  defineCallOptions,
+  defineOptions,
   NodeLease,
   type OptionNames,
-  settings,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { Claim, Completion, ReadItem } from "./claim.ts";
 import { itemId } from "./item-name.ts";
 import { checkedDelay } from "./options.ts";
@@ -30,7 +29,7 @@ export interface Effects {
   delete(path: string, options?: { readonly version?: number }): this;
 }
 
-export interface AckOptions extends Bounds {
+export interface AckOptions extends CallOptions {
   /**
    * Adds writes to the transaction that removes the item from the queue: either all are applied, or nothing is. If one of them fails, its
    * ServerError has its `index` from 0, and the item is still held. Called again if the transaction must be made again.
@@ -38,7 +37,7 @@ export interface AckOptions extends Bounds {
   readonly with?: ((effects: Effects) => unknown) | undefined;
 }
 
-const ackOptions: OptionNames<AckOptions> = callOptions({ with: true, signal: true, timeoutMs: true });
+const ackOptions: OptionNames<AckOptions> = defineCallOptions({ with: true, signal: true, timeoutMs: true });
 
 export interface ReleaseOptions {
   /**
@@ -48,7 +47,7 @@ export interface ReleaseOptions {
   readonly delayMs?: number | undefined;
 }
 
-const releaseOptions: OptionNames<ReleaseOptions> = settings({ delayMs: true });
+const releaseOptions: OptionNames<ReleaseOptions> = defineOptions({ delayMs: true });
 
 /** An item that a consumer holds: a lease on it. */
 export interface QueueItem<Value> extends Lease {
@@ -76,7 +75,7 @@ export interface QueueItem<Value> extends Lease {
    *
    * @throws as `ack()`
    */
-  setAside(bounds?: Bounds): Promise<void>;
+  setAside(callOptions?: CallOptions): Promise<void>;
 }
 
 export interface LeasedItemOptions<Value> {
@@ -164,9 +163,9 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     return this.#complete("ack", options, () => this.#options.claim.complete((transaction) => add?.(transaction)));
   }
 
-  setAside(bounds: Bounds = {}): Promise<void> {
-    checkOptions(bounds, boundNames, { op: "setAside", path: this.#options.queue });
-    return this.#complete("setAside", bounds, () => this.#move(this.#deadLetters));
+  setAside(callOptions: CallOptions = {}): Promise<void> {
+    checkOptions(callOptions, callOptionNames, { op: "setAside", path: this.#options.queue });
+    return this.#complete("setAside", callOptions, () => this.#move(this.#deadLetters));
   }
 
   async release(options: ReleaseOptions = {}): Promise<void> {
@@ -186,9 +185,9 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     return { directory: "failed", attempts: this.attempts };
   }
 
-  #complete(op: string, bounds: Bounds, write: () => Promise<Completion>): Promise<void> {
+  #complete(op: string, callOptions: CallOptions, write: () => Promise<Completion>): Promise<void> {
     const { queue, claim, onEnd } = this.#options;
-    return within(bounds, { op, path: queue }, async () => {
+    return withDeadline(callOptions, { op, path: queue }, async () => {
       await this.#lease.endBy(async () => {
         const completion = await write();
         if (completion.kind === "applied") return;

@@ -2,21 +2,20 @@ import { hostname } from "node:os";
 import { pid } from "node:process";
 import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
-  type Bounds,
-  boundNames,
+  callOptionNames,
   checkClient,
   checkedSchema,
   checkOptions,
+  cleanupTimeoutMs,
   codecOf,
   Format,
   requireCapability,
   stoppable,
   suspendedPolicy,
-  tidyTime,
   validatePath,
   withCallerSignal,
-  within,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { Capacity } from "./capacity.ts";
 import { QueueClock } from "./clock.ts";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
@@ -51,7 +50,7 @@ import { Requeuer } from "./requeuer.ts";
  * A queue of work for several processes. An item is handed out as a lease and leaves the queue only when it is acked. It comes back when its
  * consumer gives it back or loses its session. So every item is processed at least once, and acked exactly once.
  *
- * For small amounts of valuable work: see `docs/queues.md` for when to use a message broker instead.
+ * For small amounts of valuable work: see `docs/recipes/queues.md` for when to use a message broker instead.
  */
 export class Queue<Value = unknown, Input = Value> {
   readonly path: string;
@@ -71,18 +70,18 @@ export class Queue<Value = unknown, Input = Value> {
    */
   constructor(client: Client, path: string, options: QueueOptions<Value, Input> = {}) {
     checkClient(client, { op: "new Queue", path });
-    const subject = { op: "queue", path };
-    validatePath(path, subject.op);
+    const context = { op: "queue", path };
+    validatePath(path, context.op);
     checkOptions(options, queueOptions, { op: "new Queue", path });
     const { maxItems = Number.POSITIVE_INFINITY, maxAttempts = 5 } = options;
     const { id = `${pid}@${hostname()}` } = options;
-    if (typeof id !== "string" || id === "") throw new InvalidArgumentError("id is not a text", subject);
-    checkedCount("maxItems", maxItems, subject);
-    checkedCount("maxAttempts", maxAttempts, subject);
-    const onSuspended = suspendedPolicy(options.onSuspended, subject);
-    this.#format = new Format<Value>(codecOf(options.codec ?? "json", subject), checkedSchema(options.schema, subject));
-    requireCapability(client, "transactions", subject);
-    requireCapability(client, "persistent-watches", subject);
+    if (typeof id !== "string" || id === "") throw new InvalidArgumentError("id is not a text", context);
+    checkedCount("maxItems", maxItems, context);
+    checkedCount("maxAttempts", maxAttempts, context);
+    const onSuspended = suspendedPolicy(options.onSuspended, context);
+    this.#format = new Format<Value>(codecOf(options.codec ?? "json", context), checkedSchema(options.schema, context));
+    requireCapability(client, "transactions", context);
+    requireCapability(client, "persistent-watches", context);
     this.path = path;
     this.#client = client;
     this.#maxItems = maxItems;
@@ -133,7 +132,7 @@ export class Queue<Value = unknown, Input = Value> {
    * @throws TimeoutError if no item comes in time; a refusal that will not pass, such as NoAuthError
    */
   consume(options: ConsumeOptions = {}): AsyncIterableIterator<QueueItem<Value>, void, undefined> {
-    checkOptions(options, boundNames, { op: "consume", path: this.path });
+    checkOptions(options, callOptionNames, { op: "consume", path: this.path });
     const items = stoppable(options.signal, (signal) => this.#items(signal, options.timeoutMs));
     // The iteration drops an item that arrives after an abort, so only this outermost step knows that the caller receives it.
     const delivered: AsyncIterableIterator<QueueItem<Value>, void, undefined> = {
@@ -152,19 +151,19 @@ export class Queue<Value = unknown, Input = Value> {
    *
    * @throws TimeoutError, AbortedError; ClosedError; ServerError such as NoAuthError
    */
-  async take(bounds: Bounds = {}): Promise<QueueItem<Value>> {
-    return LeasedItem.deliver(await this.#inTime("take", bounds, (signal) => this.#take(signal)));
+  async take(callOptions: CallOptions = {}): Promise<QueueItem<Value>> {
+    return LeasedItem.deliver(await this.#inTime("take", callOptions, (signal) => this.#take(signal)));
   }
 
   /** The number of items in the queue, including delayed ones and those that consumers hold. One request. */
-  async size(bounds: Bounds = {}): Promise<number> {
-    checkOptions(bounds, boundNames, { op: "size", path: this.path });
-    return (await this.#client.exists(this.#layout.items, bounds))?.numChildren ?? 0;
+  async size(callOptions: CallOptions = {}): Promise<number> {
+    checkOptions(callOptions, callOptionNames, { op: "size", path: this.path });
+    return (await this.#client.exists(this.#layout.items, callOptions))?.numChildren ?? 0;
   }
 
   /** The number of items in each state. Lists the whole queue. */
-  stats(bounds: Bounds = {}): Promise<QueueStats> {
-    return within(bounds, { op: "stats", path: this.path, options: boundNames }, (inner) =>
+  stats(callOptions: CallOptions = {}): Promise<QueueStats> {
+    return withDeadline(callOptions, { op: "stats", path: this.path, options: callOptionNames }, (inner) =>
       statsOf(this.#client, this.#layout, inner),
     );
   }
@@ -176,33 +175,33 @@ export class Queue<Value = unknown, Input = Value> {
    * @throws TimeoutError, AbortedError; ServerError such as NoAuthError
    */
   async list(options: ListOptions = {}): Promise<ListedItem<Value>[]> {
-    const subject = { op: "list", path: this.path };
-    const limit = checkedLimit(options, subject);
-    return within(options, { ...subject, options: listOptions }, (bounds) =>
-      listedItems(this.#client, this.#layout, this.#format, limit, bounds),
+    const context = { op: "list", path: this.path };
+    const limit = checkedLimit(options, context);
+    return withDeadline(options, { ...context, options: listOptions }, (callOptions) =>
+      listedItems(this.#client, this.#layout, this.#format, limit, callOptions),
     );
   }
 
   async #put(op: string, values: readonly Input[], options: PutOptions): Promise<void> {
-    const subject = { op, path: this.path };
+    const context = { op, path: this.path };
     const { priority = 0, delayMs = 0 } = options;
-    checkedPriority(priority, subject);
-    checkedDelay(delayMs, subject);
+    checkedPriority(priority, context);
+    checkedDelay(delayMs, context);
     if (values.length > this.#maxItems) {
-      throw new InvalidArgumentError(`${values.length} items never fit into maxItems ${this.#maxItems}`, subject);
+      throw new InvalidArgumentError(`${values.length} items never fit into maxItems ${this.#maxItems}`, context);
     }
     const unit = { items: [] as PutItem[], isSent: false };
     const outcome = (): "unknown" | "not-applied" => (unit.isSent ? "unknown" : "not-applied");
-    await withCallerSignal(options, { ...subject, options: putOptions, outcome }, async ({ signal }) => {
-      for (const value of values) unit.items.push({ priority, delayMs, data: await this.#encoded(value, subject) });
+    await withCallerSignal(options, { ...context, options: putOptions, outcome }, async ({ signal }) => {
+      for (const value of values) unit.items.push({ priority, delayMs, data: await this.#encoded(value, context) });
       if (unit.items.length > 0) await this.#producer.put(unit, signal);
     });
   }
 
-  async #encoded(value: Input, subject: { readonly op: string; readonly path: string }): Promise<Uint8Array> {
+  async #encoded(value: Input, context: { readonly op: string; readonly path: string }): Promise<Uint8Array> {
     const written = await this.#format.write(value);
     if (written.kind === "value") return written.data;
-    throw new InvalidItemError(`${subject.op} ${subject.path}: the value is refused`, { ...subject, ...written });
+    throw new InvalidItemError(`${context.op} ${context.path}: the value is refused`, { ...context, ...written });
   }
 
   async *#items(
@@ -231,15 +230,15 @@ export class Queue<Value = unknown, Input = Value> {
   /** Gives an item back that comes after its caller has given up. */
   #inTime(
     op: string,
-    bounds: Bounds,
+    callOptions: CallOptions,
     wait: (signal: AbortSignal | undefined) => Promise<LeasedItem<Value>>,
   ): Promise<LeasedItem<Value>> {
-    return within<LeasedItem<Value>>(
-      bounds,
-      { op, path: this.path, options: boundNames },
+    return withDeadline<LeasedItem<Value>>(
+      callOptions,
+      { op, path: this.path, options: callOptionNames },
       ({ signal }) => wait(signal),
       (item) => item[Symbol.asyncDispose](),
-      tidyTime(this.#client),
+      cleanupTimeoutMs(this.#client),
     );
   }
 

@@ -1,14 +1,6 @@
 import { ConnectionLossError, type Session, type Stat, type Transaction } from "@quorate/core";
-import {
-  elapsedSince,
-  isOvertaken,
-  isPromise,
-  overLoss,
-  pause,
-  readNewest,
-  timers,
-  unlessMissing,
-} from "@quorate/core/recipe";
+import { elapsedSince, isPromise, pause, timers } from "@quorate/core/internal";
+import { ignoreNoNode, isConflict, readNewest, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, type Completion, claimPath, completionOf, type ReadItem } from "./claim.ts";
 import { attemptsSoFar } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -52,14 +44,14 @@ export class RenewedClaim implements Claim {
   static async acquire(read: ReadItem, layout: Layout, observer: RenewalObserver): Promise<RenewedClaim | undefined> {
     const { session, item, path, znode } = read;
     // A claim that is newer than the read has changed the item's version.
-    if ((await overLoss(() => session.exists(claimPath(layout, item)))) !== undefined) return undefined;
+    if ((await retryOnConnectionLoss(() => session.exists(claimPath(layout, item)))) !== undefined) return undefined;
     try {
       const renewal = await renew(session, path, znode.stat);
       if (renewal === undefined) return undefined;
       const results = await session.transaction().set(path, znode.data, { version: znode.stat.version }).commit();
       return new RenewedClaim(read, statAt(results, 0), renewal, observer);
     } catch (error) {
-      if (isOvertaken(error) || error instanceof ConnectionLossError) return undefined;
+      if (isConflict(error) || error instanceof ConnectionLossError) return undefined;
       throw error;
     }
   }
@@ -80,7 +72,7 @@ export class RenewedClaim implements Claim {
       } catch (error) {
         if (!(error instanceof ConnectionLossError)) return completionOf(error, [path]);
         // Without a marker, a missing item does not prove who deleted it.
-        const znode = await determineOutcome(() => overLoss(() => readNewest(session, path, {})));
+        const znode = await determineOutcome(() => retryOnConnectionLoss(() => readNewest(session, path, {})));
         if (znode?.stat.czxid !== this.#stat.czxid) return { kind: "unknown", cause: error };
       }
     }
@@ -131,7 +123,7 @@ interface Renewal {
 
 /** Increments the item's aversion. Returns undefined if the item is gone or differs from `expected`. */
 async function renew(session: Session, path: string, expected: Stat): Promise<Renewal | undefined> {
-  const found = await unlessMissing(session.getAcl(path));
+  const found = await ignoreNoNode(session.getAcl(path));
   if (found?.stat.czxid !== expected.czxid || found.stat.version !== expected.version) return undefined;
   const sentAt = timers.performance.now();
   return { sentAt, stat: await session.setAcl(path, found.acl, { version: found.stat.aversion }) };
@@ -155,7 +147,7 @@ export class RenewalObserver {
     if (znode.stat.version === 0 || znode.stat.aversion === 0) return 0;
     const askedAt = timers.performance.now();
     // A lagging server could hide a renewal.
-    const stat = (await overLoss(() => readNewest(session, path, {})))?.stat;
+    const stat = (await retryOnConnectionLoss(() => readNewest(session, path, {})))?.stat;
     if (stat === undefined) return 0;
     const known = this.#observations.get(path);
     const isUnchanged = known?.stat.czxid === stat.czxid && known.stat.aversion === stat.aversion;

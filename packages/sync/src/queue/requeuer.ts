@@ -1,5 +1,6 @@
 import { NoNodeError, TooLargeError } from "@quorate/core";
-import { joinPath, overLoss } from "@quorate/core/recipe";
+import { joinPath } from "@quorate/core/internal";
+import { retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Claim, Completion, ReadItem } from "./claim.ts";
 import type { QueueClock } from "./clock.ts";
 import type { ItemNamer } from "./item-name.ts";
@@ -42,7 +43,8 @@ export class Requeuer {
     const options = { mode: "persistent-sequential", acl: this.#layout.acl } as const;
     for (;;) {
       // The next steps would recreate the directories of a deleted queue.
-      if ((await overLoss(() => session.exists(source))) === undefined) return { kind: "lost", cause: undefined };
+      if ((await retryOnConnectionLoss(() => session.exists(source))) === undefined)
+        return { kind: "lost", cause: undefined };
       const stat = await this.#layout.statOf(session, directory);
       if (delayMs !== undefined) await this.#clock.read(session);
       const dueMs = delayMs === undefined ? undefined : this.#clock.latestMs + Math.ceil(delayMs);

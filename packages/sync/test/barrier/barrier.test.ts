@@ -88,8 +88,13 @@ describe("a barrier", () => {
     expect(await failureOf(waiting)).toMatchObject({ code: "ABORTED", cause: new Error("enough") });
     await eventually(() => zookeeper.server?.leaks().watches.length === 0);
     zookeeper.server?.freeze();
-    const bounds = { timeoutMs: 5 };
-    for (const call of [barrier.wait(bounds), barrier.set(bounds), barrier.remove(bounds), barrier.isSet(bounds)]) {
+    const callOptions = { timeoutMs: 5 };
+    for (const call of [
+      barrier.wait(callOptions),
+      barrier.set(callOptions),
+      barrier.remove(callOptions),
+      barrier.isSet(callOptions),
+    ]) {
       expect(await failureOf(call)).toMatchObject({ code: "TIMEOUT" });
     }
     zookeeper.server?.thaw();

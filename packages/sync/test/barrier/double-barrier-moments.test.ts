@@ -109,13 +109,13 @@ describe("between a look and what is done upon it", () => {
     const looks = { ready: 0, names: 0 };
     let ending: ReturnType<DoubleBarrier["leave"]> | undefined;
     const end = (): Promise<unknown> => (ending ??= last.leave());
-    vi.spyOn(session, "get").mockImplementation(async (where, bounds) => {
+    vi.spyOn(session, "get").mockImplementation(async (where, callOptions) => {
       if (where === `${path}/ready` && ++looks.ready === 2) await end();
-      return get(where, bounds);
+      return get(where, callOptions);
     });
-    vi.spyOn(session, "children").mockImplementation(async (where, bounds) => {
+    vi.spyOn(session, "children").mockImplementation(async (where, callOptions) => {
       if (++looks.names === 2) await end();
-      return children(where, bounds);
+      return children(where, callOptions);
     });
     const ended = { members: 2, lost: [], unknown: [] };
     expect([await going.leave(), await ending]).toEqual([ended, ended]);

@@ -7,9 +7,9 @@ export function beforeNextCommit(asked: Client | Session, happen: () => Promise<
   vi.spyOn(asked, "transaction").mockImplementationOnce(() => {
     const transaction = begin();
     const commit = transaction.commit.bind(transaction);
-    vi.spyOn(transaction, "commit").mockImplementationOnce(async (bounds) => {
+    vi.spyOn(transaction, "commit").mockImplementationOnce(async (callOptions) => {
       await happen();
-      return await commit(bounds);
+      return await commit(callOptions);
     });
     return transaction;
   });

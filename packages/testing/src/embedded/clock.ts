@@ -1,4 +1,4 @@
-import { realTimers, timers } from "@quorate/core/recipe";
+import { realTimers, timers } from "@quorate/core/internal";
 
 /** Whole milliseconds since 1970, for stats. They follow the monotonic clock of the server's timers. */
 export function wallClockMs(): number {

@@ -1,5 +1,5 @@
 import type { Transport } from "@quorate/core";
-import { followFakeTimers } from "@quorate/core/recipe";
+import { followFakeTimers } from "@quorate/core/internal";
 import type { ReplyDrop } from "../proxy/reply-drop.ts";
 import type { DropReason } from "./connection/drop-reason.ts";
 import { Listener } from "./connection/listener.ts";

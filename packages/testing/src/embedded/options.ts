@@ -1,6 +1,6 @@
 import type { TlsOptions } from "node:tls";
 import { type RandomSource, systemRandom } from "@quorate/core";
-import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import type { ConnectionOptions } from "./connection/connection-host.ts";
 import { EmbeddedServerError } from "./errors.ts";
 import { maxSequence } from "./tree/znode.ts";
@@ -56,7 +56,7 @@ export interface EmbeddedServerOptions {
   readonly random?: RandomSource;
 }
 
-export const serverOptions: OptionNames<EmbeddedServerOptions> = settings({
+export const serverOptions: OptionNames<EmbeddedServerOptions> = defineOptions({
   listen: true,
   port: true,
   host: true,

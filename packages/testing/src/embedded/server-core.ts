@@ -1,5 +1,5 @@
 import type { RandomSource } from "@quorate/core";
-import { timers } from "@quorate/core/recipe";
+import { timers } from "@quorate/core/internal";
 import type { Authority } from "./authority.ts";
 import { ClientConnection } from "./connection/client-connection.ts";
 import type { Conditions } from "./connection/conditions.ts";

@@ -1,4 +1,4 @@
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 import { type ContainerRuntimeClient, getContainerRuntimeClient, ImageName } from "testcontainers";
 
 /** Docker itself waits half a minute and longer for a registry that does not answer. */

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, UnsupportedError } from "@quorate/core";
-import { boundNames, checkOptions } from "@quorate/core/recipe";
+import { callOptionNames, checkOptions } from "@quorate/core/internal";
 import { EnsembleError } from "../errors.ts";
 import { FaultProxy } from "../proxy/fault-proxy.ts";
 import type { Backend, BackendMember } from "./backend.ts";
@@ -123,7 +123,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
    * @throws TimeoutError with the last state of each member; EnsembleError when a member has exited by itself; AbortedError
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
-    checkOptions(options, boundNames, { op: "ready" });
+    checkOptions(options, callOptionNames, { op: "ready" });
     const running = this.members.map(({ id }) => id).filter((id) => this.#conditions.get(id) === "running");
     const ids = running.filter((id) => !this.#lost.has(id));
     await waitUntilReady(this.#backend, ids, { timeoutMs: options.timeoutMs ?? readyBoundMs, signal: options.signal });

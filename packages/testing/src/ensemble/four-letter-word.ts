@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
 

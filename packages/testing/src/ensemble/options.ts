@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from "@quorate/core";
-import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 
 /** How the members run: in containers, or as processes of this machine. */
 export type EnsembleProvider = "docker" | "process";
@@ -53,7 +53,7 @@ export interface EnsembleOptions {
   readonly signal?: AbortSignal;
 }
 
-const ensembleOptions: OptionNames<EnsembleOptions> = settings({
+const ensembleOptions: OptionNames<EnsembleOptions> = defineOptions({
   nodes: true,
   observers: true,
   provider: true,
@@ -71,7 +71,7 @@ const ensembleOptions: OptionNames<EnsembleOptions> = settings({
   signal: true,
 });
 
-const tlsNames: OptionNames<EnsembleTls> = settings({ key: true, cert: true, ca: true, clientAuth: true });
+const tlsNames: OptionNames<EnsembleTls> = defineOptions({ key: true, cert: true, ca: true, clientAuth: true });
 
 /** The options with their defaults filled in. */
 export interface EnsemblePlan {

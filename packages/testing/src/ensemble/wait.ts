@@ -1,5 +1,5 @@
 import { AbortedError, TimeoutError } from "@quorate/core";
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 
 export interface WaitOptions {
   readonly timeoutMs: number;

@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
-import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { ProxiedConnection, type ProxyTarget } from "./proxied-connection.ts";
 import { ProxyCounters, type ProxyStats } from "./proxy-stats.ts";
 import { ReplyDrop, type ReplyMatch } from "./reply-drop.ts";
@@ -32,7 +32,7 @@ export interface FaultProxyOptions {
   readonly rewrite?: () => (piece: Buffer) => Buffer;
 }
 
-const proxyOptions: OptionNames<FaultProxyOptions> = settings({
+const proxyOptions: OptionNames<FaultProxyOptions> = defineOptions({
   target: true,
   host: true,
   port: true,

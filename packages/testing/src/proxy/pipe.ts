@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 
 /** The owner of a pipe decides about every piece with these. */
 export interface PipeHooks {

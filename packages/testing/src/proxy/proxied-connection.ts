@@ -1,5 +1,5 @@
 import { connect, type Socket } from "node:net";
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 import { Pipe, type PipeHooks } from "./pipe.ts";
 import type { Traffic } from "./traffic.ts";
 

@@ -1,4 +1,4 @@
-import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import type { OpCode } from "@quorate/protocol";
 
 /** Names of ZooKeeper's operations on the wire, such as `"create2"`, `"multi"`, `"setData"`. */
@@ -13,7 +13,7 @@ export interface ReplyMatch {
   readonly skip?: number;
 }
 
-const matchNames: OptionNames<ReplyMatch> = settings({ op: true, path: true, skip: true });
+const matchNames: OptionNames<ReplyMatch> = defineOptions({ op: true, path: true, skip: true });
 
 /** A request seen on the wire. */
 export interface SeenRequest {

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { types } from "node:util";
 import { InvalidArgumentError } from "@quorate/core";
-import { isSimulationRunning } from "@quorate/core/recipe";
+import { isSimulationRunning } from "@quorate/core/internal";
 import { QuorateError } from "@quorate/protocol";
 import type { Course } from "./faults/draw-faults.ts";
 import { takeOver } from "./time/takeover.ts";

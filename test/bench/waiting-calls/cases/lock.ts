@@ -1,10 +1,10 @@
-import type { Bounds, Lease } from "@quorate/core";
+import type { CallOptions, Lease } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { type Case, completesByItself, type WaitingCalls } from "../case.ts";
 
 interface Runner {
-  run(callback: () => void, bounds: Bounds): Promise<unknown>;
+  run(callback: () => void, bounds: CallOptions): Promise<unknown>;
 }
 
 /** Calls that wait for `holder`, each on the lock that `lockOf` returns for its index. */

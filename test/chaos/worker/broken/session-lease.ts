@@ -1,12 +1,12 @@
 import {
-  type Bounds,
+  type CallOptions,
   type Lease,
   LeaseLostError,
   type LeaseTransaction,
   NoNodeError,
   type Session,
 } from "@quorate/core";
-import { overLoss } from "@quorate/core/recipe";
+import { retryOnConnectionLoss } from "@quorate/core/recipe";
 
 /** A lease that lasts as long as a session, be the znode whose it may, and does not look after that znode. */
 export class SessionLease implements Lease {
@@ -39,7 +39,7 @@ export class SessionLease implements Lease {
     const transaction = this.#session.transaction().check(this.#path);
     const commit = transaction.commit.bind(transaction);
     return Object.assign(transaction, {
-      commit: async (bounds?: Bounds) => {
+      commit: async (bounds?: CallOptions) => {
         try {
           return (await commit(bounds)).slice(1);
         } catch (error) {
@@ -52,7 +52,7 @@ export class SessionLease implements Lease {
   async release(): Promise<void> {
     this.#session.signal.removeEventListener("abort", this.#lose);
     try {
-      await overLoss(() => this.#session.delete(this.#path));
+      await retryOnConnectionLoss(() => this.#session.delete(this.#path));
     } catch (error) {
       if (!this.#session.signal.aborted && !(error instanceof NoNodeError)) throw error;
     }

@@ -1,6 +1,7 @@
 import { ConfigWatcher, type ExpectedVersion } from "@quorate/config";
 import type { Client } from "@quorate/core";
-import { type Bounds, joinPath, LimitError, nodeName, parentPath, parseJson, within } from "@quorate/core/recipe";
+import { joinPath, LimitError, nodeName, parentPath, parseJson } from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ConfigVersion } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
@@ -23,8 +24,8 @@ export interface ConfigSubject {
 }
 
 /** The kept versions of a configuration, the newest first. One without a history has one version. */
-export function versionsOf(subject: ConfigSubject, bounds: Bounds): Promise<readonly ConfigVersion[]> {
-  return withConfig("history", subject, bounds, async (config, inner) => {
+export function versionsOf(subject: ConfigSubject, callOptions: CallOptions): Promise<readonly ConfigVersion[]> {
+  return withConfig("history", subject, callOptions, async (config, inner) => {
     const versions = await config.history(inner);
     let remaining = maxTotalLength;
     return versions.map(({ version, mzxid, time, value }) => {
@@ -45,20 +46,24 @@ export async function edit(
   subject: ConfigSubject,
   text: string,
   version: number | ExpectedVersion,
-  bounds: Bounds,
+  callOptions: CallOptions,
 ): Promise<void> {
   const { tree, path } = subject;
   if ((tree.get(path)?.stat.ephemeralOwner ?? 0n) !== 0n) {
     throw new ChangeRefusedError(`${path} belongs to a session, and is no configuration`, { op: "edit", path });
   }
-  return withConfig("edit", subject, bounds, async (config, inner) => {
+  return withConfig("edit", subject, callOptions, async (config, inner) => {
     refuseDamage(path, config.value, text);
     await config.set(text, { version, ...inner });
   });
 }
 
-export function rollBack(subject: ConfigSubject, version: number | ExpectedVersion, bounds: Bounds): Promise<void> {
-  return withConfig("rollback", subject, bounds, async (config, inner) => {
+export function rollBack(
+  subject: ConfigSubject,
+  version: number | ExpectedVersion,
+  callOptions: CallOptions,
+): Promise<void> {
+  return withConfig("rollback", subject, callOptions, async (config, inner) => {
     await config.rollback(version, inner);
   });
 }
@@ -66,10 +71,10 @@ export function rollBack(subject: ConfigSubject, version: number | ExpectedVersi
 function withConfig<T>(
   op: string,
   { client, tree, path, author }: ConfigSubject,
-  bounds: Bounds,
-  use: (config: ConfigWatcher<string>, inner: Bounds) => Promise<T>,
+  callOptions: CallOptions,
+  use: (config: ConfigWatcher<string>, inner: CallOptions) => Promise<T>,
 ): Promise<T> {
-  return within(bounds, { op, path }, async (inner) => {
+  return withDeadline(callOptions, { op, path }, async (inner) => {
     const head = joinPath(joinPath(parentPath(path), ".history"), nodeName(path));
     const entries = tree.children(head).map((name) => tree.get(joinPath(head, name))?.stat.dataLength ?? 0);
     if (entries.reduce((sum, length) => sum + length, 0) > maxBytes) {
@@ -86,12 +91,12 @@ function withConfig<T>(
 function refuseDamage(path: string, before: string, text: string): void {
   const stored = asDocument(before);
   const given = asDocument(text);
-  const subject = { op: "edit", path };
+  const context = { op: "edit", path };
   if (given instanceof LimitError && stored !== false) {
-    throw new ChangeRefusedError(`edit ${path}: the text ${given.message}`, { ...subject, cause: given });
+    throw new ChangeRefusedError(`edit ${path}: the text ${given.message}`, { ...context, cause: given });
   }
   if (stored === true && given === false) {
-    throw new ChangeRefusedError(`edit ${path}: the text is no JSON document, and the present one is`, subject);
+    throw new ChangeRefusedError(`edit ${path}: the text is no JSON document, and the present one is`, context);
   }
 }
 

@@ -1,6 +1,7 @@
 import type { ExpectedVersion } from "@quorate/config";
 import { BadVersionError, type Client, InvalidArgumentError } from "@quorate/core";
-import { type Bounds, hex, parentPath, within, writeOver } from "@quorate/core/recipe";
+import { hex, parentPath } from "@quorate/core/internal";
+import { type CallOptions, compareAndSet, withDeadline } from "@quorate/core/recipe";
 import { revokeMessage } from "@quorate/lock";
 import { entryWithEnabled } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
@@ -18,34 +19,37 @@ export interface Changing {
 }
 
 /** @throws ChangeRefusedError; as the recipe that makes the change */
-export async function makeChange(changing: Changing, change: Change, bounds: Bounds): Promise<void> {
+export async function makeChange(changing: Changing, change: Change, callOptions: CallOptions): Promise<void> {
   const { client } = changing;
   const { path } = change;
   switch (change.do) {
     case "edit-config":
-      return edit({ ...changing, path }, checked("text", change.text, "string"), versionIn(change), bounds);
+      return edit({ ...changing, path }, checked("text", change.text, "string"), versionIn(change), callOptions);
     case "roll-back-config":
-      return rollBack({ ...changing, path }, versionIn(change), bounds);
+      return rollBack({ ...changing, path }, versionIn(change), callOptions);
     case "ask-to-hand-over":
-      return askToHandOver(changing, path, bounds);
+      return askToHandOver(changing, path, callOptions);
     case "retry-failed-item":
-      return new Queue(client, path, { codec: "bytes" }).failed.putBack(checked("item", change.item, "string"), bounds);
+      return new Queue(client, path, { codec: "bytes" }).failed.putBack(
+        checked("item", change.item, "string"),
+        callOptions,
+      );
     case "set-enabled":
-      return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), bounds);
+      return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), callOptions);
     default:
       throw new InvalidArgumentError("there is no such change", { op: "change" });
   }
 }
 
 /** Only holders of a mutex listen. The request takes the place of the data with the holder's name, so nobody else may get one. */
-async function askToHandOver({ client, itemAt }: Changing, path: string, bounds: Bounds): Promise<void> {
+async function askToHandOver({ client, itemAt }: Changing, path: string, callOptions: CallOptions): Promise<void> {
   const lock = itemAt("lock", parentPath(path));
   const holder =
     lock?.kind === "lock" && lock.type === "mutex" ? lock.holders.find((one) => one.path === path) : undefined;
   const notHeld = (): Error =>
     new ChangeRefusedError(`${path} does not hold a mutex now`, { op: "ask-to-hand-over", path });
   if (holder === undefined) throw notHeld();
-  await within(bounds, { op: "ask-to-hand-over", path }, async (inner) => {
+  await withDeadline(callOptions, { op: "ask-to-hand-over", path }, async (inner) => {
     // The model may lag, and the path may belong to another contender by now.
     const stat = holder.unreadable === true ? undefined : await client.exists(path, inner);
     const isOther =
@@ -55,13 +59,19 @@ async function askToHandOver({ client, itemAt }: Changing, path: string, bounds:
   });
 }
 
-function setEnabled(client: Client, path: string, enabled: boolean, bounds: Bounds): Promise<void> {
-  const subject = { op: "set-enabled", path };
-  return within(bounds, subject, async (inner) => {
+function setEnabled(client: Client, path: string, enabled: boolean, callOptions: CallOptions): Promise<void> {
+  const context = { op: "set-enabled", path };
+  return withDeadline(callOptions, context, async (inner) => {
     // A restarted instance has the same path and version, and may have another address.
     const base = await client.get(path, inner);
-    const result = await writeOver(client, path, base, Buffer.from(entryWithEnabled(path, base.data, enabled)), inner);
-    if (result.kind !== "written") throw new BadVersionError(badVersionCode, subject);
+    const result = await compareAndSet(
+      client,
+      path,
+      base,
+      Buffer.from(entryWithEnabled(path, base.data, enabled)),
+      inner,
+    );
+    if (result.kind !== "written") throw new BadVersionError(badVersionCode, context);
   });
 }
 

@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { ConfigItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 

@@ -1,4 +1,4 @@
-import { joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { Claim, QueueItem } from "../../view.ts";
 import type { ZnodeTree } from "./layout.ts";
 import { moreThan, partyOf, shownParties, textIn } from "./party.ts";

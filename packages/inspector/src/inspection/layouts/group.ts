@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, parentPath } from "@quorate/core/recipe";
+import { joinPath, parentPath } from "@quorate/core/internal";
 import type { GroupItem, Party } from "../../view.ts";
 import { askedOnce } from "./asked-once.ts";
 import type { Layout } from "./layout.ts";

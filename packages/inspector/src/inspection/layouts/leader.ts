@@ -1,4 +1,5 @@
-import { inOrder, joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { sortContenders } from "@quorate/core/recipe";
 import { decodeProclamation } from "@quorate/leader";
 import type { LeaderItem, Party } from "../../view.ts";
 import type { Layout } from "./layout.ts";
@@ -10,10 +11,10 @@ const marker = "latch-";
 export const leaderLayout: Layout<LeaderItem> = {
   kind: "leader",
 
-  homesOf: ({ path }) => (inOrder([nodeName(path)], marker).length > 0 ? [parentPath(path)] : []),
+  homesOf: ({ path }) => (sortContenders([nodeName(path)], marker).length > 0 ? [parentPath(path)] : []),
 
   itemAt(path, tree) {
-    const [first, ...others] = inOrder(tree.children(path), marker).map(({ name }) => joinPath(path, name));
+    const [first, ...others] = sortContenders(tree.children(path), marker).map(({ name }) => joinPath(path, name));
     const chosen = first === undefined ? undefined : tree.get(first);
     if (chosen === undefined) return undefined;
     const read = (at: string): Party | undefined => {

@@ -1,4 +1,5 @@
-import { type Contender, inOrder, joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { type Contender, sortContenders } from "@quorate/core/recipe";
 
 /** A lock, as the names of its znodes show it. They may not show the name of its holder, but they always show that it is held. */
 export interface LockLine {
@@ -23,7 +24,7 @@ const permit = "lease-";
 
 /** Contenders are ephemeral, so they have no children. */
 export function isContender(name: string): boolean {
-  return inOrder([name], permit, writer, ...readers, ...mutexes).length > 0;
+  return sortContenders([name], permit, writer, ...readers, ...mutexes).length > 0;
 }
 
 /**
@@ -48,7 +49,7 @@ export function locksAt(path: string, childrenOf: ChildrenOf): readonly LockLine
 }
 
 function contendersAt(directory: string, childrenOf: ChildrenOf, ...markers: readonly string[]): readonly Contender[] {
-  return inOrder(childrenOf(directory), ...markers);
+  return sortContenders(childrenOf(directory), ...markers);
 }
 
 function pathsOf(directory: string, line: readonly Contender[]): readonly string[] {

@@ -1,4 +1,4 @@
-import { joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { contenderOf, revokeMessage } from "@quorate/lock";
 import type { LockItem, Party } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";

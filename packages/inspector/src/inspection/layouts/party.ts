@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { hex, nodeName } from "@quorate/core/recipe";
+import { hex, nodeName } from "@quorate/core/internal";
 import type { Party } from "../../view.ts";
 
 /** The most parties in one list. A crowd of thousands would make each message long, and nobody reads their names. */

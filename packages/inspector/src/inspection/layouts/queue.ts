@@ -1,4 +1,4 @@
-import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/internal";
 import { claimantIn, type ItemName, parseItemName } from "@quorate/sync";
 import type { Claim, FailedItem, QueueItem } from "../../view.ts";
 import { foreignHomeOf, foreignQueueAt } from "./foreign-queue.ts";

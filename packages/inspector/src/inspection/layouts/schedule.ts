@@ -1,4 +1,5 @@
-import { inOrder, joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/internal";
+import { sortContenders } from "@quorate/core/recipe";
 import { type FireRecord, nextFires, type StoredSchedule, scheduleIn, type Timetable } from "@quorate/schedule";
 import type { Fire, ScheduleItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
@@ -20,14 +21,14 @@ export const scheduleLayout: Layout<ScheduleItem> = {
   homesOf({ path, data }) {
     const name = nodeName(path);
     const isState = name === "state" && data !== null;
-    return isState || run.test(name) || inOrder([name], marker).length > 0 ? [parentPath(path)] : [];
+    return isState || run.test(name) || sortContenders([name], marker).length > 0 ? [parentPath(path)] : [];
   },
 
   itemAt(path, tree) {
     const names = tree.children(path);
     const stored = scheduleIn(tree.get(joinPath(path, "state"))?.data ?? null, names);
     if (stored === undefined) return undefined;
-    const line = inOrder(names, marker);
+    const line = sortContenders(names, marker);
     const participants = shownParties(line, ({ name }) => {
       const znode = tree.get(joinPath(path, name));
       return znode && partyOf(znode, textIn(znode.data));

@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { decodeInstance, type ServiceInstance } from "@quorate/registry";
 import type { Instance, ServiceItem } from "../../view.ts";
 import { askedOnce } from "./asked-once.ts";

@@ -1,4 +1,5 @@
-import { inOrder, joinPath, nodeName, parentPath } from "@quorate/core/recipe";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { sortContenders } from "@quorate/core/recipe";
 import { decodeMember } from "@quorate/shards";
 import type { Party, ShardsItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
@@ -13,19 +14,19 @@ export const shardsLayout: Layout<ShardsItem> = {
 
   homesOf({ path }) {
     const [name, directory] = [nodeName(path), parentPath(path)];
-    const isOwner = isShard(nodeName(directory)) && inOrder([name], owner).length > 0;
-    const isMember = nodeName(directory) === "members" && inOrder([name], member).length > 0;
+    const isOwner = isShard(nodeName(directory)) && sortContenders([name], owner).length > 0;
+    const isMember = nodeName(directory) === "members" && sortContenders([name], member).length > 0;
     return isOwner || isMember ? [parentPath(directory)] : [];
   },
 
   itemAt(path, tree) {
     const directory = joinPath(path, "members");
-    const line = inOrder(tree.children(directory), member).flatMap(
+    const line = sortContenders(tree.children(directory), member).flatMap(
       ({ name }) => tree.get(joinPath(directory, name)) ?? [],
     );
     const owners: Record<string, Party> = {};
     for (const shard of tree.children(path).filter(isShard)) {
-      const [first] = inOrder(tree.children(joinPath(path, shard)), owner);
+      const [first] = sortContenders(tree.children(joinPath(path, shard)), owner);
       const znode = first && tree.get(joinPath(path, `${shard}/${first.name}`));
       if (znode !== undefined) owners[shard] = partyOf(znode, textIn(znode.data));
     }

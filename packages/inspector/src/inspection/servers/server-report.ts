@@ -1,5 +1,5 @@
 import { formatServer } from "@quorate/core";
-import { messageOf } from "@quorate/core/recipe";
+import { messageOf } from "@quorate/core/internal";
 import { fourLetterWord, type Question, WordForbiddenError } from "./four-letter-word.ts";
 
 /** `silent`: the server answers, but may not report its mode. */

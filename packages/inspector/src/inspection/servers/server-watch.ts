@@ -1,5 +1,5 @@
 import { type Client, parseConnectString, type TlsOptions } from "@quorate/core";
-import { pause } from "@quorate/core/recipe";
+import { pause } from "@quorate/core/internal";
 import type { ServerItem } from "../../view.ts";
 import { type ReportedMode, reportOf, type ServerReport } from "./server-report.ts";
 

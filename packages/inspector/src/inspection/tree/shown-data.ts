@@ -1,5 +1,5 @@
 import { constants, createGunzip } from "node:zlib";
-import { utf8 } from "@quorate/core/recipe";
+import { utf8 } from "@quorate/core/internal";
 import type { ZnodeView } from "../../view.ts";
 
 export type ShownData = Pick<ZnodeView, "type" | "gzip" | "text" | "truncated">;

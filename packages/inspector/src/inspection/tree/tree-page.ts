@@ -1,4 +1,4 @@
-import { joinPath } from "@quorate/core/recipe";
+import { joinPath } from "@quorate/core/internal";
 import type { SearchResult, TreePage } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 

@@ -1,14 +1,18 @@
 import { type Acl, type Client, NoAuthError } from "@quorate/core";
-import { type Bounds, hex, unlessUnreadable } from "@quorate/core/recipe";
+import { catchNoAuth, hex } from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
 import type { ZnodeView } from "../../view.ts";
 import { permissionText } from "./permissions.ts";
 import { type ShownData, shownData } from "./shown-data.ts";
 
 /** Reads one znode, as far as the client may. */
-export async function znodeView(client: Client, path: string, bounds: Bounds): Promise<ZnodeView> {
-  const [znode, acl] = await Promise.all([unlessUnreadable(client.get(path, bounds)), aclOf(client, path, bounds)]);
+export async function znodeView(client: Client, path: string, callOptions: CallOptions): Promise<ZnodeView> {
+  const [znode, acl] = await Promise.all([
+    catchNoAuth(client.get(path, callOptions)),
+    aclOf(client, path, callOptions),
+  ]);
   // Many servers tell the stat of a znode that may not be read.
-  const stat = znode === "unreadable" ? await client.exists(path, bounds).catch(unlessRefused) : znode.stat;
+  const stat = znode === "unreadable" ? await client.exists(path, callOptions).catch(unlessRefused) : znode.stat;
   const shown: ShownData = znode === "unreadable" ? { type: "unreadable", text: "" } : await shownData(znode.data);
   const { ephemeralOwner = 0n, dataLength = 0, version = -1, ctime = 0n, mtime = 0n, numChildren = 0 } = stat ?? {};
   return {
@@ -25,8 +29,8 @@ export async function znodeView(client: Client, path: string, bounds: Bounds): P
   };
 }
 
-async function aclOf(client: Client, path: string, bounds: Bounds): Promise<ZnodeView["acl"]> {
-  const { acl } = (await client.getAcl(path, bounds).catch(unlessRefused)) ?? { acl: [] };
+async function aclOf(client: Client, path: string, callOptions: CallOptions): Promise<ZnodeView["acl"]> {
+  const { acl } = (await client.getAcl(path, callOptions).catch(unlessRefused)) ?? { acl: [] };
   return acl.map(({ perms, id }) => ({ scheme: id.scheme, id: publicId(id), permissions: permissionText(perms) }));
 }
 

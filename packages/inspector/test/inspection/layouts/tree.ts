@@ -1,5 +1,5 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, unknownStat } from "@quorate/core/recipe";
+import { joinPath, unknownStat } from "@quorate/core/internal";
 import type { ZnodeTree } from "../../../src/inspection/layouts/layout.ts";
 
 interface Given {

@@ -1,4 +1,4 @@
-import { LimitError } from "@quorate/core/recipe";
+import { LimitError } from "@quorate/core/internal";
 import type { Command } from "commander";
 import { addConfigOptions, type ConfigOptions, openConfig } from "../../configuration/open.ts";
 import { versionJson } from "../../configuration/show.ts";

@@ -19,5 +19,5 @@ export function discardFailed(): Command {
     },
     (own) => own.option("--all", "all that failed"),
   );
-  return doingWithFailed(command, "deleted", (failed, id, bounds) => failed.delete(id, bounds));
+  return doingWithFailed(command, "deleted", (failed, id, callOptions) => failed.delete(id, callOptions));
 }

@@ -10,7 +10,11 @@ interface Options {
   readonly all?: true;
 }
 
-type Deed = (failed: FailedItems<Uint8Array>, id: string, bounds: { readonly signal: AbortSignal }) => Promise<void>;
+type Deed = (
+  failed: FailedItems<Uint8Array>,
+  id: string,
+  callOptions: { readonly signal: AbortSignal },
+) => Promise<void>;
 
 /**
  * Makes a command do something with each of the failed items that it names. If one of them is missing, it does nothing.

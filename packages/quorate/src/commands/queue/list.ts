@@ -1,4 +1,4 @@
-import { hex } from "@quorate/core/recipe";
+import { hex } from "@quorate/core/internal";
 import type { ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
 import { doingConnected, serverCommand } from "../../shared/command.ts";

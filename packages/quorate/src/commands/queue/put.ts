@@ -1,4 +1,4 @@
-import { LimitError, parseJson } from "@quorate/core/recipe";
+import { LimitError, parseJson } from "@quorate/core/internal";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { doingConnected, serverCommand } from "../../shared/command.ts";
 import { parseDuration, parsePositive } from "../../shared/duration.ts";

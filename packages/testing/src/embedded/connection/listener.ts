@@ -1,5 +1,5 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { holdRealTime } from "@quorate/core/recipe";
+import { holdRealTime } from "@quorate/core/internal";
 import { EmbeddedServerError } from "../errors.ts";
 import type { EmbeddedServerTls } from "../options.ts";
 import type { Accept } from "./memory-connection.ts";

@@ -1,4 +1,4 @@
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 
 /**
  * Runs something in the event loop's next real turn, so that bytes flow through memory as through a socket, even under fake timers. Microtasks will

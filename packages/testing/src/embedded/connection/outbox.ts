@@ -1,4 +1,4 @@
-import { timers } from "@quorate/core/recipe";
+import { timers } from "@quorate/core/internal";
 import { Writer } from "@quorate/protocol";
 import type { Conditions } from "./conditions.ts";
 import type { ConnectionHost } from "./connection-host.ts";

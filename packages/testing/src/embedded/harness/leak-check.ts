@@ -1,4 +1,4 @@
-import { checkOptions, type OptionNames, realTimers, settings } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames, realTimers } from "@quorate/core/internal";
 import type { Leaks } from "../leaks.ts";
 import { LeakError } from "./leak-error.ts";
 
@@ -10,7 +10,7 @@ export interface LeakCheckOptions {
   readonly graceMs?: number;
 }
 
-const checkNames: OptionNames<LeakCheckOptions> = settings({ graceMs: true });
+const checkNames: OptionNames<LeakCheckOptions> = defineOptions({ graceMs: true });
 
 const pollMs = 10;
 

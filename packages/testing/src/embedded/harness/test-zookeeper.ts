@@ -1,5 +1,5 @@
 import { type Client, type ConnectOptions, connect, systemRandom, wireDriver } from "@quorate/core";
-import { checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { EmbeddedServer } from "../embedded-server.ts";
 import { type EmbeddedServerOptions, serverOptions } from "../options.ts";
 import { askForLeaks, within } from "./chroot-leaks.ts";
@@ -13,7 +13,7 @@ export interface TestZooKeeperOptions extends EmbeddedServerOptions {
   readonly shared?: EmbeddedServer | string;
 }
 
-const testOptions: OptionNames<TestZooKeeperOptions> = settings({ ...serverOptions.names, shared: true });
+const testOptions: OptionNames<TestZooKeeperOptions> = defineOptions({ ...serverOptions.names, shared: true });
 
 /**
  * ZooKeeper for the tests of one file, with any test runner:

@@ -1,4 +1,4 @@
-import { timers } from "@quorate/core/recipe";
+import { timers } from "@quorate/core/internal";
 
 const maxTimerMs = 2 ** 31 - 1;
 

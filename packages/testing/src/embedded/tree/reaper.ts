@@ -1,4 +1,4 @@
-import { timers } from "@quorate/core/recipe";
+import { timers } from "@quorate/core/internal";
 import { wallClockMs } from "../clock.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Znode } from "./znode.ts";

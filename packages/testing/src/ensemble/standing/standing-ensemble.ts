@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { InvalidArgumentError, systemRandom } from "@quorate/core";
-import { boundNames, checkOptions, type OptionNames, settings } from "@quorate/core/recipe";
+import { callOptionNames, checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { EnsembleError } from "../../errors.ts";
 import type { Backend, BackendMember } from "../backend.ts";
 import { withDockerPackage } from "../docker-package.ts";
@@ -25,7 +25,7 @@ export interface StandingEnsembleOptions
   readonly firstPort?: number;
 }
 
-const standingOptions: OptionNames<StandingEnsembleOptions> = settings({
+const standingOptions: OptionNames<StandingEnsembleOptions> = defineOptions({
   nodes: true,
   observers: true,
   provider: true,
@@ -172,7 +172,7 @@ export class StandingEnsemble {
    * @throws TimeoutError with the last state of each member; EnsembleError when a member has exited, with its last lines; AbortedError
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
-    checkOptions(options, boundNames, { op: "ready" });
+    checkOptions(options, callOptionNames, { op: "ready" });
     const { timeoutMs = readyBoundMs, signal } = options;
     const alive = await Promise.all(
       this.members.map(async ({ id }) => ((await this.#member(id).isAlive()) ? [id] : [])),

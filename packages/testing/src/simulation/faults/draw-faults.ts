@@ -32,7 +32,7 @@ export interface Course {
   readonly spared: ReadonlySet<number>;
 }
 
-/** A class of faults for `world.faults()`. docs/simulation.md describes each. */
+/** A class of faults for `world.faults()`. docs/testing/simulation.md describes each. */
 export type FaultKind =
   | "outages"
   | "quiet-periods"

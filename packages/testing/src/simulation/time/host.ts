@@ -1,4 +1,4 @@
-import { type ClockMemory, remember } from "@quorate/core/recipe";
+import { type ClockMemory, swapClockMemory } from "@quorate/core/internal";
 import type { Occurrence, Place, Schedule } from "./schedule.ts";
 
 /** The moment at which every world begins, by its wall clocks: milliseconds since 1970. */
@@ -199,7 +199,7 @@ export class Host implements Place {
     const timeline = this.#timeline;
     timeline.current = this;
     if (!this.isPlain && timeline.lastProgram !== this) {
-      timeline.lastProgram.#clockMemory = remember(this.#clockMemory);
+      timeline.lastProgram.#clockMemory = swapClockMemory(this.#clockMemory);
       timeline.lastProgram = this;
     }
     run();

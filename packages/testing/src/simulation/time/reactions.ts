@@ -1,5 +1,5 @@
 import { AsyncResource, executionAsyncId } from "node:async_hooks";
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 
 const { setImmediate: nextTurn, nextTick } = realTimers;
 

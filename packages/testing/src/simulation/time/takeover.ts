@@ -1,14 +1,14 @@
 import { syncBuiltinESMExports } from "node:module";
 import type { RandomSource, Transport } from "@quorate/core";
 import {
-  beginAnew,
   isSimulated,
   isSimulationRunning,
   realTimers,
   replaceDefaultTransport,
+  resetClock,
   type SimulationScope,
   setSimulationScope,
-} from "@quorate/core/recipe";
+} from "@quorate/core/internal";
 import { beginningMs, type Host } from "./host.ts";
 import { abortedAfter, promisedTimers } from "./promised-timers.ts";
 import { timersOf } from "./timers.ts";
@@ -126,7 +126,7 @@ function scoped(simulated: unknown, original: unknown): PropertyDescriptor {
 /** Makes this the world that has taken over. @returns a function that ends that */
 export function surroundWith(world: Surroundings): () => void {
   surroundings = world;
-  beginAnew();
+  resetClock();
   return replaceDefaultTransport(world.transport);
 }
 

@@ -1,4 +1,4 @@
-import { realTimers } from "@quorate/core/recipe";
+import { realTimers } from "@quorate/core/internal";
 import type { Alarm, Host } from "./host.ts";
 import type { Occurrence } from "./schedule.ts";
 

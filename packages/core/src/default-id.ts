@@ -1,0 +1,16 @@
+/**
+ * The default `id` of each recipe. There are two formats, because ids are stored in znodes and programs parse them.
+ *
+ * @module
+ */
+import { hostname } from "node:os";
+
+/** `pid@host`, for locks, queues and double barriers. */
+export function defaultContenderId(): string {
+  return `${process.pid}@${hostname()}`;
+}
+
+/** `host:pid`, for elections, schedules and shards. */
+export function defaultParticipantId(): string {
+  return `${hostname()}:${process.pid}`;
+}

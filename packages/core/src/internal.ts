@@ -1,0 +1,113 @@
+/**
+ * Helpers that Quorate's packages share. They are not public API, and can change in any release.
+ *
+ * @module
+ */
+
+export { ErrorCode } from "@quorate/protocol";
+export {
+  bytesOf,
+  callOptionNames,
+  checkOptions,
+  defineCallOptions,
+  defineOptions,
+  describeValue,
+  type OptionNames,
+  signalOptionNames,
+  validatePath,
+} from "./arguments.ts";
+export { clampDelay, onAbort, onceAborted, pause, withCallerSignal, withDeadlineSignal } from "./async/deadline.ts";
+export { LatestValue, stoppable } from "./async/latest-value.ts";
+export { Notifier } from "./async/notifier.ts";
+export { type BackoffOptions, backoffMs } from "./backoff.ts";
+export { unknownStat } from "./cache/cached-node.ts";
+export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./clock.ts";
+export { defaultContenderId, defaultParticipantId } from "./default-id.ts";
+export { durationUnitsMs, parseDurationMs } from "./duration.ts";
+export { errorFromServer } from "./errors/server-errors.ts";
+export { guarded, guardedRandom } from "./guarded.ts";
+export { hex } from "./hex.ts";
+export { LinkedQueue } from "./linked-queue.ts";
+export { isPromise, type MaybePromise } from "./maybe-promise.ts";
+export { type Chroot } from "./operations/request-executor.ts";
+export { isWithin, joinPath, nodeName, parentPath } from "./path.ts";
+export { checkInteger, checkNumber, invalidArgument, type Range } from "./ranges.ts";
+export { isError, isPlainObject, messageOf } from "./realm.ts";
+export {
+  assertContendersFit,
+  type ContenderNode,
+  type EnqueueOptions,
+  enqueue,
+  isFirst,
+  type ListedContenderNode,
+  type Position,
+  sharePosition,
+  type WaitResult,
+  waitUntilFirst,
+} from "./recipe/acquire.ts";
+export { beforeClose } from "./recipe/before-close.ts";
+export { checkClient, describeType } from "./recipe/check-client.ts";
+export {
+  asNotApplied,
+  type CompareAndSetTransaction,
+  conflictBackoffMs,
+  isConnectionOrSessionLoss,
+  isServerUnavailable,
+  isStoredIn,
+  type WriteOutcome,
+} from "./recipe/compare-and-set.ts";
+export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "./recipe/decoded-size.ts";
+export { DeletionWatch, pollWhileWaiting, waitForDeletion, watchOnce } from "./recipe/deletion-watch.ts";
+export {
+  type BuiltInCodecName,
+  type Codec,
+  type CodecValue,
+  checkedSchema,
+  codecOf,
+  type DecodeResult,
+  decompress,
+  type EncodedValue,
+  exceededLimit,
+  Format,
+  formatIssue,
+  type Invalid,
+  type InvalidReason,
+  type LoadedCodec,
+  type Schema,
+  TextError,
+  utf8,
+  type ValueIssue,
+  validate,
+} from "./recipe/format.ts";
+export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/health-check.ts";
+export {
+  catchNoAuth,
+  cleanupTimeoutMs,
+  confirmSession,
+  readOnOneConnection,
+  requireCapability,
+  seenZxid,
+} from "./recipe/in-session.ts";
+export { findJsonIssue } from "./recipe/json-issue.ts";
+export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-options.ts";
+export {
+  deleteOwnNode,
+  NodeLease,
+  type NodeLeaseOptions,
+  type SuspendedPolicy,
+  suspendedPolicy,
+} from "./recipe/lease.ts";
+export { LeaseLoss } from "./recipe/lease-loss.ts";
+export { parseJson } from "./recipe/parse-json.ts";
+export { transientRetryDelayMs } from "./recipe/retry.ts";
+export { checkSequence, nextSequence, sequenceLimits } from "./recipe/sequence-counter.ts";
+export { ServerClock } from "./recipe/server-clock.ts";
+export { LimitError } from "./recipe/text-error.ts";
+export { type InvalidValueDetails, type Present, type Write } from "./recipe/typed-value.ts";
+export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
+export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "./simulation-scope.ts";
+export { followFakeTimers, holdRealTime, realTimers, type Timers, timers } from "./timers.ts";
+export { type LeasedResource, traced, type WaitTrace, waitChannel } from "./tracing.ts";
+export { replaceDefaultTransport } from "./transport/default-transport.ts";
+export { type FourLetterWordOptions, fourLetterWord } from "./transport/four-letter-word.ts";
+export { type OneShot, type OneShotKind, type OneShotReplies } from "./watch/one-shots.ts";

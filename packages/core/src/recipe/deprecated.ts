@@ -1,0 +1,303 @@
+/**
+ * Names that earlier releases exported from `@quorate/core/recipe`.
+ *
+ * @module
+ */
+
+import { Notifier } from "../async/notifier.ts";
+
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  bytesOf,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  callOptionNames as boundNames,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  checkOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  defineCallOptions as callOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  defineOptions as settings,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  describeValue as shown,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type OptionNames,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  signalOptionNames as followNames,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  validatePath,
+} from "../arguments.ts";
+export {
+  /** @deprecated Use `CallOptions`. */
+  type CallOptions as Bounds,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  clampDelay,
+  /** @deprecated Use `ErrorContext`. */
+  type ErrorContext as Subject,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  onAbort,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  onceAborted,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  pause,
+  /** @deprecated Use `withDeadline`. */
+  withDeadline as within,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  withDeadlineSignal as bounded,
+} from "../async/deadline.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  LatestValue as Latest,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  stoppable,
+} from "../async/latest-value.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  unknownStat,
+} from "../cache/cached-node.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type ClockMemory,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  elapsedSince,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  resetClock as beginAnew,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  swapClockMemory as remember,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  wallClockMs,
+} from "../clock.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  errorFromServer,
+  /** @deprecated Use `ignoreNoNode`. */
+  ignoreNoNode as unlessMissing,
+} from "../errors/server-errors.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  guarded,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  guardedRandom as unfailingRandom,
+} from "../guarded.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  hex,
+} from "../hex.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isPromise,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type MaybePromise,
+} from "../maybe-promise.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Chroot,
+} from "../operations/request-executor.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isWithin,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  joinPath,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  nodeName,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  parentPath,
+} from "../path.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type LeasedResource,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  traced,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type WaitTrace,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  waitChannel,
+} from "../tracing.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  replaceDefaultTransport,
+} from "../transport/default-transport.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type OneShot,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type OneShotKind,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type OneShotReplies,
+} from "../watch/one-shots.ts";
+export {
+  /** @deprecated Use `AcquireLeaseOptions`. */
+  type AcquireLeaseOptions as FirstInLineOptions,
+  /** @deprecated Use `acquireLease`. */
+  acquireLease as firstInLine,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type ContenderNode as Place,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type EnqueueOptions as LineUpOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  enqueue as lineUp,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isFirst,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type ListedContenderNode as ListedPlace,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Position as Standing,
+  /** @deprecated Use `sortContenders`. */
+  sortContenders as inOrder,
+  /** @deprecated Use `WaitQueue`. */
+  type WaitQueue as WaitingLine,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type WaitResult as Turn,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type WaitResult,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  waitUntilFirst as untilFirst,
+} from "./acquire.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  asNotApplied,
+  /** @deprecated Use `CompareAndSetOptions`. */
+  type CompareAndSetOptions as WriteOverOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type CompareAndSetTransaction as OverTransaction,
+  /** @deprecated Use `compareAndSet`. */
+  compareAndSet as writeOver,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  conflictBackoffMs as backOffMs,
+  /** @deprecated Use `isConflict`. */
+  isConflict as isOvertaken,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isConnectionOrSessionLoss as isLoss,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isServerUnavailable as isUnserved,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isStoredIn,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type WriteOutcome as Fate,
+} from "./compare-and-set.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  DeletionWatch,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  pollWhileWaiting as lookAgain,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  waitForDeletion as deletionOf,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  watchOnce,
+} from "./deletion-watch.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type BuiltInCodecName,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Codec,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type CodecValue,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  checkedSchema,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  codecOf,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type DecodeResult as Reading,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  decompress as unzipped,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type EncodedValue as Written,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  Format,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  formatIssue as issueInWords,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Invalid,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type InvalidReason,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type LoadedCodec,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Schema,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  TextError,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  utf8,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type ValueIssue,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  validate,
+} from "./format.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type HealthCheck,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type HealthCheckOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type HealthCheckResult as HealthAnswer,
+} from "./health-check.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  catchNoAuth as unlessUnreadable,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  cleanupTimeoutMs as tidyTime,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  confirmSession as untilCertain,
+  /** @deprecated Use `isPermanentError`. */
+  isPermanentError as isFinalRefusal,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  readOnOneConnection as uninterrupted,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  requireCapability,
+  /** @deprecated Use `retryAcrossSessions`. */
+  retryAcrossSessions as throughSessions,
+  /** @deprecated Use `retryOnConnectionLoss`. */
+  retryOnConnectionLoss as overLoss,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  seenZxid,
+} from "./in-session.ts";
+export {
+  /** @deprecated Use `keepAlive`. */
+  keepAlive as keep,
+} from "./keep-alive.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type AbsenceReason,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type KeepMode,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  keepOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type NodeState,
+} from "./keep-options.ts";
+export {
+  /** @deprecated Use `CompositeLease`. */
+  CompositeLease as JointLease,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  deleteOwnNode as deleteOwn,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  NodeLease,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type NodeLeaseOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type SuspendedPolicy,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  suspendedPolicy,
+} from "./lease.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  LeaseLoss as Loss,
+} from "./lease-loss.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type InvalidValueDetails,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Present,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Write,
+} from "./typed-value.ts";
+
+/** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+export class Bell extends Notifier {
+  ring(): void {
+    this.notify();
+  }
+
+  heard(): Promise<void> {
+    return this.wait();
+  }
+}
