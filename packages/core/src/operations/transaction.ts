@@ -28,6 +28,13 @@ export type TransactionResult =
   | { readonly op: "set"; readonly path: string; readonly stat: Stat }
   | { readonly op: "delete"; readonly path: string };
 
+/** The stat that a `set` in a transaction returned. A negative index counts from the end. */
+export function statAt(results: readonly TransactionResult[], index: number): Stat {
+  const result = results.at(index);
+  if (result?.op !== "set") throw new TypeError(`operation ${index} of the transaction must be a set`);
+  return result.stat;
+}
+
 /** Collects writes and commits them as one: all or none. Each method checks its arguments at once. Good for one `commit()`. */
 export interface Transaction {
   /** Fails the transaction unless the znode exists and has this version (-1, the default: any). */
