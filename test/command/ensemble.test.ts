@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { connect } from "@quorate/core";
-import { StandingEnsemble } from "@quorate/testing";
+import { LocalCluster } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { provider } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
@@ -101,7 +101,7 @@ test.skipIf(!(await providersHere()).includes("process"))(
   "two cannot set up one directory, and what keeps a server from starting is told last, in one line",
   async () => {
     const options = { nodes: 1, provider: "process", firstPort: 23_180 } as const;
-    const setUp = await Promise.allSettled([1, 2].map(() => StandingEnsemble.create(dir, options)));
+    const setUp = await Promise.allSettled([1, 2].map(() => LocalCluster.create(dir, options)));
     const refused = setUp.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
     expect(refused).toEqual([expect.objectContaining({ code: "ENSEMBLE" })]);
     // As from cron.

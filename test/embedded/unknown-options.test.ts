@@ -8,7 +8,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Shards } from "@quorate/shards";
 import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
-import { EmbeddedServer, FaultProxy, StandingEnsemble, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
+import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 let server: EmbeddedServer;
@@ -70,7 +70,7 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["tickTimeMs", "tickTime", (options) => EmbeddedServer.start(options)],
   ["shared", "share", (options) => TestZooKeeper.open(options)],
   ["nodes", "node", (options) => ZooKeeperEnsemble.start(options)],
-  ["firstPort", "firstport", (options) => StandingEnsemble.create("/nowhere", options)],
+  ["firstPort", "firstport", (options) => LocalCluster.create("/nowhere", options)],
   ["dialRetryMs", "dialRetry", (options) => FaultProxy.listen(options)],
 ];
 

@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { StandingEnsemble } from "@quorate/testing";
+import { LocalCluster } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { childServers } from "../support/leftovers.ts";
@@ -47,7 +47,7 @@ test.each(providers)("those of a standing ensemble do too, provider %s", async (
   const mark = `${process.pid}-standing`;
   try {
     const labels = { "org.quorate.listening": mark };
-    const ensemble = await StandingEnsemble.create(directory, { provider, nodes: 2, firstPort: 23_400, labels });
+    const ensemble = await LocalCluster.create(directory, { provider, nodes: 2, firstPort: 23_400, labels });
     const ids = ensemble.members.map(({ id }) => id);
     await Promise.all(ids.map((id) => ensemble.start(id)));
     await ensemble.ready();
@@ -57,7 +57,7 @@ test.each(providers)("those of a standing ensemble do too, provider %s", async (
     expect(sockets).toHaveLength(provider === "process" ? 2 * ids.length + 1 : ids.length);
     expect(sockets.filter(({ isLoopback }) => !isLoopback)).toEqual([]);
   } finally {
-    await StandingEnsemble.remove(directory);
+    await LocalCluster.remove(directory);
     await rm(directory, { recursive: true, force: true });
   }
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { connect } from "@quorate/core";
 import type { MemberMode, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { fourLetterWord } from "../../packages/testing/src/ensemble/four-letter-word.ts";
+import { fourLetterWord } from "../../packages/testing/src/ensemble/ensemble-member.ts";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { childServers, dockerLeftovers } from "../support/leftovers.ts";

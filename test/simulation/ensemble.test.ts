@@ -2,7 +2,7 @@ import { type Client, type ConnectOptions, connect } from "@quorate/core";
 import { CreateMode } from "@quorate/protocol";
 import { simulate, type World } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
-import { parseSrvr } from "../../packages/testing/src/ensemble/four-letter-word.ts";
+import { parseSrvr } from "../../packages/testing/src/ensemble/ensemble-member.ts";
 import type { SimulatedEnsemble } from "../../packages/testing/src/simulation/ensemble/ensemble.ts";
 import type { Member } from "../../packages/testing/src/simulation/ensemble/member.ts";
 import type { SimulatedWorld } from "../../packages/testing/src/simulation/world.ts";

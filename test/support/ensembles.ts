@@ -1,5 +1,5 @@
 import { type EnsembleOptions, type EnsembleProvider, ZooKeeperEnsemble } from "@quorate/testing";
-import { findJavaRuntime } from "../../packages/testing/src/ensemble/java-runtime.ts";
+import { findJavaRuntime } from "../../packages/testing/src/ensemble/process/java-runtime.ts";
 
 /**
  * The provider of the ensembles that many tests share. Docker unless QUORATE_ENSEMBLE says otherwise: the tests must not fall back by themselves to

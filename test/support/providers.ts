@@ -1,5 +1,5 @@
 import type { EnsembleProvider } from "@quorate/testing";
-import { findJavaRuntime } from "../../packages/testing/src/ensemble/java-runtime.ts";
+import { findJavaRuntime } from "../../packages/testing/src/ensemble/process/java-runtime.ts";
 import { provider as chosen } from "./ensembles.ts";
 
 /** The provider the tests are told to use, which must work, and local processes where there is what they need. */

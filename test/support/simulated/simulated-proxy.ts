@@ -4,9 +4,8 @@ import type {
   ServerStream,
   ServerStreamEvents,
 } from "../../../packages/testing/src/embedded/connection/server-stream.ts";
-import { ProxyCounters, type ProxyStats } from "../../../packages/testing/src/proxy/proxy-stats.ts";
 import { ReplyDrop } from "../../../packages/testing/src/proxy/reply-drop.ts";
-import { Traffic } from "../../../packages/testing/src/proxy/traffic.ts";
+import { ProxyCounters, type ProxyStats, Traffic } from "../../../packages/testing/src/proxy/traffic.ts";
 import type { Host } from "../../../packages/testing/src/simulation/time/host.ts";
 import { thisWorld } from "./world.ts";
 

@@ -1,5 +1,5 @@
 import type { MemberStatus } from "@quorate/testing";
-import { parseSrvr } from "../../../packages/testing/src/ensemble/four-letter-word.ts";
+import { parseSrvr } from "../../../packages/testing/src/ensemble/ensemble-member.ts";
 import type { SimulatedEnsemble } from "../../../packages/testing/src/simulation/ensemble/ensemble.ts";
 import type { Member } from "../../../packages/testing/src/simulation/ensemble/member.ts";
 import { eventually } from "../eventually.ts";

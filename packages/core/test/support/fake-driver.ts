@@ -1,5 +1,5 @@
 import type { Operation, OperationName, QuorateError, Reply } from "@quorate/protocol";
-import { Refusal } from "../../../testing/src/embedded/requests/refusal.ts";
+import { Refusal } from "../../../testing/src/embedded/requests/outcome.ts";
 import { allCapabilities } from "../../src/driver/capabilities.ts";
 import type { Capability } from "../../src/driver/capability.ts";
 import type {

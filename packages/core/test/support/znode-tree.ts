@@ -1,10 +1,10 @@
 import { OpCode, type Operation, type Stat } from "@quorate/protocol";
-import { openAcl } from "../../../testing/src/embedded/acl/well-known.ts";
+import { openAcl } from "../../../testing/src/embedded/acl/access-control.ts";
 import { commands } from "../../../testing/src/embedded/requests/commands.ts";
 import { ServerState } from "../../../testing/src/embedded/server-state.ts";
 import type { Transaction, Znode } from "../../../testing/src/embedded/tree/znode.ts";
 import { resolveVersion } from "../../../testing/src/embedded/version.ts";
-import type { Watcher } from "../../../testing/src/embedded/watches/watcher.ts";
+import type { Watcher } from "../../../testing/src/embedded/watches/watch-table.ts";
 import { systemRandom } from "../../src/random.ts";
 
 export type Listener = (...event: Parameters<Watcher["notify"]>) => void;

@@ -1,6 +1,6 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
-import type { StandingEnsemble } from "@quorate/testing";
+import type { LocalCluster } from "@quorate/testing";
 import type { Command } from "commander";
 import { CommandError, ExitStatus } from "../shared/exit-status.ts";
 import { loadTesting } from "../shared/load-testing.ts";
@@ -17,8 +17,8 @@ export function addDirectoryOption(command: Command): Command {
 }
 
 /** @throws CommandError if there is none */
-export async function openEnsemble(dir: string): Promise<StandingEnsemble> {
-  const found = await (await loadTesting()).StandingEnsemble.open(dir);
+export async function openEnsemble(dir: string): Promise<LocalCluster> {
+  const found = await (await loadTesting()).LocalCluster.open(dir);
   if (found === undefined)
     throw new CommandError(`there is no ensemble in ${dir}: quorate ensemble up`, ExitStatus.noNode);
   return found;

@@ -1,9 +1,9 @@
 import { hex } from "@quorate/core/internal";
-import type { StandingEnsemble, StandingMemberStatus } from "@quorate/testing";
+import type { LocalCluster, LocalClusterMemberStatus } from "@quorate/testing";
 import type { Run } from "../shared/run.ts";
 
 export interface EnsembleView {
-  readonly members: readonly StandingMemberStatus[];
+  readonly members: readonly LocalClusterMemberStatus[];
   /**
    * Exactly one member leads (or stands alone), and more than half of the voting members serve. A leader without them has not noticed their
    * loss yet.
@@ -13,11 +13,11 @@ export interface EnsembleView {
   readonly asConfigured: boolean;
 }
 
-export async function viewOf(ensemble: StandingEnsemble): Promise<EnsembleView> {
+export async function viewOf(ensemble: LocalCluster): Promise<EnsembleView> {
   return viewOfMembers(await ensemble.status());
 }
 
-export function viewOfMembers(members: readonly StandingMemberStatus[]): EnsembleView {
+export function viewOfMembers(members: readonly LocalClusterMemberStatus[]): EnsembleView {
   const leaders = members.filter(({ mode }) => mode === "leader" || mode === "standalone");
   const voters = members.filter(({ role }) => role === "participant");
   const isMajority = voters.filter(isAsConfigured).length > voters.length / 2;
@@ -25,11 +25,11 @@ export function viewOfMembers(members: readonly StandingMemberStatus[]): Ensembl
 }
 
 /** A voting member leads or follows; an observer observes. */
-function isAsConfigured({ role, mode }: StandingMemberStatus): boolean {
+function isAsConfigured({ role, mode }: LocalClusterMemberStatus): boolean {
   return role === "observer" ? mode === "observer" : ["leader", "follower", "standalone"].includes(mode);
 }
 
-export async function showEnsemble({ out }: Run, ensemble: StandingEnsemble, view: EnsembleView): Promise<void> {
+export async function showEnsemble({ out }: Run, ensemble: LocalCluster, view: EnsembleView): Promise<void> {
   const { connectString, directory, provider } = ensemble;
   if (out.isJson) return out.result({ connectString, directory, provider, ...view }, () => {});
   const { green, red, yellow } = out.colors;

@@ -1,4 +1,4 @@
-import type { StandingEnsemble, StandingMemberStatus } from "@quorate/testing";
+import type { LocalCluster, LocalClusterMemberStatus } from "@quorate/testing";
 import { Option } from "commander";
 import { parseDuration } from "../shared/duration.ts";
 import { CommandError, ExitStatus } from "../shared/exit-status.ts";
@@ -18,7 +18,7 @@ export function readyTimeout(): Option {
  */
 export async function startMembers(
   { out, signal }: Run,
-  ensemble: StandingEnsemble,
+  ensemble: LocalCluster,
   ids: readonly number[],
   timeoutMs: number,
 ): Promise<void> {
@@ -41,9 +41,9 @@ export function countOfServers(count: number): string {
  * Groups members for a restart, in order. First come all members that do not serve, because a quorum may need several of them. Then the
  * serving ones follow one by one, the leader last, so that there is only one election.
  */
-export function turns(members: readonly StandingMemberStatus[], ids: readonly number[]): number[][] {
+export function turns(members: readonly LocalClusterMemberStatus[], ids: readonly number[]): number[][] {
   const wanted = members.filter(({ id }) => ids.includes(id));
-  const isMissing = ({ mode }: StandingMemberStatus): boolean => mode === "stopped" || mode === "unreachable";
+  const isMissing = ({ mode }: LocalClusterMemberStatus): boolean => mode === "stopped" || mode === "unreachable";
   const missing = wanted.filter(isMissing).map(({ id }) => id);
   const serving = wanted.filter((member) => !isMissing(member));
   serving.sort((a, b) => Number(a.mode === "leader") - Number(b.mode === "leader"));

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { formatZooCfg, standingSettings } from "@quorate/testing";
+import { formatZooCfg, recommendedSettings } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { checkDistinct, parseServers, planWarnings, productionFiles } from "../../src/ensemble/production-files.ts";
 import { voterWarnings } from "../../src/ensemble/voters.ts";
@@ -18,7 +18,7 @@ const plan = {
 };
 
 test("each machine gets the same list, its own number, and what it is", () => {
-  const machines = productionFiles(plan, standingSettings, formatZooCfg);
+  const machines = productionFiles(plan, recommendedSettings, formatZooCfg);
   expect(machines.map(({ id, host, myid }) => [id, host, myid])).toEqual([
     [1, "zk1", "1\n"],
     [2, "zk2", "2\n"],
@@ -39,7 +39,7 @@ test("each machine gets the same list, its own number, and what it is", () => {
 test("the production guide explains the file that is written, line by line", () => {
   const hosts = ["zk1.example.org", "zk2.example.org", "zk3.example.org"];
   const written = { ...plan, servers: parseServers(hosts, "participant", 1), dataDir: "/var/lib/zookeeper" };
-  const [machine] = productionFiles({ ...written, dataLogDir: "/wal/zookeeper" }, standingSettings, formatZooCfg);
+  const [machine] = productionFiles({ ...written, dataLogDir: "/wal/zookeeper" }, recommendedSettings, formatZooCfg);
   const guide = readFileSync("docs/operating/production.md", "utf8");
   expect(guide).toContain(`\`\`\`properties\n${machine?.zooCfg}\`\`\`\n`);
   const explained = [...guide.matchAll(/^\| `([^`]+)` /gm)].map(([, name = ""]) => name.replace(/\*|N$/, ""));
@@ -50,7 +50,7 @@ test("the production guide explains the file that is written, line by line", () 
 test("one server stands alone", () => {
   const [machine] = productionFiles(
     { ...plan, servers: parseServers(["zk1"], "participant", 1) },
-    standingSettings,
+    recommendedSettings,
     formatZooCfg,
   );
   expect(machine?.zooCfg).not.toMatch(/server\.|standaloneEnabled/);

@@ -1,9 +1,13 @@
-import type { StandingMemberStatus } from "@quorate/testing";
+import type { LocalClusterMemberStatus } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { viewOfMembers } from "../../src/ensemble/show.ts";
 import { turns } from "../../src/ensemble/start.ts";
 
-function member(id: number, mode: StandingMemberStatus["mode"], role: StandingMemberStatus["role"] = "participant") {
+function member(
+  id: number,
+  mode: LocalClusterMemberStatus["mode"],
+  role: LocalClusterMemberStatus["role"] = "participant",
+) {
   return { id, mode, role, zxid: undefined, address: `127.0.0.1:${2180 + id}` };
 }
 

@@ -1,7 +1,7 @@
-import type { Caller } from "./requests/caller.ts";
 import type { Command } from "./requests/commands.ts";
 import type { Outcome } from "./requests/outcome.ts";
-import type { Session } from "./sessions/session.ts";
+import type { Caller } from "./requests/request-context.ts";
+import type { Session } from "./sessions/session-tracker.ts";
 
 /** A client shows it to get its session back. */
 export interface Claim {

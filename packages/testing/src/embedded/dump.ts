@@ -1,6 +1,6 @@
-import type { ServerReport } from "./four-letter/server-report.ts";
+import type { ServerReport } from "./four-letter-words.ts";
 import { describeLeaks, leaksOf } from "./leaks.ts";
-import { walk } from "./tree/walk.ts";
+import { walk } from "./tree/paths.ts";
 import type { Znode } from "./tree/znode.ts";
 
 /** Describes everything that a server knows, for people; without the znodes' data. */

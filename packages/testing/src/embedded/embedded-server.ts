@@ -1,12 +1,12 @@
 import type { Transport } from "@quorate/core";
 import { followFakeTimers } from "@quorate/core/internal";
+import { EmbeddedServerError } from "../errors.ts";
 import type { ReplyDrop } from "../proxy/reply-drop.ts";
-import type { DropReason } from "./connection/drop-reason.ts";
 import { Listener } from "./connection/listener.ts";
 import { MemoryTransport } from "./connection/memory-transport.ts";
+import type { DropReason } from "./connection/statistics.ts";
 import { dumpText } from "./dump.ts";
-import { EmbeddedServerError } from "./errors.ts";
-import type { FailureMatch } from "./faults/failures.ts";
+import type { FailureMatch } from "./faults.ts";
 import { type Leaks, leaksOf } from "./leaks.ts";
 import {
   checkSequenceCounter,

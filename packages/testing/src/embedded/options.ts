@@ -1,8 +1,8 @@
 import type { TlsOptions } from "node:tls";
 import { type RandomSource, systemRandom } from "@quorate/core";
 import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
+import { EmbeddedServerError } from "../errors.ts";
 import type { ConnectionOptions } from "./connection/connection-host.ts";
-import { EmbeddedServerError } from "./errors.ts";
 import { maxSequence } from "./tree/znode.ts";
 import { resolveVersion, type ServerVersion } from "./version.ts";
 

@@ -1,9 +1,9 @@
 import type { RandomSource } from "@quorate/core";
+import type { EmbeddedServerError } from "../errors.ts";
 import { AccessControl } from "./acl/access-control.ts";
 import { wallClockMs } from "./clock.ts";
-import type { EmbeddedServerError } from "./errors.ts";
 import { ephemeralOverflow } from "./sessions/ephemeral-limit.ts";
-import type { Session } from "./sessions/session.ts";
+import type { Session } from "./sessions/session-tracker.ts";
 import { SessionTracker } from "./sessions/session-tracker.ts";
 import { DataTree } from "./tree/data-tree.ts";
 import { overdue, Reaper } from "./tree/reaper.ts";

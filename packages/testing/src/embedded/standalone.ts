@@ -1,10 +1,10 @@
 import type { Authority, Claim } from "./authority.ts";
-import type { Conditions } from "./connection/conditions.ts";
-import type { Caller } from "./requests/caller.ts";
+import type { Conditions } from "./faults.ts";
 import type { Command } from "./requests/commands.ts";
 import { type Outcome, outcomeOf } from "./requests/outcome.ts";
+import type { Caller } from "./requests/request-context.ts";
 import type { ServerState } from "./server-state.ts";
-import type { Session } from "./sessions/session.ts";
+import type { Session } from "./sessions/session-tracker.ts";
 import type { Transaction } from "./tree/znode.ts";
 
 /** A server that decides by itself. */

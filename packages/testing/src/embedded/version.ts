@@ -1,5 +1,5 @@
+import { EmbeddedServerError } from "../errors.ts";
 import type { WireOp } from "../proxy/reply-drop.ts";
-import { EmbeddedServerError } from "./errors.ts";
 
 /** Behaviour that differs between releases, as measured on real servers. */
 export interface Rules {

@@ -3,12 +3,12 @@ import { callOptionNames, checkOptions } from "@quorate/core/internal";
 import { EnsembleError } from "../errors.ts";
 import { FaultProxy } from "../proxy/fault-proxy.ts";
 import type { Backend, BackendMember } from "./backend.ts";
+import { losingSide } from "./backend.ts";
 import type { EnsembleMember, MemberStatus } from "./ensemble-member.ts";
-import { fourLetterWord } from "./four-letter-word.ts";
+import { fourLetterWord } from "./ensemble-member.ts";
 import { type EnsembleOptions, type EnsembleProvider, type MemberRole, planEnsemble } from "./options.ts";
 import { startBackend } from "./provider.ts";
 import { leaderAmong, statusOf, waitUntilReady } from "./readiness.ts";
-import { losingSide } from "./sides.ts";
 import { throwIfAborted } from "./wait.ts";
 
 const wordBoundMs = 5000;

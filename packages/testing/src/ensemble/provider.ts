@@ -1,8 +1,8 @@
 import { EnsembleError } from "../errors.ts";
 import type { Backend } from "./backend.ts";
-import { tryDockerPackage } from "./docker-package.ts";
-import { findJavaRuntime, javaRuntime, processAdvice } from "./java-runtime.ts";
+import { tryDockerPackage } from "./docker/load-testcontainers.ts";
 import type { EnsemblePlan, EnsembleProvider } from "./options.ts";
+import { findJavaRuntime, javaRuntime, processAdvice } from "./process/java-runtime.ts";
 
 /** The provider that runs the members. */
 export interface ChosenProvider {
@@ -18,11 +18,11 @@ export async function startBackend(plan: EnsemblePlan): Promise<Backend> {
   const { provider, insteadOfDocker } = await chooseProvider(plan);
   if (insteadOfDocker !== undefined) process.emitWarning(insteadOfDocker, { code: "QUORATE_PROVIDER" });
   if (provider === "docker") {
-    const { startDockerBackend } = await import("./docker-backend.ts");
+    const { startDockerBackend } = await import("./docker/backend.ts");
     return startDockerBackend(plan);
   }
   const runtime = await javaRuntime(plan.zookeeperHome);
-  const { startProcessBackend } = await import("./process-backend.ts");
+  const { startProcessBackend } = await import("./process/backend.ts");
   return startProcessBackend(plan, runtime);
 }
 
@@ -63,10 +63,10 @@ interface Lack {
 
 async function lackOfDocker(image: string): Promise<Lack | undefined> {
   // Testcontainers takes longer to load than the embedded server takes to start and serve, so only users of Docker wait for it.
-  const docker = await tryDockerPackage(() => import("./docker-backend.ts"));
+  const docker = await tryDockerPackage(() => import("./docker/backend.ts"));
   if ("problem" in docker) return { ...docker.problem, isSurprising: docker.problem.isInstalled };
   if (!(await docker.module.dockerAnswers())) return { cause: "no Docker", advice: dockerAdvice, isSurprising: false };
-  const { whyNoImage } = await import("./docker-image.ts");
+  const { whyNoImage } = await import("./docker/image.ts");
   const reason = await whyNoImage(image);
   if (reason === undefined) return undefined;
   const advice = `try \`docker pull ${image}\`, or name another image by ZK_IMAGE`;

@@ -1,9 +1,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { ProxiedConnection, type ProxyTarget } from "./proxied-connection.ts";
-import { ProxyCounters, type ProxyStats } from "./proxy-stats.ts";
 import { ReplyDrop, type ReplyMatch } from "./reply-drop.ts";
-import { Traffic } from "./traffic.ts";
+import { ProxyCounters, type ProxyStats, Traffic } from "./traffic.ts";
 
 /**
  * `pass`: forwards. `refuse`: resets new connections at once; live ones go on (see `cut()`). `blackhole`: swallows bytes both ways; new

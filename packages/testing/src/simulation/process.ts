@@ -1,6 +1,6 @@
-import type { Stage } from "./ground.ts";
 import { type Duration, millisecondsOf } from "./time/duration.ts";
 import { checkClockOffset, type Host } from "./time/host.ts";
+import type { Stage } from "./world-context.ts";
 
 /** A program of yours on a machine of its own. */
 export class SimulatedProcess {

@@ -1,16 +1,15 @@
 import type { Transport } from "@quorate/core";
 import { type EnsembleSettings, SimulatedEnsemble } from "./ensemble/ensemble.ts";
 import { type Course, drawFaults, type FaultOptions, type FaultTargets } from "./faults/draw-faults.ts";
-import { Network } from "./network/network.ts";
+import { Network } from "./network.ts";
 import { SimulatedProcess } from "./process.ts";
-import { QuietPeriods } from "./quiet-periods.ts";
 import { SeededRandom } from "./random.ts";
-import { Story } from "./story.ts";
 import { type Duration, millisecondsOf } from "./time/duration.ts";
 import { Host, type Timeline, type Use } from "./time/host.ts";
 import { Reactions } from "./time/reactions.ts";
 import { Schedule } from "./time/schedule.ts";
 import { type Surroundings, surroundWith, takeOver } from "./time/takeover.ts";
+import { Story } from "./world-context.ts";
 
 /** A cluster and its clients in one process, in virtual time. One seed decides all that happens. */
 export interface World {
@@ -214,4 +213,25 @@ function mixed(bits: number): number {
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;
+}
+
+/** Periods in which a simulation's load generators send no work. */
+export class QuietPeriods {
+  #open = 0;
+  #waiting: { readonly host: Host; readonly resume: () => void }[] = [];
+
+  /** Periods may overlap. @returns a function that ends this one */
+  begin(): () => void {
+    this.#open++;
+    return () => {
+      if (--this.#open > 0) return;
+      for (const { host, resume } of this.#waiting.splice(0)) host.after(0, resume);
+    };
+  }
+
+  /** Resolves on `host` when no period is open. */
+  wait(host: Host): Promise<void> {
+    if (this.#open === 0) return Promise.resolve();
+    return new Promise((resume) => this.#waiting.push({ host, resume }));
+  }
 }

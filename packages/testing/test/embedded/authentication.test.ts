@@ -10,7 +10,7 @@ import {
 } from "@quorate/core";
 import { OpCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { digestOf } from "../../src/embedded/acl/digest.ts";
+import { digestOf } from "../../src/embedded/acl/schemes.ts";
 import { EmbeddedServer, type EmbeddedServerOptions } from "../../src/index.ts";
 import { RawSession } from "./support/raw-session.ts";
 

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { openAcl } from "../../src/embedded/acl/well-known.ts";
+import { openAcl } from "../../src/embedded/acl/access-control.ts";
+import type { TreeChange } from "../../src/embedded/tree/data-tree.ts";
 import { DataTree } from "../../src/embedded/tree/data-tree.ts";
-import type { Lifetime } from "../../src/embedded/tree/lifetime.ts";
 import { nameOf, parentOf } from "../../src/embedded/tree/paths.ts";
 import { takeSnapshot } from "../../src/embedded/tree/snapshot.ts";
-import type { TreeChange } from "../../src/embedded/tree/tree-change.ts";
+import type { Lifetime } from "../../src/embedded/tree/znode.ts";
 
 interface Step {
   readonly kind: "create" | "delete" | "setData";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { DigestMd5Conversation } from "../../src/embedded/sasl/digest-md5.ts";
+import { DigestMd5Conversation } from "../../src/embedded/connection/digest-md5.ts";
 
 describe("the SASL conversation", () => {
   const md5 = (text: string | Buffer): Buffer => createHash("md5").update(text).digest();

@@ -1,6 +1,6 @@
 import { connect } from "@quorate/core";
 import { expect, it } from "vitest";
-import { fourLetterWord, parseSrvr } from "../../src/ensemble/four-letter-word.ts";
+import { fourLetterWord, parseSrvr } from "../../src/ensemble/ensemble-member.ts";
 import { EmbeddedServer } from "../../src/index.ts";
 import { RawConnection } from "./support/raw-session.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { addressMatches, isAddressPattern } from "../../src/embedded/acl/ip-address.ts";
+import { addressMatches, isAddressPattern } from "../../src/embedded/acl/schemes.ts";
 
 describe("addresses", () => {
   it.each([

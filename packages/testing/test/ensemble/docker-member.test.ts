@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { DockerMember } from "../../src/ensemble/docker-member.ts";
+import { DockerMember } from "../../src/ensemble/docker/member.ts";
 
 type Container = ConstructorParameters<typeof DockerMember>[1];
 

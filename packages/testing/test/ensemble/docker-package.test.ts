@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withDockerPackage } from "../../src/ensemble/docker-package.ts";
+import { withDockerPackage } from "../../src/ensemble/docker/load-testcontainers.ts";
 
 test.for([
   ["ERR_MODULE_NOT_FOUND", "Cannot find package 'testcontainers' imported from docker-backend.js"],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withoutOwnAddress } from "../../src/ensemble/election-greeting.ts";
+import { withoutOwnAddress } from "../../src/ensemble/process/peer-links.ts";
 
 function greeting(version: bigint, address: string): Buffer {
   const head = Buffer.alloc(20);

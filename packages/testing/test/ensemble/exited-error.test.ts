@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { exitedError } from "../../src/ensemble/exited-error.ts";
+import { exitedError } from "../../src/ensemble/backend.ts";
 
 test("the reason that Java names last comes first, the log after it", () => {
   const log = [

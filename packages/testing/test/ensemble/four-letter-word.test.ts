@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fourLetterWord, parseSrvr } from "../../src/ensemble/four-letter-word.ts";
+import { fourLetterWord, parseSrvr } from "../../src/ensemble/ensemble-member.ts";
 import { leaderAmong } from "../../src/ensemble/readiness.ts";
 import { listen } from "../proxy/fake-server.ts";
 

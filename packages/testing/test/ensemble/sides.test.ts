@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { losingSide } from "../../src/ensemble/backend.ts";
 import { planEnsemble } from "../../src/ensemble/options.ts";
-import { losingSide } from "../../src/ensemble/sides.ts";
 
 test.each([
   { nodes: 3, observers: 0, ids: [1], loses: [1] },

@@ -1,9 +1,8 @@
 import { OpCode, ReplyHeader, Writer, Xid } from "@quorate/protocol";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ProxyCounters } from "../../src/proxy/proxy-stats.ts";
 import { ReplyDrop } from "../../src/proxy/reply-drop.ts";
-import { Traffic } from "../../src/proxy/traffic.ts";
+import { ProxyCounters, Traffic } from "../../src/proxy/traffic.ts";
 import { session } from "./raw-client.ts";
 
 const hello = frame((writer) => writer.buffer(Buffer.alloc(40)));

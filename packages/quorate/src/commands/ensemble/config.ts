@@ -64,8 +64,8 @@ export function config(): Command {
       ...(await run.out.progress("looking at this machine's clock", clockWarnings())),
       ...(await limitWarnings()),
     ];
-    const { formatZooCfg, standingSettings } = await loadTesting();
-    const machines = productionFiles(plan, standingSettings, formatZooCfg);
+    const { formatZooCfg, recommendedSettings } = await loadTesting();
+    const machines = productionFiles(plan, recommendedSettings, formatZooCfg);
     const written = await writeMachines(machines, options);
     show(run, plan, machines, written, warnings);
   });

@@ -14,7 +14,7 @@ export function down(): Command {
     }),
   );
   return doing<[], DirectoryOptions>(command, async ({ out }, _args, { dir }) => {
-    const { StandingEnsemble: Standing } = await loadTesting();
+    const { LocalCluster: Standing } = await loadTesting();
     const removed = await out.progress("stopping the servers and deleting their files", Standing.remove(dir));
     out.result({ directory: dir, removed }, () =>
       out.line(removed ? `removed the ensemble of ${dir}` : `no ensemble in ${dir}`),

@@ -1,4 +1,4 @@
-import type { StandingEnsemble } from "@quorate/testing";
+import type { LocalCluster } from "@quorate/testing";
 import type { Command } from "commander";
 import { addDirectoryOption, type DirectoryOptions, openEnsemble } from "../../ensemble/directory.ts";
 import { showEnsemble, viewOf } from "../../ensemble/show.ts";
@@ -11,7 +11,7 @@ interface Options extends DirectoryOptions {
   readonly timeout: number;
 }
 
-type Act = (run: Run, ensemble: StandingEnsemble, ids: readonly number[], options: Options) => Promise<void>;
+type Act = (run: Run, ensemble: LocalCluster, ids: readonly number[], options: Options) => Promise<void>;
 
 export function start(): Command {
   return memberCommand(

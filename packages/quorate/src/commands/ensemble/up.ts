@@ -1,4 +1,4 @@
-import type { StandingEnsemble } from "@quorate/testing";
+import type { LocalCluster } from "@quorate/testing";
 import { type Command, Option } from "commander";
 import { addDirectoryOption, type DirectoryOptions } from "../../ensemble/directory.ts";
 import { limitWarnings } from "../../ensemble/limits.ts";
@@ -50,7 +50,7 @@ export function up(): Command {
     .addOption(readyTimeout());
   return doing<[], Options>(command, async (run, _args, options) => {
     const { out } = run;
-    const { StandingEnsemble: Standing } = await loadTesting();
+    const { LocalCluster: Standing } = await loadTesting();
     const known = await out.progress("looking for what is there", Standing.open(options.dir));
     if (known !== undefined) checkSame(known, options);
     const ensemble = known ?? (await out.progress("setting up", createEnsemble(Standing, options)));
@@ -73,7 +73,7 @@ export function up(): Command {
   });
 }
 
-function createEnsemble(Standing: typeof StandingEnsemble, options: Options): Promise<StandingEnsemble> {
+function createEnsemble(Standing: typeof LocalCluster, options: Options): Promise<LocalCluster> {
   const { nodes = defaultNodes, observers = 0, provider, image, port, dir } = options;
   const run = process.env["QUORATE_TEST_RUN"];
   return Standing.create(dir, {
@@ -87,7 +87,7 @@ function createEnsemble(Standing: typeof StandingEnsemble, options: Options): Pr
 }
 
 /** @throws CommandError if the options ask for another ensemble than the existing one */
-function checkSame({ directory, members, provider }: StandingEnsemble, options: Options): void {
+function checkSame({ directory, members, provider }: LocalCluster, options: Options): void {
   const voters = members.filter(({ role }) => role === "participant").length;
   const isSame =
     (options.nodes ?? voters) === voters &&
@@ -101,7 +101,7 @@ function checkSame({ directory, members, provider }: StandingEnsemble, options: 
   );
 }
 
-function tellWhatNext({ out }: Run, { connectString }: StandingEnsemble): void {
+function tellWhatNext({ out }: Run, { connectString }: LocalCluster): void {
   out.line();
   out.line(`export QUORATE_CONNECT=${connectString}`);
 }

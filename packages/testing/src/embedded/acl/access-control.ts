@@ -1,5 +1,5 @@
-import { type Acl, type ClientInfo, ErrorCode, type Id } from "@quorate/protocol";
-import { refusal } from "../requests/refusal.ts";
+import { type Acl, type ClientInfo, ErrorCode, type Id, Permission } from "@quorate/protocol";
+import { refusal } from "../requests/outcome.ts";
 import { type Scheme, schemes } from "./schemes.ts";
 
 /** Checks permissions, as the server's authentication schemes decide. */
@@ -68,4 +68,19 @@ export function withoutDigests(acl: readonly Acl[]): readonly Acl[] {
   return acl.map((entry) =>
     entry.id.scheme === "digest" ? { ...entry, id: { ...entry.id, id: entry.id.id.replace(/:.*/s, ":x") } } : entry,
   );
+}
+
+const anyone = { scheme: "world", id: "anyone" } as const;
+
+/** Anyone may do anything. */
+export const openAcl: readonly Acl[] = [{ perms: Permission.all, id: anyone }];
+
+/** The ACL of `/zookeeper/config`: anyone may read. */
+export const configAcl: readonly Acl[] = [{ perms: Permission.read, id: anyone }];
+
+/** Most znodes are open to anyone, so they share one list. */
+export function shared(acl: readonly Acl[]): readonly Acl[] {
+  const [entry] = acl;
+  const isOpen = acl.length === 1 && entry?.perms === Permission.all && entry.id.scheme === "world";
+  return isOpen ? openAcl : acl;
 }

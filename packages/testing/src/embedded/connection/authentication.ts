@@ -1,7 +1,7 @@
 import { AuthPacket, ErrorCode, GetSaslRequest, type Id, ProtocolError, type Reader } from "@quorate/protocol";
-import { digestOf } from "../acl/digest.ts";
-import { DigestMd5Conversation } from "../sasl/digest-md5.ts";
+import { digestOf } from "../acl/schemes.ts";
 import type { ConnectionHost } from "./connection-host.ts";
+import { DigestMd5Conversation } from "./digest-md5.ts";
 
 /** The answer to a credential. Any code other than 0 ends the connection. Even then a SASL answer has a token, which is null. */
 export interface AuthAnswer {

@@ -11,21 +11,16 @@ import {
   type Writer,
   Xid,
 } from "@quorate/protocol";
-import { lastOperation } from "../four-letter/last-operation.ts";
-import type { Caller } from "../requests/caller.ts";
-import type { Session, SessionConnection } from "../sessions/session.ts";
-import type { Watcher } from "../watches/watcher.ts";
+import type { Caller } from "../requests/request-context.ts";
+import type { Session, SessionConnection } from "../sessions/session-tracker.ts";
+import type { Watcher } from "../watches/watch-table.ts";
 import { type AuthAnswer, Authentication } from "./authentication.ts";
-import type { ConnectionHost } from "./connection-host.ts";
-import type { DropReason } from "./drop-reason.ts";
-import { type Handshake, shakeHands } from "./handshake.ts";
+import type { ConnectionHost, ServedClient } from "./connection-host.ts";
+import { type Handshake, shakeHands, WordProbe } from "./handshake.ts";
 import { Outbox } from "./outbox.ts";
-import { type Answer, carryOut } from "./request-answer.ts";
-import type { ServedClient } from "./served-client.ts";
+import { type Answer, carryOut } from "./process-request.ts";
 import type { ServerStream, ServerStreamEvents } from "./server-stream.ts";
-import { ConnectionTraffic } from "./traffic.ts";
-import { Turns } from "./turns.ts";
-import { WordProbe } from "./word-probe.ts";
+import { ConnectionTraffic, type DropReason, lastOperation } from "./statistics.ts";
 
 /** The server reads no more requests while more bytes of answers than this are unread. */
 const highWaterBytes = 1024 * 1024;
@@ -273,3 +268,35 @@ const eventTypes: Readonly<Record<WatchEventType, number>> = {
   dataChanged: 3,
   childrenChanged: 4,
 };
+
+interface Turn {
+  /** Undefined until the request can be answered. */
+  take: (() => void) | undefined;
+}
+
+/** The requests of one connection that are under way. They are answered in order, and each sees the changes of those before it. */
+export class Turns {
+  readonly #waiting: Turn[] = [];
+
+  /** Takes the next place. @returns a function to call when the request can be answered, with the function that answers it */
+  add(): (take: () => void) => void {
+    const turn: Turn = { take: undefined };
+    this.#waiting.push(turn);
+    return (take) => {
+      turn.take = take;
+      this.#advance();
+    };
+  }
+
+  /** Answers no request any more. */
+  clear(): void {
+    this.#waiting.length = 0;
+  }
+
+  #advance(): void {
+    for (let take = this.#waiting[0]?.take; take !== undefined; take = this.#waiting[0]?.take) {
+      this.#waiting.shift();
+      take();
+    }
+  }
+}

@@ -1,12 +1,10 @@
 import type { RandomSource } from "@quorate/core";
 import type { Authority } from "../authority.ts";
-import type { Failures } from "../faults/failures.ts";
+import type { Conditions, Failures } from "../faults.ts";
 import type { ServerState } from "../server-state.ts";
 import type { ExpiryQueue } from "../sessions/expiry-queue.ts";
-import type { Conditions } from "./conditions.ts";
-import type { DropReason } from "./drop-reason.ts";
-import type { ServedClient } from "./served-client.ts";
-import type { Traffic } from "./traffic.ts";
+import type { Session } from "../sessions/session-tracker.ts";
+import type { ConnectionTraffic, DropReason, Traffic } from "./statistics.ts";
 
 export interface ConnectionOptions {
   readonly minSessionTimeoutMs: number;
@@ -39,4 +37,18 @@ export interface ConnectionHost {
   left(reason: DropReason): void;
   /** The connection's stream is closed too. */
   gone(connection: ServedClient): void;
+}
+
+/** A client's connection, as the server sees it. */
+export interface ServedClient {
+  /** `address:port` */
+  readonly remote: string;
+  /** Undefined before the handshake. */
+  readonly session: Session | undefined;
+  readonly traffic: ConnectionTraffic;
+  drop(reason: DropReason): void;
+  /** Reads nothing more. */
+  freeze(): void;
+  /** Reads and writes again. */
+  thaw(): void;
 }

@@ -1,5 +1,5 @@
 import { ConnectRequest, Reader, type Writer } from "@quorate/protocol";
-import type { Session } from "../sessions/session.ts";
+import type { Session } from "../sessions/session-tracker.ts";
 import type { ConnectionHost } from "./connection-host.ts";
 
 export type Handshake =
@@ -47,4 +47,19 @@ export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handsha
   session?.connection?.drop("moved");
   const { sessionId, passwd } = request;
   authority.resumeSession({ sessionId, password: passwd ?? noPassword, timeoutMs }, answered);
+}
+
+const wordLength = 4;
+
+/** Collects a connection's first four bytes: a word for people, or the length of a first frame. */
+export class WordProbe {
+  #bytes: Buffer = Buffer.alloc(0);
+
+  /** The four bytes as text, with all bytes that have come; undefined until there are four. */
+  push(chunk: Uint8Array): { readonly word: string; readonly bytes: Buffer } | undefined {
+    if (this.#bytes.length >= wordLength) return { word: "", bytes: Buffer.from(chunk) };
+    this.#bytes = Buffer.concat([this.#bytes, chunk]);
+    if (this.#bytes.length < wordLength) return undefined;
+    return { word: this.#bytes.toString("latin1", 0, wordLength), bytes: this.#bytes };
+  }
 }

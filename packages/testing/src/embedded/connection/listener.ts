@@ -1,9 +1,9 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { holdRealTime } from "@quorate/core/internal";
-import { EmbeddedServerError } from "../errors.ts";
+import { EmbeddedServerError } from "../../errors.ts";
 import type { EmbeddedServerTls } from "../options.ts";
-import type { Accept } from "./memory-connection.ts";
-import { SocketStream } from "./socket-stream.ts";
+import type { Accept } from "./memory-transport.ts";
+import { SocketStream } from "./server-stream.ts";
 
 export interface ListenerOptions {
   readonly host: string;

@@ -1,5 +1,6 @@
 import type { ByteStream, StreamEvents, StreamTarget, Transport } from "@quorate/core";
-import { type Accept, MemoryConnection } from "./memory-connection.ts";
+import { realTimers } from "@quorate/core/internal";
+import type { ServerStream, ServerStreamEvents } from "./server-stream.ts";
 
 /** Every host and port leads to the one server. */
 export class MemoryTransport implements Transport {
@@ -18,3 +19,169 @@ export class MemoryTransport implements Transport {
     return new MemoryConnection(this.#accept, events, ++this.#clientPort).client;
   }
 }
+
+/** Takes a new connection; undefined while the server takes none. */
+export type Accept = (stream: ServerStream) => ServerStreamEvents | undefined;
+
+/** Both ends of one connection in memory. */
+export class MemoryConnection {
+  readonly #events: StreamEvents;
+  readonly #toServer: MemoryPipe;
+  readonly #toClient: MemoryPipe;
+  #server: ServerStreamEvents | undefined;
+  #isOver = false;
+  /** The client has let go of its end, and hears nothing more. */
+  #isClientGone = false;
+
+  constructor(accept: Accept, events: StreamEvents, clientPort: number) {
+    this.#events = events;
+    this.#toServer = new MemoryPipe((chunk) => this.#server?.data(chunk));
+    this.#toClient = new MemoryPipe(
+      (chunk) => events.data(chunk),
+      () => this.#server?.drain(),
+    );
+    nextTurn(() => this.#open(accept, clientPort));
+  }
+
+  get client(): ByteStream {
+    const toServer = this.#toServer;
+    return {
+      get queuedBytes() {
+        return toServer.queuedBytes;
+      },
+      write: (bytes) => toServer.write(bytes),
+      destroy: () => {
+        this.#isClientGone = true;
+        if (!this.#end()) return;
+        nextTurn(() => this.#server?.close());
+      },
+    };
+  }
+
+  #open(accept: Accept, clientPort: number): void {
+    if (this.#isOver) return;
+    this.#server = accept(this.#serverStream(clientPort));
+    if (this.#server !== undefined) this.#events.open();
+    else if (this.#end()) this.#closed("connect ECONNREFUSED: the embedded server is down");
+  }
+
+  #serverStream(remotePort: number): ServerStream {
+    const [toServer, toClient] = [this.#toServer, this.#toClient];
+    return {
+      remoteAddress: "127.0.0.1",
+      remotePort,
+      get queuedBytes() {
+        return toClient.queuedBytes;
+      },
+      write: (bytes) => toClient.write(bytes),
+      end: () => {
+        toServer.destroy();
+        toClient.end(() => {
+          if (!this.#end()) return;
+          this.#closed("the server closed the connection");
+          this.#server?.close();
+        });
+      },
+      destroy: () => {
+        if (!this.#end()) return;
+        nextTurn(() => this.#closed("the server closed the connection"));
+      },
+      pause: () => toServer.pause(),
+      resume: () => toServer.resume(),
+    };
+  }
+
+  #closed(cause: string): void {
+    if (!this.#isClientGone) this.#events.close(new Error(cause));
+  }
+
+  /** Drops all bytes under way in both directions; false when the connection is over already. */
+  #end(): boolean {
+    if (this.#isOver) return false;
+    this.#isOver = true;
+    this.#toServer.destroy();
+    this.#toClient.destroy();
+    return true;
+  }
+}
+
+/** One direction of a stream in memory. */
+export class MemoryPipe {
+  readonly #receive: (chunk: Uint8Array) => void;
+  readonly #drained: () => void;
+  #chunks: Uint8Array[] = [];
+  #queuedBytes = 0;
+  #scheduled = false;
+  #paused = false;
+  #state: "open" | "ending" | "over" = "open";
+  #onEnd: () => void = () => {};
+
+  constructor(receive: (chunk: Uint8Array) => void, drained: () => void = () => {}) {
+    this.#receive = receive;
+    this.#drained = drained;
+  }
+
+  /** Bytes that the other end has not received yet. */
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.#state !== "open") return;
+    this.#chunks.push(bytes);
+    this.#queuedBytes += bytes.length;
+    this.#schedule();
+  }
+
+  /** Calls back once everything written has been received. */
+  end(onEnd: () => void): void {
+    if (this.#state !== "open") return;
+    this.#state = "ending";
+    this.#onEnd = onEnd;
+    this.#schedule();
+  }
+
+  destroy(): void {
+    this.#state = "over";
+    this.#chunks = [];
+    this.#queuedBytes = 0;
+  }
+
+  pause(): void {
+    this.#paused = true;
+  }
+
+  resume(): void {
+    if (!this.#paused) return;
+    this.#paused = false;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#scheduled || this.#paused) return;
+    this.#scheduled = true;
+    nextTurn(() => {
+      this.#scheduled = false;
+      this.#deliver();
+    });
+  }
+
+  #deliver(): void {
+    while (!this.#paused && this.#chunks.length > 0) {
+      const chunk = this.#chunks.shift() as Uint8Array;
+      this.#queuedBytes -= chunk.length;
+      this.#receive(chunk);
+    }
+    if (this.#paused || this.#state === "over") return;
+    this.#drained();
+    if (this.#state !== "ending") return;
+    this.#state = "over";
+    this.#onEnd();
+  }
+}
+
+/**
+ * Runs something in the event loop's next real turn, so that bytes flow through memory as through a socket, even under fake timers. Microtasks will
+ * not do: a client that waits for nothing else would starve the timers.
+ */
+export const nextTurn: (run: () => void) => void = realTimers.setImmediate;

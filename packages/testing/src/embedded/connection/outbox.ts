@@ -1,6 +1,6 @@
 import { timers } from "@quorate/core/internal";
 import { Writer } from "@quorate/protocol";
-import type { Conditions } from "./conditions.ts";
+import type { Conditions } from "../faults.ts";
 import type { ConnectionHost } from "./connection-host.ts";
 import type { ServerStream } from "./server-stream.ts";
 

@@ -1,6 +1,6 @@
 import { checkOptions, defineOptions, type OptionNames, realTimers } from "@quorate/core/internal";
-import type { Leaks } from "../leaks.ts";
-import { LeakError } from "./leak-error.ts";
+import { QuorateError } from "@quorate/protocol";
+import { describeLeaks, type Leaks } from "../leaks.ts";
 
 /** Reports the sessions, watches and ephemeral znodes that are on the server now. */
 export type LeakSource = () => Leaks | Promise<Leaks>;
@@ -52,4 +52,16 @@ function since(before: Leaks, now: Leaks): Leaks {
     watches: now.watches.filter(isNew(before.watches)),
     ephemerals: now.ephemerals.filter(isNew(before.ephemerals)),
   };
+}
+
+/** A test has left sessions, watches or ephemeral znodes behind. */
+export class LeakError extends QuorateError {
+  static override readonly name: string = "LeakError";
+  readonly code = "LEAK";
+  readonly leaks: Leaks;
+
+  constructor(leaks: Leaks) {
+    super(`left behind on the server:\n${describeLeaks(leaks)}`);
+    this.leaks = leaks;
+  }
 }

@@ -3,7 +3,7 @@ import type { ServerState } from "../server-state.ts";
 import { isValidPath } from "../tree/paths.ts";
 import type { Usage } from "../tree/quotas.ts";
 import type { Znode } from "../tree/znode.ts";
-import { refusal } from "./refusal.ts";
+import { refusal } from "./outcome.ts";
 
 /** @throws Refusal BAD_ARGUMENTS */
 export function checkPath(path: string): void {

@@ -12,10 +12,9 @@ import {
 import type { WireOp } from "../../proxy/reply-drop.ts";
 import type { ServerState } from "../server-state.ts";
 import type { Transaction } from "../tree/znode.ts";
-import type { Caller } from "./caller.ts";
 import { reads } from "./reads.ts";
-import { checkNode } from "./single-writes.ts";
-import { writes } from "./writes.ts";
+import type { Caller } from "./request-context.ts";
+import { checkNode, writes } from "./writes.ts";
 
 /** One operation as the server carries it out. Only the command knows the types of its request and reply. */
 export interface Command {

@@ -1,13 +1,11 @@
-import { type CreateRequest, type CreateTtlRequest, ErrorCode, Permission } from "@quorate/protocol";
-import { shared } from "../acl/well-known.ts";
+import { CreateMode, type CreateRequest, type CreateTtlRequest, ErrorCode, Permission } from "@quorate/protocol";
+import { shared } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
-import { container, type Lifetime, persistent } from "../tree/lifetime.ts";
 import { parentOf } from "../tree/paths.ts";
-import type { Transaction, Znode } from "../tree/znode.ts";
-import type { Caller } from "./caller.ts";
+import { container, type Lifetime, persistent, type Transaction, type Znode } from "../tree/znode.ts";
 import { checkHasParent, checkPath, checkQuota, existing } from "./checks.ts";
-import { type CreateFlags, createFlags, sequenceSuffix } from "./create-mode.ts";
-import { refusal } from "./refusal.ts";
+import { refusal } from "./outcome.ts";
+import type { Caller } from "./request-context.ts";
 
 /** A stat's owner has 40 bits left for the time to live. */
 const maxTtlMs = (1n << 40n) - 1n;
@@ -52,4 +50,44 @@ function lifetimeOf(op: Creation["op"], flags: CreateFlags, caller: Caller, ttlM
   if (op === "createContainer") return container;
   if (op === "createTtl") return { kind: "ttl", ttlMs: Number(ttlMs) };
   return flags.isEphemeral ? { kind: "ephemeral", sessionId: caller.session.id } : persistent;
+}
+
+/** The meaning of the `flags` of a create. */
+export interface CreateFlags {
+  readonly isEphemeral: boolean;
+  readonly isSequential: boolean;
+  readonly isContainer: boolean;
+  readonly isTtl: boolean;
+}
+
+function flags(...set: readonly (keyof CreateFlags)[]): CreateFlags {
+  const has = (flag: keyof CreateFlags): boolean => set.includes(flag);
+  return {
+    isEphemeral: has("isEphemeral"),
+    isSequential: has("isSequential"),
+    isContainer: has("isContainer"),
+    isTtl: has("isTtl"),
+  };
+}
+
+const modes: ReadonlyMap<number, CreateFlags> = new Map([
+  [CreateMode.persistent, flags()],
+  [CreateMode.ephemeral, flags("isEphemeral")],
+  [CreateMode.persistentSequential, flags("isSequential")],
+  [CreateMode.ephemeralSequential, flags("isEphemeral", "isSequential")],
+  [CreateMode.container, flags("isContainer")],
+  [CreateMode.persistentWithTtl, flags("isTtl")],
+  [CreateMode.persistentSequentialWithTtl, flags("isTtl", "isSequential")],
+]);
+
+/** @throws Refusal BAD_ARGUMENTS */
+export function createFlags(value: number): CreateFlags {
+  const known = modes.get(value);
+  if (known === undefined) throw refusal(ErrorCode.BAD_ARGUMENTS);
+  return known;
+}
+
+/** Ten digits, a sign among them, as Java formats `%010d`. */
+export function sequenceSuffix(number: number): string {
+  return number < 0 ? `-${String(-number).padStart(9, "0")}` : String(number).padStart(10, "0");
 }

@@ -16,12 +16,11 @@ import {
 } from "@quorate/protocol";
 import { withoutDigests } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
-import { walk } from "../tree/walk.ts";
+import { walk } from "../tree/paths.ts";
 import type { Znode } from "../tree/znode.ts";
-import type { Caller } from "./caller.ts";
 import { existing } from "./checks.ts";
-import { Malformed } from "./malformed.ts";
-import { Refusal, refusal } from "./refusal.ts";
+import { Malformed, Refusal, refusal } from "./outcome.ts";
+import type { Caller } from "./request-context.ts";
 
 type ReadName =
   | "exists"

@@ -1,20 +1,25 @@
 import {
   type Create2Reply,
+  CreateMode,
   ErrorCode,
+  type MultiOperation,
+  type MultiReply,
+  type MultiResult,
   type OperationTypes,
   Permission,
   type SetAclRequest,
+  type SetDataRequest,
   type StatReply,
+  type VersionedRequest,
 } from "@quorate/protocol";
-import { shared } from "../acl/well-known.ts";
+import { shared } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
+import { parentOf } from "../tree/paths.ts";
 import type { Transaction } from "../tree/znode.ts";
-import type { Caller } from "./caller.ts";
-import { checkPath, checkVersion, existing } from "./checks.ts";
-import { type Created, create } from "./create.ts";
-import { multi } from "./multi.ts";
-import { refusal } from "./refusal.ts";
-import { deleteNode, setData } from "./single-writes.ts";
+import { checkHasParent, checkPath, checkQuota, checkVersion, existing } from "./checks.ts";
+import { type Created, type Creation, create } from "./create.ts";
+import { Malformed, Refusal, refusal } from "./outcome.ts";
+import type { Caller } from "./request-context.ts";
 
 type WriteName =
   | "create"
@@ -70,3 +75,108 @@ export const writes: { readonly [Name in WriteName]: WriteHandler<Name> } = {
     throw refusal(ErrorCode.RECONFIG_DISABLED);
   },
 };
+
+/** All or nothing. The result of a refused member shows the refusal; the reply itself has no error. */
+export function multi(
+  server: ServerState,
+  caller: Caller,
+  { operations }: { readonly operations: readonly MultiOperation[] },
+  transaction: Transaction,
+): MultiReply {
+  let at = 0;
+  try {
+    const results = server.tree.atomically(() =>
+      operations.map((operation, index) => {
+        at = index;
+        return apply(server, caller, operation, transaction);
+      }),
+    );
+    return { results };
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return { results: operations.map((_, index) => failed(index, at, error.errorCode)) };
+  }
+}
+
+/** The members before the failed one have an error too, with a code that says that they had none. */
+function failed(index: number, at: number, errorCode: number): MultiResult {
+  if (index === at) return { op: "error", err: errorCode };
+  return { op: "error", err: index < at ? 0 : ErrorCode.RUNTIME_INCONSISTENCY };
+}
+
+function apply(server: ServerState, caller: Caller, operation: MultiOperation, transaction: Transaction): MultiResult {
+  switch (operation.op) {
+    case "create":
+    case "create2":
+    case "createContainer":
+    case "createTtl":
+      return createMember(server, caller, operation, transaction);
+    case "delete":
+      deleteNode(server, caller, operation, transaction);
+      return { op: "delete" };
+    case "setData":
+      return { op: "setData", ...setData(server, caller, operation, transaction) };
+    case "check":
+      checkNode(server, caller, operation);
+      return { op: "check" };
+  }
+}
+
+/** Within a multi the flags decide the kind of znode, whatever the operation's name, and only containers and TTL nodes report their stat. */
+function createMember(
+  server: ServerState,
+  caller: Caller,
+  operation: Extract<MultiOperation, { op: `create${string}` }>,
+  transaction: Transaction,
+): MultiResult {
+  const creation = creationOf(server, operation);
+  const { path, node } = create(server, caller, creation, transaction);
+  return creation.op === "create" ? { op: "create", path } : { op: "create2", path, stat: node.stat() };
+}
+
+function creationOf(server: ServerState, operation: Extract<MultiOperation, { op: `create${string}` }>): Creation {
+  if (server.rules.unknown.has(operation.op)) throw new Malformed();
+  const { flags } = operation;
+  if (flags === CreateMode.persistentWithTtl || flags === CreateMode.persistentSequentialWithTtl) {
+    if (operation.op !== "createTtl") throw new Malformed();
+    return { op: "createTtl", request: operation };
+  }
+  return { op: flags === CreateMode.container ? "createContainer" : "create", request: operation };
+}
+
+export function deleteNode(
+  server: ServerState,
+  { identities }: Caller,
+  { path, version }: VersionedRequest,
+  transaction: Transaction,
+): void {
+  checkHasParent(path);
+  if (server.tree.isOwn(path)) throw refusal(ErrorCode.BAD_ARGUMENTS);
+  server.access.check(existing(server, parentOf(path)).acl, Permission.delete, identities);
+  const node = existing(server, path);
+  checkVersion(node.version, version);
+  if (node.children.size > 0) throw refusal(ErrorCode.NOT_EMPTY);
+  server.tree.delete(path, transaction);
+}
+
+export function setData(
+  server: ServerState,
+  { identities }: Caller,
+  { path, data, version }: SetDataRequest,
+  transaction: Transaction,
+): StatReply {
+  checkPath(path);
+  const node = existing(server, path);
+  server.access.check(node.acl, Permission.write, identities);
+  checkVersion(node.version, version);
+  checkQuota(server, path, { count: 0, bytes: (data?.length ?? 0) - (node.data?.length ?? 0) });
+  return { stat: server.tree.setData(path, data, transaction).stat() };
+}
+
+/** Checks that a znode is there, readable, and in a version. This makes a transaction conditional. */
+export function checkNode(server: ServerState, { identities }: Caller, { path, version }: VersionedRequest): void {
+  checkPath(path);
+  const node = existing(server, path);
+  server.access.check(node.acl, Permission.read, identities);
+  checkVersion(node.version, version);
+}

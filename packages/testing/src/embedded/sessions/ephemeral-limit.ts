@@ -1,4 +1,4 @@
-import { EmbeddedServerError } from "../errors.ts";
+import { EmbeddedServerError } from "../../errors.ts";
 import type { DataTree } from "../tree/data-tree.ts";
 import type { Rules } from "../version.ts";
 

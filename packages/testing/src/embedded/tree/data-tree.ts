@@ -1,12 +1,18 @@
 import type { Acl } from "@quorate/protocol";
-import { configAcl, openAcl } from "../acl/well-known.ts";
-import { differences } from "./differences.ts";
-import { persistent } from "./lifetime.ts";
-import { Lifetimes } from "./lifetimes.ts";
+import { configAcl, openAcl } from "../acl/access-control.ts";
+import { Lifetimes } from "./lifetime-index.ts";
 import { nameOf, parentOf } from "./paths.ts";
 import { Quotas, type Usage } from "./quotas.ts";
-import type { TreeChange } from "./tree-change.ts";
-import { type Transaction, Znode, type ZnodeContent } from "./znode.ts";
+import { persistent, type Transaction, Znode, type ZnodeContent } from "./znode.ts";
+
+/** A change of a znode, for the watches. */
+export interface TreeChange {
+  readonly type: "created" | "deleted" | "dataChanged";
+  readonly path: string;
+  /** The znode's ACL. Clients that may not read the znode hear nothing. */
+  readonly acl: readonly Acl[];
+  readonly parentAcl: readonly Acl[];
+}
 
 const configPath = "/zookeeper/config";
 /** Every server has these paths, even one without data, and nobody can delete them. */
@@ -184,4 +190,22 @@ export class DataTree {
 
 function sizeOf({ data }: Pick<Znode, "data">): number {
   return data?.length ?? 0;
+}
+
+type Znodes = ReadonlyMap<string, Znode>;
+
+/** The changes that a watcher of everything would have seen between two states of a tree: deletions, deepest first, then the rest. */
+export function* differences(before: Znodes, after: Znodes): Generator<TreeChange> {
+  const gone = [...before.keys()].filter((path) => !after.has(path)).sort((a, b) => b.length - a.length);
+  for (const path of gone) yield change("deleted", path, before);
+  for (const [path, node] of after) {
+    const old = before.get(path);
+    if (old === undefined) yield change("created", path, after);
+    else if (old.czxid !== node.czxid || old.mzxid !== node.mzxid) yield change("dataChanged", path, after);
+  }
+}
+
+function change(type: TreeChange["type"], path: string, znodes: Znodes): TreeChange {
+  const aclOf = (of: string): TreeChange["acl"] => znodes.get(of)?.acl ?? openAcl;
+  return { type, path, acl: aclOf(path), parentAcl: aclOf(parentOf(path)) };
 }

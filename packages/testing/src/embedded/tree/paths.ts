@@ -1,3 +1,5 @@
+import type { Znode } from "./znode.ts";
+
 /** The characters that ZooKeeper's PathUtils refuses, surrogates among them: a path has no characters beyond the basic plane. */
 const refused = /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/;
 
@@ -22,4 +24,15 @@ export function nameOf(path: string): string {
 
 export function childOf(parent: string, name: string): string {
   return parent === "/" ? `/${name}` : `${parent}/${name}`;
+}
+
+/** Every path at and below one, parents first. The walk has a stack of its own, so it copes with any depth. */
+export function* walk(nodes: ReadonlyMap<string, Znode>, from: string): Generator<[string, Znode]> {
+  const waiting = [from];
+  for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
+    const node = nodes.get(path);
+    if (node === undefined) continue;
+    yield [path, node];
+    for (const name of node.children) waiting.push(childOf(path, name));
+  }
 }

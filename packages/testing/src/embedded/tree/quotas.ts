@@ -1,5 +1,4 @@
-import { parentOf } from "./paths.ts";
-import { walk } from "./walk.ts";
+import { parentOf, walk } from "./paths.ts";
 import type { Znode } from "./znode.ts";
 
 const root = "/zookeeper/quota";

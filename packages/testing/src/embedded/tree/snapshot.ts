@@ -1,8 +1,7 @@
 import type { Acl } from "@quorate/protocol";
 import type { DataTree } from "./data-tree.ts";
-import type { Lifetime } from "./lifetime.ts";
-import { nameOf, parentOf } from "./paths.ts";
-import { walk } from "./walk.ts";
+import { nameOf, parentOf, walk } from "./paths.ts";
+import type { Lifetime } from "./znode.ts";
 import { Znode } from "./znode.ts";
 
 /** A tree as JSON: 64-bit numbers as decimal strings, data as base64. */

@@ -1,6 +1,14 @@
 import type { Acl, WatchEventType } from "@quorate/protocol";
 import { parentOf } from "../tree/paths.ts";
-import type { Watcher, WatchMode } from "./watcher.ts";
+
+/** A connection, as the watches see it. */
+export interface Watcher {
+  readonly sessionId: bigint;
+  /** @param acl the znode's: a client that may not read it hears nothing; without one, everybody hears of the event */
+  notify(type: WatchEventType, path: string, acl?: readonly Acl[]): void;
+}
+
+export type WatchMode = "one-shot" | "persistent" | "recursive";
 
 /**
  * The watchers of each path, for one of the two kinds of watches that a server keeps apart: data and children. This is

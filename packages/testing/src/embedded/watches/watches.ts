@@ -1,11 +1,10 @@
 import { type Acl, type SetWatches2Request, WatcherType } from "@quorate/protocol";
-import type { DataTree } from "../tree/data-tree.ts";
+import type { DataTree, TreeChange } from "../tree/data-tree.ts";
 import { parentOf } from "../tree/paths.ts";
-import type { TreeChange } from "../tree/tree-change.ts";
 import type { Znode } from "../tree/znode.ts";
 import type { Rules } from "../version.ts";
+import type { Watcher, WatchMode } from "./watch-table.ts";
 import { WatchTable } from "./watch-table.ts";
-import type { Watcher, WatchMode } from "./watcher.ts";
 
 /** Everybody may hear of every event. */
 const forAll: { readonly acl?: readonly Acl[]; readonly parentAcl?: readonly Acl[] } = {};

@@ -1,14 +1,14 @@
 import { InvalidArgumentError } from "@quorate/core";
 import { checkSequenceCounter, type EmbeddedServerOptions, resolveServerOptions } from "../../embedded/options.ts";
 import { ephemeralOverflow } from "../../embedded/sessions/ephemeral-limit.ts";
-import type { Ground } from "../ground.ts";
 import { type Duration, millisecondsOf } from "../time/duration.ts";
 import { checkClockOffset, type Host } from "../time/host.ts";
+import type { Ground } from "../world-context.ts";
 import { type Commit, type EnsembleSnapshot, History } from "./history.ts";
 import { Member, type Peers } from "./member.ts";
-import { majorityOf } from "./peers.ts";
 import { checkDeletable, type Entry } from "./proposal.ts";
 import type { Leader } from "./roles.ts";
+import { majorityOf } from "./roles.ts";
 
 /** Range for the time that an election takes, milliseconds. */
 const electionMs = [200, 400] as const;

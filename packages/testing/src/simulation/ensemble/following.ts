@@ -1,6 +1,6 @@
-import { syncLimitTicks } from "./peers.ts";
 import type { Entry } from "./proposal.ts";
 import type { Follower, Leader, Peer, Self, Tie } from "./roles.ts";
+import { syncLimitTicks } from "./roles.ts";
 
 /** The role of a member while another one leads: it takes over the leader's changes, a little later. */
 export class Following implements Follower {

@@ -2,9 +2,9 @@ import { ErrorCode } from "@quorate/protocol";
 import type { Claim } from "../../embedded/authority.ts";
 import { ExpiryQueue } from "../../embedded/sessions/expiry-queue.ts";
 import { overdue } from "../../embedded/tree/reaper.ts";
-import { majorityOf, syncLimitTicks } from "./peers.ts";
 import type { Proposal, Ticket } from "./proposal.ts";
 import type { Leader, Peer, Role, Self, Tie } from "./roles.ts";
+import { majorityOf, syncLimitTicks } from "./roles.ts";
 
 interface Voter extends Tie {
   readonly peer: Peer;

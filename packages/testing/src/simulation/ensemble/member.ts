@@ -1,17 +1,16 @@
 import type { Authority, Claim } from "../../embedded/authority.ts";
 import type { ResolvedServerOptions } from "../../embedded/options.ts";
-import type { Caller } from "../../embedded/requests/caller.ts";
 import { type Command, commands } from "../../embedded/requests/commands.ts";
 import type { Outcome } from "../../embedded/requests/outcome.ts";
+import type { Caller } from "../../embedded/requests/request-context.ts";
 import { ServerCore } from "../../embedded/server-core.ts";
 import type { ServerState } from "../../embedded/server-state.ts";
-import type { Session } from "../../embedded/sessions/session.ts";
-import type { Ground } from "../ground.ts";
+import type { Session } from "../../embedded/sessions/session-tracker.ts";
 import type { Host } from "../time/host.ts";
+import type { Ground } from "../world-context.ts";
 import { Following } from "./following.ts";
 import { Leading } from "./leading.ts";
-import { Log } from "./log.ts";
-import { apply, type Entry, inWords, type Proposal, type Ticket } from "./proposal.ts";
+import { apply, type Entry, inWords, Log, type Proposal, type Ticket } from "./proposal.ts";
 import type { Follower, Leader, Looking, Peer, Role, Self, Tie } from "./roles.ts";
 
 /** Makes a new object each time. So others can tell whether a member has been looking ever since. */

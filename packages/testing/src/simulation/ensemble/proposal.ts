@@ -1,12 +1,10 @@
 import { InvalidArgumentError } from "@quorate/core";
 import { ErrorCode, errorName, type Id } from "@quorate/protocol";
 import type { Command } from "../../embedded/requests/commands.ts";
-import { type Outcome, outcomeOf } from "../../embedded/requests/outcome.ts";
-import { pathsOf } from "../../embedded/requests/paths-of.ts";
-import { refusal } from "../../embedded/requests/refusal.ts";
+import { type Outcome, outcomeOf, refusal } from "../../embedded/requests/outcome.ts";
+import { pathsOf } from "../../embedded/requests/request-context.ts";
 import type { ServerState } from "../../embedded/server-state.ts";
-import { isValidPath } from "../../embedded/tree/paths.ts";
-import { walk } from "../../embedded/tree/walk.ts";
+import { isValidPath, walk } from "../../embedded/tree/paths.ts";
 import type { Transaction } from "../../embedded/tree/znode.ts";
 
 /** A change that gets its place in the order from the leader. Every member applies it to the same state, with the same result. */
@@ -98,4 +96,58 @@ export function inWords({ proposal, err }: Entry): string {
   if (proposal.kind === "close") return `${session} ends`;
   const refused = err === 0 ? "" : `, refused with ${errorName(err)}`;
   return `${session}: ${proposal.command.name} ${[...pathsOf(proposal.request)].join(" ")}${refused}`;
+}
+
+/** The changes that a member has on its disk, in the order of the leader that proposed them. */
+export class Log {
+  readonly #entries: Entry[] = [];
+  /** Number of changes that a majority has. They stay, whichever member leads. */
+  committed = 0;
+  /** Epoch of the last leader whose whole log this is. Of two logs, the one with the later epoch has every committed change. */
+  epoch = 0;
+  /** The member follows no leader of an earlier epoch than this any more. */
+  promised = 0;
+
+  get length(): number {
+    return this.#entries.length;
+  }
+
+  get lastZxid(): bigint {
+    return this.#entries.at(-1)?.zxid ?? 0n;
+  }
+
+  /** Whether this log may have committed changes that the other lacks. */
+  isAheadOf(other: Log): boolean {
+    return this.epoch === other.epoch ? this.lastZxid > other.lastZxid : this.epoch > other.epoch;
+  }
+
+  at(index: number): Entry {
+    return this.#entries[index] as Entry;
+  }
+
+  append(entry: Entry): void {
+    this.#entries.push(entry);
+  }
+
+  /** The entries that `other` lacks, from the first difference on. */
+  difference(other: Log): { readonly from: number; readonly entries: readonly Entry[] } {
+    let from = Math.min(this.length, other.length);
+    while (from > 0 && this.at(from - 1).zxid !== other.at(from - 1).zxid) from--;
+    return { from, entries: this.#entries.slice(from) };
+  }
+
+  /** Replaces the whole log by that of a backup. */
+  restore(entries: readonly Entry[]): void {
+    this.#entries.length = 0;
+    for (const entry of entries) this.append(entry);
+    this.committed = entries.length;
+    this.epoch = Number(this.lastZxid >> 32n);
+    this.promised = this.epoch;
+  }
+
+  /** Drops the entries that only this member had been told of, and takes the leader's instead. */
+  replace(from: number, entries: readonly Entry[]): void {
+    if (from < this.committed) throw new Error("a change that a majority had would be lost: the simulation is wrong");
+    this.#entries.splice(from, this.#entries.length - from, ...entries);
+  }
 }

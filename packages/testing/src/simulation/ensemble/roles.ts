@@ -1,8 +1,14 @@
 import type { Claim } from "../../embedded/authority.ts";
 import type { ServerState } from "../../embedded/server-state.ts";
 import type { Host } from "../time/host.ts";
-import type { Log } from "./log.ts";
-import type { Entry, Proposal, Ticket } from "./proposal.ts";
+import type { Entry, Log, Proposal, Ticket } from "./proposal.ts";
+
+/** A member gives the others up after this many of ZooKeeper's ticks without a message. The leader sends one every half tick. */
+export const syncLimitTicks = 5;
+
+export function majorityOf(members: number): number {
+  return Math.floor(members / 2) + 1;
+}
 
 /** A follower's connection to its leader. */
 export interface Tie {

@@ -1,20 +1,21 @@
 import { InvalidArgumentError } from "@quorate/core";
 import type { SimulatedEnsemble } from "../ensemble/ensemble.ts";
 import { checkDeletable } from "../ensemble/proposal.ts";
-import type { Stage } from "../ground.ts";
 import type { SimulatedProcess } from "../process.ts";
 import { SeededRandom } from "../random.ts";
 import { type Duration, millisecondsOf } from "../time/duration.ts";
-import { type Kind, outages } from "./kinds.ts";
+import type { Stage } from "../world-context.ts";
 import {
   clockStep,
   crashLoop,
   deletion,
   eagerReaping,
+  type Kind,
+  outages,
   quietPeriod,
   restore,
   serverClockStep,
-} from "./optional-kinds.ts";
+} from "./kinds.ts";
 
 /** The parts of a world that can fail. */
 export interface FaultTargets extends Stage {

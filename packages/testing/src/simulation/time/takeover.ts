@@ -10,8 +10,7 @@ import {
   setSimulationScope,
 } from "@quorate/core/internal";
 import { beginningMs, type Host } from "./host.ts";
-import { abortedAfter, promisedTimers } from "./promised-timers.ts";
-import { timersOf } from "./timers.ts";
+import { abortedAfter, promisedTimers, timersOf } from "./timers.ts";
 
 export interface Surroundings {
   /** The host whose code runs. */

@@ -1,0 +1,108 @@
+import { ErrorCode, OpCode, ProtocolError, type Reader, type Writer } from "@quorate/protocol";
+import type { WireOp } from "../../proxy/reply-drop.ts";
+import { type Command, commands } from "../requests/commands.ts";
+import { Malformed, type Outcome, outcomeOf } from "../requests/outcome.ts";
+import type { Caller } from "../requests/request-context.ts";
+import { pathsOf } from "../requests/request-context.ts";
+import type { ConnectionHost } from "./connection-host.ts";
+import type { DropReason } from "./statistics.ts";
+
+/** The possible results of one request. */
+export type Answer =
+  | {
+      readonly kind: "reply";
+      readonly operation: WireOp | "unknown";
+      readonly zxid: bigint;
+      readonly err: number;
+      /** Writes the body. */
+      write(writer: Writer): void;
+      /** The reason for which the connection ends after the reply. */
+      readonly drop?: DropReason;
+    }
+  /** No answer at all. */
+  | { readonly kind: "silence" }
+  /** The connection ends without a reply. */
+  | { readonly kind: "lost"; readonly reason: DropReason };
+
+/** Takes the function that makes the answer. It runs once all earlier requests are answered. */
+export type Ready = (make: () => Answer) => void;
+
+const lost: Answer = { kind: "lost", reason: "lever" };
+
+/** Carries out one request of a session. */
+export function carryOut(host: ConnectionHost, caller: Caller, type: number, reader: Reader, ready: Ready): void {
+  if (type === OpCode.closeSession) return close(host, caller, ready);
+  const known = commands.get(type);
+  const { state, conditions, authority } = host;
+  if (known === undefined || state.rules.unknown.has(known.name)) {
+    return ready(() => ({ ...headerOf("unknown", -1n, ErrorCode.UNIMPLEMENTED), drop: "malformed-request" }));
+  }
+  if (conditions.isReadOnly && !known.isForReadOnly) {
+    return ready(() => headerOf(known.name, state.lastZxid, ErrorCode.NOT_READ_ONLY));
+  }
+  const { command, request } = decoded(known, reader);
+  const reply = failing(host, command.name, request, ready);
+  if (reply === undefined) return;
+  if (command.isWrite) {
+    return authority.change(command, caller, request, (outcome) => reply(() => answerOf(host, command, outcome)));
+  }
+  const look = (): Answer => {
+    if (!authority.serves(caller.session)) return { kind: "lost", reason: "moved" };
+    return answerOf(
+      host,
+      command,
+      outcomeOf(() => command.run(state, caller, request, state.latest)),
+    );
+  };
+  if (command.name === "sync") authority.sync(() => reply(look));
+  else reply(look);
+}
+
+/** A request that cannot be read fails only when it is carried out, because a write takes its zxid all the same. */
+function decoded(command: Command, reader: Reader): { readonly command: Command; readonly request: unknown } {
+  try {
+    return { command, request: command.request.read(reader) };
+  } catch (error) {
+    if (!(error instanceof ProtocolError)) throw error;
+    return { command: { ...command, run: malformed }, request: {} };
+  }
+}
+
+function malformed(): never {
+  throw new Malformed();
+}
+
+function answerOf({ state }: ConnectionHost, command: Command, { err, reply }: Outcome): Answer {
+  // The session's client has another connection by now. An answer here would confuse it.
+  if (err === ErrorCode.SESSION_MOVED) return { kind: "lost", reason: "moved" };
+  if (err !== 0) return headerOf(command.name, state.lastZxid, err);
+  if (reply === undefined) return { kind: "silence" };
+  const write = (writer: Writer): void => command.reply.write(writer, reply);
+  return { kind: "reply", operation: command.name, zxid: state.lastZxid, err: 0, write };
+}
+
+function close(host: ConnectionHost, { session }: Caller, ready: Ready): void {
+  const { state, conditions, authority } = host;
+  const reply = failing(host, "closeSession", {}, ready);
+  if (reply === undefined) return;
+  if (conditions.isReadOnly && !session.isLocal) {
+    return reply(() => headerOf("closeSession", state.lastZxid, ErrorCode.NOT_READ_ONLY));
+  }
+  authority.closeSession(session, () =>
+    reply(() => ({ ...headerOf("closeSession", state.lastZxid, 0), drop: "closed" })),
+  );
+}
+
+/** Finds the function that takes the answer; a failure may replace it. Undefined: the failure strikes before the server looks at the request. */
+function failing({ failures }: ConnectionHost, op: WireOp, request: unknown, ready: Ready): Ready | undefined {
+  const failure = failures.isEmpty ? undefined : failures.strike({ op, paths: () => pathsOf(request) });
+  if (failure === undefined) return ready;
+  if (failure === "after") return () => ready(() => lost);
+  ready(() => lost);
+  return undefined;
+}
+
+/** An answer with a header alone. */
+function headerOf(operation: WireOp | "unknown", zxid: bigint, err: number): Extract<Answer, { kind: "reply" }> {
+  return { kind: "reply", operation, zxid, err, write: () => {} };
+}

@@ -1,0 +1,119 @@
+import type { WireOp } from "../../proxy/reply-drop.ts";
+import { wallClockMs } from "../clock.ts";
+
+/** Counts packets for the four-letter words. */
+export class Traffic {
+  received = 0;
+  sent = 0;
+
+  reset(): void {
+    this.received = 0;
+    this.sent = 0;
+  }
+}
+
+/** The counts of one connection, with its last request. */
+export class ConnectionTraffic extends Traffic {
+  readonly establishedAt: number = wallClockMs();
+  lastOperation = "NA";
+  lastXid = -1;
+  lastZxid = 0n;
+  lastReplyAt = 0;
+
+  override reset(): void {
+    super.reset();
+    this.lastOperation = "NA";
+    this.lastXid = -1;
+    this.lastZxid = -1n;
+    this.lastReplyAt = 0;
+  }
+
+  replied(operation: string, xid: number, zxid: bigint): void {
+    this.lastOperation = operation;
+    this.lastXid = xid;
+    this.lastZxid = zxid;
+    this.lastReplyAt = wallClockMs();
+  }
+}
+
+/**
+ * Why the server let go of a connection. `garbage`: bytes that are no frame; `handshake`: a first frame that asks for nothing a server can
+ * give; `malformed-request`: a request that this version does not know; `slow-reader`: the client does not take its answers or events;
+ * `half-open`: no handshake in time; `auth`: refused credentials; `refused`: a handshake this server cannot serve; `expired`: the session
+ * ended; `moved`: the session came back over another connection; `closed`: the client asked for it; `lever`: a test did.
+ */
+export type DropReason =
+  | "garbage"
+  | "handshake"
+  | "malformed-request"
+  | "slow-reader"
+  | "half-open"
+  | "auth"
+  | "refused"
+  | "expired"
+  | "moved"
+  | "closed"
+  | "lever";
+
+const none: Readonly<Record<DropReason, number>> = {
+  garbage: 0,
+  handshake: 0,
+  "malformed-request": 0,
+  "slow-reader": 0,
+  "half-open": 0,
+  auth: 0,
+  refused: 0,
+  expired: 0,
+  moved: 0,
+  closed: 0,
+  lever: 0,
+};
+
+/** Counts the lost connections by reason. */
+export class DropCounts {
+  readonly #counts: Record<DropReason, number> = { ...none };
+
+  count(reason: DropReason): void {
+    this.#counts[reason]++;
+  }
+
+  get all(): Readonly<Record<DropReason, number>> {
+    return { ...this.#counts };
+  }
+}
+
+/** The names that `cons` gives the last operation (`lop`), as org.apache.zookeeper.server.FinalRequestProcessor does. */
+const names: Partial<Record<WireOp, string>> = {
+  create: "CREA",
+  create2: "CREA",
+  createContainer: "CREA",
+  createTtl: "CREA",
+  delete: "DELE",
+  exists: "EXIS",
+  getData: "GETD",
+  setData: "SETD",
+  getAcl: "GETA",
+  setAcl: "SETA",
+  getChildren: "GETC",
+  getChildren2: "GETC",
+  sync: "SYNC",
+  multi: "MULT",
+  multiRead: "MLTR",
+  addWatch: "ADDW",
+  checkWatches: "CHKW",
+  removeWatches: "REMW",
+  getEphemerals: "GETE",
+  getAllChildrenNumber: "GETACN",
+  whoAmI: "HOMI",
+  ping: "PING",
+  setWatches: "SETW",
+  setWatches2: "STW2",
+};
+
+/** A change that was refused has no name. */
+const changes: ReadonlySet<string> = new Set(["CREA", "DELE", "SETD", "SETA"]);
+
+export function lastOperation(operation: WireOp | "unknown", err: number): string {
+  const name = operation === "unknown" ? undefined : names[operation];
+  return name === undefined || (err !== 0 && changes.has(name)) ? "NA" : name;
+}

@@ -1,0 +1,214 @@
+import { arch, homedir, hostname, platform, release, tmpdir, userInfo } from "node:os";
+import type { ServedClient } from "./connection/connection-host.ts";
+import type { DropReason, Traffic } from "./connection/statistics.ts";
+import type { ServerState } from "./server-state.ts";
+import type { WatchTable } from "./watches/watch-table.ts";
+
+/** The data that the four-letter words report. */
+export interface ServerReport {
+  /** Such as 3.9.6. */
+  readonly release: string;
+  readonly state: ServerState;
+  readonly traffic: Traffic;
+  readonly connections: readonly ServedClient[];
+  readonly dropped: Readonly<Record<DropReason, number>>;
+  readonly isReadOnly: boolean;
+  /** `standalone`, `read-only`, `leader` or `follower`. */
+  readonly mode: string;
+  readonly uptimeMs: number;
+  readonly port: number;
+  readonly tickTimeMs: number;
+  readonly minSessionTimeoutMs: number;
+  readonly maxSessionTimeoutMs: number;
+}
+
+/** The version that the server claims to have. Programs read the number. */
+export function version({ release }: ServerReport): string {
+  return `${release}-embedded, built on 2022-02-25 08:49 UTC`;
+}
+
+function lines(all: readonly string[]): string {
+  return all.map((line) => `${line}\n`).join("");
+}
+
+type Word = (report: ServerReport) => string;
+
+/** The words for people and monitors, with their answers. All of them are allowed. */
+export const fourLetterWords: ReadonlyMap<string, Word> = new Map<string, Word>([
+  ["ruok", () => "imok"],
+  ["isro", ({ isReadOnly }) => (isReadOnly ? "ro" : "rw")],
+  ["srvr", (report) => lines(summary(report, []))],
+  [
+    "stat",
+    (report) => lines(summary(report, ["Clients:", ...report.connections.map((c) => connectionLine(c, "brief")), ""])),
+  ],
+  ["mntr", (report) => lines(statistics(report))],
+  ["conf", (report) => lines(configuration(report))],
+  ["envi", (report) => lines(environment(report))],
+  ["cons", ({ connections }) => lines([...connections.map((c) => connectionLine(c, "full")), ""])],
+  ["wchs", ({ state }) => lines(watchSummary(state.watches.data))],
+  ["wchc", ({ state }) => lines(watchesBySession(state.watches.data))],
+  ["wchp", ({ state }) => lines(watchesByPath(state.watches.data))],
+  ["dump", (report) => lines(dump(report))],
+  [
+    "crst",
+    ({ connections }) => {
+      for (const { traffic } of connections) traffic.reset();
+      return lines(["Connection stats reset."]);
+    },
+  ],
+  [
+    "srst",
+    ({ traffic }) => {
+      traffic.reset();
+      return lines(["Server stats reset."]);
+    },
+  ],
+]);
+
+/** ZooKeeper counts the root twice: under its own name and under the empty one. */
+function nodeCount({ state }: ServerReport): number {
+  return state.tree.nodes.size + 1;
+}
+
+/** Answers `srvr`. With lines about the clients, it also answers `stat`. */
+export function summary(report: ServerReport, clients: readonly string[]): readonly string[] {
+  const { state, traffic, connections } = report;
+  return [
+    `Zookeeper version: ${version(report)}`,
+    ...(report.isReadOnly ? ["READ-ONLY mode; serving only read-only clients"] : []),
+    ...clients,
+    "Latency min/avg/max: 0/0.0/0",
+    `Received: ${traffic.received}`,
+    `Sent: ${traffic.sent}`,
+    `Connections: ${connections.length}`,
+    "Outstanding: 0",
+    `Zxid: 0x${state.lastZxid.toString(16)}`,
+    `Mode: ${report.mode}`,
+    `Node count: ${nodeCount(report)}`,
+  ];
+}
+
+/** `mntr`. */
+export function statistics(report: ServerReport): readonly string[] {
+  const { state, traffic, connections, dropped } = report;
+  let [dataSize, ephemerals] = [0, 0];
+  for (const [path, { data }] of state.tree.nodes) dataSize += path.length + (data?.length ?? 0);
+  for (const paths of state.tree.lifetimes.ephemerals.values()) ephemerals += paths.size;
+  const values: Record<string, string | number> = {
+    version: version(report),
+    server_state: report.mode,
+    ephemerals_count: ephemerals,
+    num_alive_connections: connections.length,
+    avg_latency: "0.0",
+    outstanding_requests: 0,
+    znode_count: nodeCount(report),
+    global_sessions: state.sessions.all.size,
+    packets_sent: traffic.sent,
+    packets_received: traffic.received,
+    watch_count: state.watches.size,
+    auth_failed_count: dropped.auth,
+    min_latency: 0,
+    max_latency: 0,
+    approximate_data_size: dataSize,
+    local_sessions: 0,
+    uptime: Math.floor(report.uptimeMs),
+    connection_drop_count: Object.values(dropped).reduce((sum, count) => sum + count, 0) - dropped.closed,
+    stale_sessions_expired: dropped.expired,
+    sessionless_connections_expired: dropped["half-open"],
+  };
+  return Object.entries(values).map(([name, value]) => `zk_${name}\t${value}`);
+}
+
+/** `conf`. */
+export function configuration(report: ServerReport): readonly string[] {
+  return [
+    `clientPort=${report.port}`,
+    "secureClientPort=-1",
+    "dataDir=(in memory)",
+    "dataDirSize=0",
+    "dataLogDir=(in memory)",
+    "dataLogSize=0",
+    `tickTime=${report.tickTimeMs}`,
+    "maxClientCnxns=0",
+    `minSessionTimeout=${report.minSessionTimeoutMs}`,
+    `maxSessionTimeout=${report.maxSessionTimeoutMs}`,
+    "clientPortListenBacklog=-1",
+    "serverId=0",
+  ];
+}
+
+/** `envi`. */
+export function environment(report: ServerReport): readonly string[] {
+  return [
+    "Environment:",
+    `zookeeper.version=${version(report)}`,
+    `host.name=${hostname()}`,
+    `node.version=${process.version}`,
+    `java.io.tmpdir=${tmpdir()}`,
+    `os.name=${platform()}`,
+    `os.arch=${arch()}`,
+    `os.version=${release()}`,
+    `user.name=${userInfo().username}`,
+    `user.home=${homedir()}`,
+    `user.dir=${process.cwd()}`,
+  ];
+}
+
+/** One connection as `stat` and `cons` show it. */
+export function connectionLine({ remote, session, traffic }: ServedClient, detail: "brief" | "full"): string {
+  const start = ` /${remote}[${session === undefined ? 0 : 1}](queued=0,recved=${traffic.received},sent=${traffic.sent}`;
+  if (detail === "brief" || session === undefined) return `${start})`;
+  const fields = [
+    `sid=0x${session.id.toString(16)}`,
+    `lop=${traffic.lastOperation}`,
+    `est=${traffic.establishedAt}`,
+    `to=${session.timeoutMs}`,
+    ...(traffic.lastXid >= 0 ? [`lcxid=0x${traffic.lastXid.toString(16)}`] : []),
+    `lzxid=0x${BigInt.asUintN(64, traffic.lastZxid).toString(16)}`,
+    `lresp=${traffic.lastReplyAt}`,
+    "llat=0,minlat=0,avglat=0.0,maxlat=0",
+  ];
+  return `${start},${fields.join(",")})`;
+}
+
+function hex(sessionId: bigint): string {
+  return `0x${sessionId.toString(16)}`;
+}
+
+/** `wchs`. As on ZooKeeper, the words about watches report data watches only. */
+export function watchSummary({ byWatcher, byPath, size }: WatchTable): readonly string[] {
+  return [`${byWatcher.size} connections watching ${byPath.size} paths`, `Total watches:${size}`];
+}
+
+/** `wchc`. */
+export function watchesBySession({ byWatcher }: WatchTable): readonly string[] {
+  const listed = [...byWatcher].flatMap(([{ sessionId }, paths]) => [
+    hex(sessionId),
+    ...[...paths.keys()].map((path) => `\t${path}`),
+  ]);
+  return [...listed, ""];
+}
+
+/** `wchp`. */
+export function watchesByPath({ byPath }: WatchTable): readonly string[] {
+  const listed = [...byPath].flatMap(([path, watchers]) => [
+    path,
+    ...[...watchers].map(({ sessionId }) => `\t${hex(sessionId)}`),
+  ]);
+  return [...listed, ""];
+}
+
+/** `dump`. */
+export function dump({ state }: ServerReport): readonly string[] {
+  const { sessions, tree } = state;
+  const { ephemerals } = tree.lifetimes;
+  return [
+    "SessionTracker dump:",
+    `Session Sets (${sessions.all.size}):`,
+    ...[...sessions.all.keys()].map((id) => `\t${hex(id)}`),
+    "ephemeral nodes dump:",
+    `Sessions with Ephemerals (${ephemerals.size}):`,
+    ...[...ephemerals].flatMap(([id, paths]) => [`${hex(id)}:`, ...[...paths].map((path) => `\t${path}`)]),
+  ];
+}

@@ -1,0 +1,187 @@
+import { type ContainerRuntimeClient, getContainerRuntimeClient, randomUuid } from "testcontainers";
+import { EnsembleError } from "../../errors.ts";
+import type { Backend } from "../backend.ts";
+import { exitedError, losingSide, startedAtOnce } from "../backend.ts";
+import { extraFiles, jvmOptions, type MemberLayout, ownHost, type PeerAddress, zooCfg } from "../member-files.ts";
+import { defaultSecurePort, type EnsemblePlan, type MemberPlan } from "../options.ts";
+import { DockerMember, logsOf } from "./member.ts";
+import { DockerNetworks, PublishedContainer, publishedAt } from "./networks.ts";
+
+/** The directories in both images, Docker Hub's and the one built here. */
+export const dockerLayout: MemberLayout = {
+  confDir: "/conf",
+  dataDir: "/data",
+  dataLogDir: "/datalog",
+  clientPort: 2181,
+  securePort: defaultSecurePort,
+};
+
+/** Marks all containers and networks of one ensemble. */
+export const ensembleLabel = "org.quorate.ensemble";
+/** Holds the member's number in the ensemble. */
+export const memberLabel = "org.quorate.member";
+
+/** Whether a Docker daemon answers. */
+export async function dockerAnswers(): Promise<boolean> {
+  try {
+    await getContainerRuntimeClient();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Starts every member in a container. Leaves nothing behind if that fails. */
+export async function startDockerBackend(plan: EnsemblePlan): Promise<Backend> {
+  const client = await getContainerRuntimeClient();
+  const ensembleId = randomUuid();
+  const labels = { ...plan.labels, [ensembleLabel]: ensembleId };
+  const dispose = (): Promise<void> => removeLabelled(client, `${ensembleLabel}=${ensembleId}`);
+  try {
+    const networks = await DockerNetworks.create(client, ensembleId, labels);
+    const address = await publishedAt(client);
+    const ids = await Promise.allSettled(
+      plan.members.map((member) => startContainer(plan, member, { network: networks.main, address, labels })),
+    );
+    const containers = new Map<number, string>();
+    for (const [index, result] of ids.entries()) {
+      if (result.status === "rejected") throw result.reason;
+      containers.set(index + 1, result.value);
+    }
+    const host = address ?? client.info.containerRuntime.host;
+    return new DockerBackend(plan, client, host, networks, containers, dispose);
+  } catch (cause) {
+    // Testcontainers waits for the ports even of a container that has ended, and then its error is about the ports.
+    const exited = await exitedMember(client, ensembleId).catch(() => undefined);
+    await dispose();
+    if (exited !== undefined) throw exited;
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new EnsembleError(`Docker cannot run ${plan.image} (ZK_IMAGE names another image): ${reason}`, { cause });
+  }
+}
+
+async function exitedMember(client: ContainerRuntimeClient, ensembleId: string): Promise<EnsembleError | undefined> {
+  const filters = { label: [`${ensembleLabel}=${ensembleId}`], status: ["exited"] };
+  const [found] = await client.container.dockerode.listContainers({ all: true, filters });
+  if (found === undefined) return undefined;
+  const id = Number(found.Labels[memberLabel]);
+  return exitedError(id, await logsOf(client.container.getById(found.Id)));
+}
+
+class DockerBackend implements Backend {
+  readonly provider = "docker";
+  readonly members: ReadonlyMap<number, DockerMember>;
+  readonly dispose: () => Promise<void>;
+  readonly #plan: EnsemblePlan;
+  readonly #networks: DockerNetworks;
+  readonly #containers: ReadonlyMap<number, string>;
+
+  constructor(
+    plan: EnsemblePlan,
+    client: ContainerRuntimeClient,
+    host: string,
+    networks: DockerNetworks,
+    containers: ReadonlyMap<number, string>,
+    dispose: () => Promise<void>,
+  ) {
+    const ports = { client: dockerLayout.clientPort, secure: dockerLayout.securePort };
+    this.members = new Map(
+      [...containers].map(([id, container]) => [
+        id,
+        new DockerMember(id, client.container.getById(container), host, ports),
+      ]),
+    );
+    this.#plan = plan;
+    this.#networks = networks;
+    this.#containers = containers;
+    this.dispose = dispose;
+  }
+
+  async partition(ids: ReadonlySet<number>): Promise<void> {
+    // A member that moves gets another address, and its peers take long to cope with that. So the side that has to go on working stays.
+    const movers = ids.size === 0 ? ids : losingSide(this.#plan.members, ids);
+    const isolated = new Set([...this.#containers].filter(([id]) => movers.has(id)).map(([, container]) => container));
+    const aliases = new Map([...this.#containers].map(([id, container]) => [container, hostOf(id)]));
+    await this.#networks.isolate(isolated, aliases);
+    for (const member of this.members.values()) member.forgetAddresses();
+  }
+}
+
+export function hostOf(id: number): string {
+  return `zk${id}`;
+}
+
+/**
+ * The ports at which a member hears its peers. Each member has ports of its own, though its host is its own as well. Docker gives the
+ * addresses of stopped members to those that start, and a peer that dials an old address takes any answer for that of the member it meant. At
+ * a port that no other member has, nobody answers, and the peer looks the name up again.
+ */
+export function peerPortsOf(id: number): Pick<PeerAddress, "quorumPort" | "electionPort"> {
+  return { quorumPort: 2888 + id, electionPort: 3888 + id };
+}
+
+/**
+ * These settings make Java look names up anew each time, because peers come back under new addresses. Only a security property does that for
+ * failed look-ups.
+ */
+export const lookupSettings = {
+  fileName: "name-lookups.properties",
+  content: "networkaddress.cache.ttl=0\nnetworkaddress.cache.negative.ttl=0\n",
+} as const;
+
+/** A member has several networks, and must hear its peers on the one they share. */
+function withListenEverywhere(plan: EnsemblePlan): EnsemblePlan {
+  return { ...plan, config: { quorumListenOnAllIPs: "true", ...plan.config } };
+}
+
+interface Surroundings {
+  readonly network: string;
+  /** The address where Docker publishes the ports; all addresses if undefined. */
+  readonly address: string | undefined;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+async function startContainer(
+  plan: EnsemblePlan,
+  member: MemberPlan,
+  { network, address, labels }: Surroundings,
+): Promise<string> {
+  const peers = plan.members.map(({ id, role }): PeerAddress => {
+    const host = id === member.id ? ownHost(plan, hostOf(id)) : hostOf(id);
+    return { id, role, host, ...peerPortsOf(id) };
+  });
+  const files = new Map<string, string | Buffer>([
+    [`${dockerLayout.confDir}/zoo.cfg`, zooCfg(withListenEverywhere(plan), member, dockerLayout, peers)],
+    [`${dockerLayout.dataDir}/myid`, `${member.id}\n`],
+    [`${dockerLayout.confDir}/${lookupSettings.fileName}`, lookupSettings.content],
+    ...[...extraFiles(plan, dockerLayout)].map(
+      ([name, content]) => [`${dockerLayout.confDir}/${name}`, content] as const,
+    ),
+  ]);
+  const options = [
+    `-Djava.security.properties=${dockerLayout.confDir}/${lookupSettings.fileName}`,
+    ...jvmOptions(plan, dockerLayout),
+  ];
+  const container = new PublishedContainer(plan.image, address)
+    .withLabels({ ...labels, [memberLabel]: String(member.id) })
+    .withNetworkMode(network)
+    .withNetworkAliases(hostOf(member.id))
+    .withExposedPorts(dockerLayout.clientPort, ...(plan.hasTls ? [dockerLayout.securePort] : []))
+    .withCopyContentToContainer([...files].map(([target, content]) => ({ target, content })))
+    .withEnvironment({
+      ZOO_MY_ID: String(member.id),
+      ZK_SERVER_HEAP: "128",
+      SERVER_JVMFLAGS: options.join(" "),
+    })
+    .withWaitStrategy(startedAtOnce);
+  return (await container.start()).getId();
+}
+
+export async function removeLabelled(client: ContainerRuntimeClient, label: string): Promise<void> {
+  const { dockerode } = client.container;
+  const filters = { label: [label] };
+  const containers = await dockerode.listContainers({ all: true, filters });
+  await Promise.all(containers.map(({ Id }) => dockerode.getContainer(Id).remove({ force: true, v: true })));
+  const networks = await dockerode.listNetworks({ filters });
+  await Promise.all(networks.map(({ Id }) => dockerode.getNetwork(Id).remove()));
+}

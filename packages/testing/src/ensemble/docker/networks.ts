@@ -1,0 +1,94 @@
+import {
+  type ContainerRuntimeClient,
+  GenericContainer,
+  getReaper,
+  LABEL_TESTCONTAINERS_SESSION_ID,
+} from "testcontainers";
+import { isOwnAddress } from "../free-ports.ts";
+import { loopback } from "../member-files.ts";
+
+/**
+ * The networks between the members: one for all, and one beside it for the members that are cut off. Clients come in over Docker's default
+ * bridge, which stays as it is.
+ */
+export class DockerNetworks {
+  readonly #client: ContainerRuntimeClient;
+  readonly #name: string;
+  readonly #labels: Readonly<Record<string, string>>;
+  readonly #islanders = new Set<string>();
+  #hasIsland = false;
+
+  private constructor(client: ContainerRuntimeClient, ensembleId: string, labels: Readonly<Record<string, string>>) {
+    this.#client = client;
+    // Docker publishes ports through the network whose name sorts first; that must stay `bridge`, or ports change with a partition.
+    this.#name = `quorate-${ensembleId}`;
+    this.#labels = labels;
+  }
+
+  static async create(
+    client: ContainerRuntimeClient,
+    ensembleId: string,
+    labels: Readonly<Record<string, string>>,
+  ): Promise<DockerNetworks> {
+    const { sessionId } = await getReaper(client);
+    const all = { ...labels, "org.testcontainers": "true", [LABEL_TESTCONTAINERS_SESSION_ID]: sessionId };
+    const networks = new DockerNetworks(client, ensembleId, all);
+    await networks.#createNetwork(networks.main);
+    return networks;
+  }
+
+  get main(): string {
+    return this.#name;
+  }
+
+  get #island(): string {
+    return `${this.#name}-island`;
+  }
+
+  /** Moves exactly the `isolated` containers to the island, under the aliases they had. `containers` holds all of them, with their aliases. */
+  async isolate(isolated: ReadonlySet<string>, containers: ReadonlyMap<string, string>): Promise<void> {
+    if (isolated.size > 0 && !this.#hasIsland) {
+      await this.#createNetwork(this.#island);
+      this.#hasIsland = true;
+    }
+    for (const [container, alias] of containers) {
+      const belongs = isolated.has(container);
+      if (belongs === this.#islanders.has(container)) continue;
+      const [from, to] = belongs ? [this.main, this.#island] : [this.#island, this.main];
+      await this.#client.network.getById(from).disconnect({ Container: container, Force: true });
+      await this.#client.network.getById(to).connect({ Container: container, EndpointConfig: { Aliases: [alias] } });
+      if (belongs) this.#islanders.add(container);
+      else this.#islanders.delete(container);
+    }
+  }
+
+  async #createNetwork(name: string): Promise<void> {
+    await this.#client.network.create({ Name: name, CheckDuplicate: true, Driver: "bridge", Labels: this.#labels });
+  }
+}
+
+/**
+ * The address at which to publish ports of containers. It is loopback if Docker runs on this machine, so that nobody else can reach them. It
+ * is undefined if Docker runs on another machine, or beside the container that this process runs in: then only a port at all addresses can be
+ * reached from here.
+ */
+export async function publishedAt({ info }: ContainerRuntimeClient): Promise<string | undefined> {
+  // Within a container Testcontainers names the address of Docker's bridge: one of this machine if Docker runs in the same container.
+  return (await isOwnAddress(info.containerRuntime.host)) ? loopback : undefined;
+}
+
+/** Testcontainers publishes ports at every address of the machine, and has no option for another. */
+export class PublishedContainer extends GenericContainer {
+  readonly #address: string | undefined;
+
+  constructor(image: string, address: string | undefined) {
+    super(image);
+    this.#address = address;
+  }
+
+  protected override async beforeContainerCreated(): Promise<void> {
+    if (this.#address === undefined) return;
+    const bindings = Object.values(this.hostConfig.PortBindings as Record<string, { HostIp?: string }[]>);
+    for (const binding of bindings.flat()) binding.HostIp = this.#address;
+  }
+}

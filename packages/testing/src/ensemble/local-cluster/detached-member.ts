@@ -1,0 +1,127 @@
+import { execFile, spawn } from "node:child_process";
+import { closeSync, openSync } from "node:fs";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { promisify } from "node:util";
+import { EnsembleError } from "../../errors.ts";
+import type { ProxyTarget } from "../../proxy/proxied-connection.ts";
+import type { BackendMember } from "../backend.ts";
+import { isFree } from "../free-ports.ts";
+import type { ProcessCommand } from "../process/member.ts";
+import { untilStopped, waitFor } from "../wait.ts";
+
+const stopBoundMs = 10_000;
+const killBoundMs = 5000;
+const portBoundMs = 2000;
+const logLines = 40;
+
+/** A member as a process that goes on when this one ends. Another process finds it again by its process id. */
+export class DetachedMember implements BackendMember {
+  readonly #id: number;
+  readonly #command: ProcessCommand;
+  readonly #pidFile: string;
+  readonly #clientPort: number;
+
+  /** The last argument of the command is the path of the member's configuration. It tells this member's process from any other. */
+  constructor(id: number, command: ProcessCommand, pidFile: string, clientPort: number) {
+    this.#id = id;
+    this.#command = command;
+    this.#pidFile = pidFile;
+    this.#clientPort = clientPort;
+  }
+
+  async address(): Promise<ProxyTarget> {
+    return { host: "127.0.0.1", port: this.#clientPort };
+  }
+
+  async isAlive(): Promise<boolean> {
+    return (await this.pid()) !== undefined;
+  }
+
+  /** Undefined while the member does not run. */
+  async pid(): Promise<number | undefined> {
+    const pid = Number(await readFile(this.#pidFile, "utf8").catch(() => ""));
+    // Some time after a process has ended, the system gives its id to another process.
+    return pid > 0 && (await commandLineOf(pid)).includes(this.#command.args.at(-1) ?? "") ? pid : undefined;
+  }
+
+  async start(): Promise<void> {
+    if (await this.isAlive()) return;
+    await this.#untilPortIsFree();
+    const { program, args, logFile } = this.#command;
+    const log = openSync(logFile, "a");
+    const child = spawn(program, args, { detached: true, stdio: ["ignore", log, log], env: inUtf8(process.env) });
+    closeSync(log);
+    await new Promise<void>((resolve, reject) => {
+      child.once("spawn", resolve);
+      child.once("error", (cause) => reject(new EnsembleError(`member ${this.#id}: ${cause.message}`, { cause })));
+    });
+    child.unref();
+    await writeFile(this.#pidFile, `${child.pid}\n`);
+  }
+
+  async stop(): Promise<void> {
+    if (!(await this.#end("SIGTERM", stopBoundMs))) await this.kill();
+  }
+
+  async kill(): Promise<void> {
+    if (await this.#end("SIGKILL", killBoundMs)) return;
+    throw new EnsembleError(`member ${this.#id} does not end`, { memberId: this.#id });
+  }
+
+  async pause(): Promise<void> {
+    const pid = await this.#signal("SIGSTOP");
+    if (pid !== undefined) await untilStopped(pid);
+  }
+
+  async resume(): Promise<void> {
+    await this.#signal("SIGCONT");
+  }
+
+  async logs(): Promise<string> {
+    const output = await readFile(this.#command.logFile, "utf8").catch(() => "");
+    return output.trimEnd().split("\n").slice(-logLines).join("\n");
+  }
+
+  /** Java's error would not name the port. A process that has just ended may keep it a moment longer. @throws TimeoutError */
+  async #untilPortIsFree(): Promise<void> {
+    const check = async (): Promise<true | undefined> => ((await isFree(this.#clientPort)) ? true : undefined);
+    const problem = `port ${this.#clientPort} is still taken by another process`;
+    await waitFor(check, () => problem, { timeoutMs: portBoundMs });
+  }
+
+  /** Sends the signal. @returns whether the process has ended within this time */
+  async #end(signal: NodeJS.Signals, boundMs: number): Promise<boolean> {
+    await this.#signal(signal);
+    const hasEnded = async (): Promise<true | undefined> => ((await this.isAlive()) ? undefined : true);
+    const isOver = await waitFor(hasEnded, () => "", { timeoutMs: boundMs }).catch(() => false);
+    if (isOver) await rm(this.#pidFile, { force: true });
+    return isOver;
+  }
+
+  /** Sends the signal to the member's process. @returns its id, if it runs */
+  async #signal(signal: NodeJS.Signals): Promise<number | undefined> {
+    const pid = await this.pid();
+    if (pid === undefined) return undefined;
+    try {
+      process.kill(pid, signal);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+    return pid;
+  }
+}
+
+/** Java opens files with names outside ASCII only in a UTF-8 locale. Cron and services run in the locale C. */
+function inUtf8(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const locale = env["LC_ALL"] || env["LC_CTYPE"] || env["LANG"] || "C";
+  return /utf-?8/i.test(locale) ? env : { ...env, LC_ALL: "C.UTF-8" };
+}
+
+/** Empty for a process that does not exist or has ended. */
+async function commandLineOf(pid: number): Promise<string> {
+  if (process.platform === "linux") return readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
+  const { stdout } = await promisify(execFile)("ps", ["-ww", "-o", "command=", "-p", String(pid)]).catch(() => ({
+    stdout: "",
+  }));
+  return stdout;
+}

@@ -1,0 +1,229 @@
+import { rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { InvalidArgumentError, systemRandom } from "@quorate/core";
+import { callOptionNames, checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
+import { EnsembleError } from "../../errors.ts";
+import type { Backend, BackendMember } from "../backend.ts";
+import { withDockerPackage } from "../docker/load-testcontainers.ts";
+import type { ReadyOptions } from "../ensemble.ts";
+import type { MemberStatus } from "../ensemble-member.ts";
+import { type EnsembleOptions, type EnsembleProvider, type MemberRole, planEnsemble } from "../options.ts";
+import { chooseProvider } from "../provider.ts";
+import { leaderAmong, statusOf, waitUntilReady } from "../readiness.ts";
+import { type ClusterDescription, memberHome, ownFileNames, readDescription, writeDescription } from "./description.ts";
+import { openProcessMembers, planProcessMembers, writeProcessMembers } from "./process-members.ts";
+
+export interface LocalClusterOptions
+  extends Pick<EnsembleOptions, "nodes" | "observers" | "provider" | "image" | "config" | "labels"> {
+  /** The first member's client port; the others take the next free ones. Default 2181. */
+  readonly firstPort?: number;
+}
+
+const standingOptions: OptionNames<LocalClusterOptions> = defineOptions({
+  nodes: true,
+  observers: true,
+  provider: true,
+  image: true,
+  config: true,
+  labels: true,
+  firstPort: true,
+});
+
+export interface LocalClusterMemberStatus extends MemberStatus {
+  readonly role: MemberRole;
+  /** The address for clients. */
+  readonly address: string;
+}
+
+const readyBoundMs = 60_000;
+
+/**
+ * An ensemble that outlives the process that set it up. Its members run on this machine at fixed ports, and have their files in one
+ * directory, where any other process finds them again. It is for development; tests have {@link ZooKeeperEnsemble}, which cleans up by
+ * itself.
+ */
+export class LocalCluster {
+  readonly directory: string;
+  readonly #description: ClusterDescription;
+  readonly #backend: Backend;
+
+  /** Use `create()` or `open()`. */
+  constructor(directory: string, description: ClusterDescription, backend: Backend) {
+    this.directory = directory;
+    this.#description = description;
+    this.#backend = backend;
+  }
+
+  /**
+   * Writes each member's zoo.cfg, myid and directories, and starts nothing. Leaves nothing behind if that fails.
+   *
+   * @throws EnsembleError if there is one in this directory, or no provider is available, naming what to install; InvalidArgumentError
+   */
+  static async create(path: string, options: LocalClusterOptions = {}): Promise<LocalCluster> {
+    checkOptions(options, standingOptions, { op: "create" });
+    const directory = resolve(path);
+    if ((await readDescription(directory)) !== undefined)
+      throw new EnsembleError(`there is an ensemble in ${directory}`);
+    const { firstPort = 2181, ...rest } = options;
+    if (!Number.isInteger(firstPort) || firstPort < 1 || firstPort > 65_535) {
+      throw new InvalidArgumentError(`firstPort ${firstPort} is not within 1..65535`);
+    }
+    const plan = planEnsemble(rest);
+    const { provider, insteadOfDocker } = await chooseProvider(plan);
+    const format = "quorate-ensemble-1" as const;
+    const base = {
+      format,
+      id: systemRandom.uuid(),
+      provider,
+      ...(insteadOfDocker !== undefined && { insteadOfDocker }),
+    };
+    if (provider === "process") {
+      const description = { ...base, members: await planProcessMembers(plan.members, firstPort) };
+      return establish(directory, description, () => writeProcessMembers(directory, description, plan.config));
+    }
+    const { planDockerMembers, writeDockerMembers } = await dockerMembers();
+    const description = { ...base, image: plan.image, members: await planDockerMembers(plan.members, firstPort) };
+    return establish(directory, description, () =>
+      writeDockerMembers(directory, description, plan.config, plan.labels),
+    );
+  }
+
+  /**
+   * The ensemble in this directory; undefined if there is none.
+   *
+   * @throws EnsembleError when its provider is not available any more, or a container is gone
+   */
+  static async open(path: string): Promise<LocalCluster | undefined> {
+    const directory = resolve(path);
+    const description = await readDescription(directory);
+    return description && new LocalCluster(directory, description, await openBackend(directory, description));
+  }
+
+  /**
+   * Stops the running members and deletes everything that was made in this directory, whatever its state.
+   *
+   * @returns whether there was an ensemble
+   */
+  static async remove(path: string): Promise<boolean> {
+    const directory = resolve(path);
+    const description = await readDescription(directory);
+    if (description === undefined) return false;
+    await discard(directory, description);
+    return true;
+  }
+
+  get provider(): EnsembleProvider {
+    return this.#description.provider;
+  }
+
+  /** Why the members are processes, although Docker answers and nobody asked for a provider; undefined if there is nothing to report. */
+  get insteadOfDocker(): string | undefined {
+    return this.#description.insteadOfDocker;
+  }
+
+  get members(): ClusterDescription["members"] {
+    return this.#description.members;
+  }
+
+  /** All members, observers included, comma separated. */
+  get connectString(): string {
+    return this.members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",");
+  }
+
+  /** The present state of every member, in the order of their ids. */
+  async status(): Promise<readonly LocalClusterMemberStatus[]> {
+    return Promise.all(
+      this.members.map(async ({ id, role, clientPort }) => {
+        const isAlive = await this.#member(id).isAlive();
+        const status = isAlive
+          ? await statusOf(this.#backend, id)
+          : ({ id, mode: "stopped", zxid: undefined } as const);
+        return { ...status, role, address: `127.0.0.1:${clientPort}` };
+      }),
+    );
+  }
+
+  /** Starts a member on the data it has. Without effect on a running one. @throws InvalidArgumentError, EnsembleError */
+  async start(id: number): Promise<void> {
+    const member = this.#member(id);
+    if (!(await member.isAlive())) await this.#do(id, "start", member.start());
+  }
+
+  /** Shuts a member down; its data stays. Without effect on a stopped one. @throws InvalidArgumentError, EnsembleError */
+  async stop(id: number): Promise<void> {
+    const member = this.#member(id);
+    if (await member.isAlive()) await this.#do(id, "stop", member.stop());
+  }
+
+  /** The id of the member that leads or stands alone; undefined while there is none. */
+  async leader(): Promise<number | undefined> {
+    return leaderAmong(await this.status())?.id;
+  }
+
+  /**
+   * Waits until the running members serve, exactly one of them leads, and a write was served through each.
+   *
+   * @throws TimeoutError with the last state of each member; EnsembleError when a member has exited, with its last lines; AbortedError
+   */
+  async ready(options: ReadyOptions = {}): Promise<void> {
+    checkOptions(options, callOptionNames, { op: "ready" });
+    const { timeoutMs = readyBoundMs, signal } = options;
+    const alive = await Promise.all(
+      this.members.map(async ({ id }) => ((await this.#member(id).isAlive()) ? [id] : [])),
+    );
+    await waitUntilReady(this.#backend, alive.flat(), { timeoutMs, signal });
+  }
+
+  /** The last lines of a member's output. */
+  logs(id: number): Promise<string> {
+    return this.#member(id).logs();
+  }
+
+  #member(id: number): BackendMember {
+    const member = this.#backend.members.get(id);
+    if (member === undefined) throw new InvalidArgumentError(`no member ${id} in this ensemble`);
+    return member;
+  }
+
+  async #do(id: number, verb: string, action: Promise<void>): Promise<void> {
+    try {
+      await action;
+    } catch (cause) {
+      const reason = cause instanceof Error ? cause.message : String(cause);
+      throw new EnsembleError(`member ${id}: cannot ${verb}: ${reason}`, { memberId: id, cause });
+    }
+  }
+}
+
+function dockerMembers(): Promise<typeof import("./docker-members.ts")> {
+  return withDockerPackage(() => import("./docker-members.ts"));
+}
+
+async function establish(
+  directory: string,
+  description: ClusterDescription,
+  write: () => Promise<void>,
+): Promise<LocalCluster> {
+  await writeDescription(directory, description);
+  try {
+    await write();
+    return new LocalCluster(directory, description, await openBackend(directory, description));
+  } catch (error) {
+    await discard(directory, description).catch(() => {});
+    throw error;
+  }
+}
+
+async function openBackend(directory: string, description: ClusterDescription): Promise<Backend> {
+  if (description.provider === "process") return openProcessMembers(directory, description);
+  const { openDockerMembers } = await dockerMembers();
+  return openDockerMembers(description);
+}
+
+async function discard(directory: string, description: ClusterDescription): Promise<void> {
+  if (description.provider === "process") await (await openProcessMembers(directory, description)).dispose();
+  else await (await dockerMembers()).removeDockerMembers(description);
+  // Removes only the ensemble's own files: the directory may hold other things.
+  for (const { id } of description.members) await rm(memberHome(directory, id), { recursive: true, force: true });
+  for (const name of ownFileNames) await rm(join(directory, name), { force: true });
+}

@@ -1,0 +1,113 @@
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { UnsupportedError } from "@quorate/core";
+import type { Backend } from "../backend.ts";
+import { PortReservation } from "../free-ports.ts";
+import { extraFiles, jvmOptions, loopback, type MemberLayout, type PeerAddress, zooCfg } from "../member-files.ts";
+import type { EnsemblePlan, MemberPlan } from "../options.ts";
+import type { JavaRuntime } from "./java-runtime.ts";
+import { type ProcessCommand, ProcessMember } from "./member.ts";
+import { PeerLinks, type PeerPorts } from "./peer-links.ts";
+
+/** Starts every member as a process of this machine. Leaves nothing behind when that fails. */
+export async function startProcessBackend(plan: EnsemblePlan, runtime: JavaRuntime): Promise<Backend> {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-ensemble-"));
+  const backend = new ProcessBackend(directory);
+  try {
+    await backend.start(plan, runtime);
+    return backend;
+  } catch (error) {
+    await backend.dispose();
+    throw error;
+  }
+}
+
+class ProcessBackend implements Backend {
+  readonly provider = "process";
+  readonly members = new Map<number, ProcessMember>();
+  readonly #directory: string;
+  readonly #ports = new PortReservation();
+  #links: PeerLinks | undefined;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  async start(plan: EnsemblePlan, runtime: JavaRuntime): Promise<void> {
+    const peerPorts = new Map<number, PeerPorts>();
+    for (const { id } of plan.members) {
+      const [quorumPort = 0, electionPort = 0] = await this.#ports.take(2);
+      peerPorts.set(id, { quorumPort, electionPort });
+    }
+    if (canBeCutOff(plan)) this.#links = await PeerLinks.open(peerPorts);
+    for (const member of plan.members) await this.#prepare(plan, member, peerPorts, runtime);
+    for (const member of this.members.values()) await member.start();
+  }
+
+  async partition(ids: ReadonlySet<number>): Promise<void> {
+    if (this.#links === undefined) {
+      throw new UnsupportedError(
+        "processes cannot be partitioned with reconfigEnabled or sslQuorum, which take members past the proxies between them; the docker provider can",
+      );
+    }
+    this.#links.partition(ids);
+  }
+
+  async dispose(): Promise<void> {
+    await Promise.all([...this.members.values()].map((member) => member.kill()));
+    await this.#links?.close();
+    await this.#ports[Symbol.asyncDispose]();
+    await rm(this.#directory, { recursive: true, force: true });
+  }
+
+  async #prepare(
+    plan: EnsemblePlan,
+    member: MemberPlan,
+    peerPorts: ReadonlyMap<number, PeerPorts>,
+    runtime: JavaRuntime,
+  ): Promise<void> {
+    const home = join(this.#directory, String(member.id));
+    const [clientPort = 0, securePort = 0] = await this.#ports.take(2);
+    const layout: MemberLayout = {
+      confDir: join(home, "conf"),
+      dataDir: join(home, "data"),
+      dataLogDir: join(home, "datalog"),
+      clientPort,
+      securePort,
+      address: loopback,
+    };
+    for (const path of [layout.confDir, layout.dataDir, layout.dataLogDir]) await mkdir(path, { recursive: true });
+    const config = join(layout.confDir, "zoo.cfg");
+    await writeFile(config, zooCfg(plan, member, layout, this.#peersOf(member, plan, peerPorts)));
+    await writeFile(join(layout.dataDir, "myid"), `${member.id}\n`);
+    for (const [name, content] of extraFiles(plan, layout)) await writeFile(join(layout.confDir, name), content);
+    const commandBy = ({ java, classPath }: JavaRuntime): ProcessCommand => ({
+      program: java,
+      args: [
+        "-Xmx128m",
+        ...jvmOptions(plan, layout),
+        "-cp",
+        classPath,
+        "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+        config,
+      ],
+      logFile: join(home, "log"),
+    });
+    const ports = { client: clientPort, secure: securePort };
+    this.members.set(member.id, new ProcessMember(member.id, runtime, commandBy, ports));
+  }
+
+  /** The ensemble, as this member sees it. */
+  #peersOf(member: MemberPlan, plan: EnsemblePlan, peerPorts: ReadonlyMap<number, PeerPorts>): readonly PeerAddress[] {
+    return plan.members.map(({ id, role }) => {
+      const ports = this.#links?.portsFor(member.id, id) ?? peerPorts.get(id) ?? { quorumPort: 0, electionPort: 0 };
+      return { id, role, host: loopback, ...ports };
+    });
+  }
+}
+
+/** Both features pass the members' real addresses around, or do not work through a proxy. */
+function canBeCutOff(plan: EnsemblePlan): boolean {
+  return plan.config["reconfigEnabled"] !== "true" && plan.config["sslQuorum"] !== "true";
+}

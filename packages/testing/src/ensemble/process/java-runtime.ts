@@ -1,0 +1,68 @@
+import { execFile } from "node:child_process";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { EnsembleError } from "../../errors.ts";
+
+/** Everything that ZooKeeper needs to run as a process of this machine. */
+export interface JavaRuntime {
+  readonly java: string;
+  readonly classPath: string;
+}
+
+export const processAdvice =
+  "install Java and ZooKeeper (on Debian or Ubuntu: apt-get install default-jre-headless libzookeeper-java; elsewhere set JAVA_HOME, and ZOOKEEPER_HOME to an unpacked Apache ZooKeeper)";
+
+const debianJars = "/usr/share/java";
+
+/** The jars that Debian's zookeeper.jar needs beyond those that its manifest names: a logger, the rest of Netty (TLS), the admin server's parts. */
+const debianExtras = [
+  "slf4j-simple",
+  "netty-codec",
+  "netty-resolver",
+  "netty-transport-native-unix-common",
+  "servlet-api",
+  "jetty9-util-ajax",
+];
+
+/**
+ * Finds Java (`JAVA_HOME`, else the `PATH`) and ZooKeeper's jars (in `zookeeperHome`, else in `ZOOKEEPER_HOME`, else Debian's); undefined where
+ * either is missing.
+ */
+export async function findJavaRuntime(
+  zookeeperHome: string | undefined = process.env["ZOOKEEPER_HOME"],
+): Promise<JavaRuntime | undefined> {
+  const classPath = findClassPath(zookeeperHome);
+  const home = process.env["JAVA_HOME"];
+  const java = home === undefined ? "java" : join(home, "bin", "java");
+  return classPath !== undefined && (await runs(java)) ? { java, classPath } : undefined;
+}
+
+/** Does the same as `findJavaRuntime`. @throws EnsembleError that says what to install if something is missing */
+export async function javaRuntime(zookeeperHome?: string): Promise<JavaRuntime> {
+  const runtime = await findJavaRuntime(zookeeperHome);
+  if (runtime !== undefined) return runtime;
+  const place = zookeeperHome === undefined ? "" : ` in ${zookeeperHome}`;
+  throw new EnsembleError(`no Java with ZooKeeper's jars${place}: ${processAdvice}`);
+}
+
+/** A named home must hold the jars: any other place would give another version than the requested one. */
+function findClassPath(home: string | undefined): string | undefined {
+  if (home !== undefined) {
+    const lib = join(home, "lib");
+    const hasServer = existsSync(lib) && readdirSync(lib).some((name) => /^zookeeper-\d.*\.jar$/.test(name));
+    return hasServer ? join(lib, "*") : undefined;
+  }
+  const zookeeper = join(debianJars, "zookeeper.jar");
+  if (!existsSync(zookeeper)) return undefined;
+  return [zookeeper, ...debianExtras.map((name) => join(debianJars, `${name}.jar`))].join(":");
+}
+
+async function runs(java: string): Promise<boolean> {
+  try {
+    await promisify(execFile)(java, ["-version"]);
+    return true;
+  } catch {
+    return false;
+  }
+}
