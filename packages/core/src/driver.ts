@@ -1,10 +1,11 @@
 /** Building blocks for driver authors. Applications pass a driver to `connect()` instead. */
 
-export { now } from "./clock.ts";
-export { allCapabilities, cannot, neededCapabilities } from "./driver/capabilities.ts";
-export type { Credential } from "./driver/credentials.ts";
+export { allCapabilities, neededCapabilities } from "./driver/capabilities.ts";
+export type { Credential } from "./driver/driver.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
-export { timers } from "./timers.ts";
+export { cannot } from "./errors/unsupported.ts";
+export { now } from "./time/clock.ts";
+export { timers } from "./time/timers.ts";
 export { netTransport } from "./transport/net-transport.ts";
 export { Rearming, tooLarge } from "./wire/connection.ts";
 export {

@@ -10,8 +10,7 @@ export {
   type Stat,
   type WatchEventType,
 } from "@quorate/protocol";
-export { creatorAcl, type DigestAclOptions, digestAcl, openAcl, readAcl } from "./acl/acl.ts";
-export type { Data } from "./arguments.ts";
+export type { Data } from "./arguments/arguments.ts";
 export type { CallOptions } from "./async/deadline.ts";
 export type { CacheChange, CachedNode, KeptData } from "./cache/cached-node.ts";
 export type { CacheMode, CacheOptions, CacheTypes, ChangesOptions } from "./cache/znode-cache.ts";
@@ -23,18 +22,21 @@ export { type ConnectString, formatServer, parseConnectString } from "./client/c
 export type { ConnectionState } from "./client/connection-state.ts";
 export type { ConnectOptions } from "./client/options.ts";
 export * from "./deprecated.ts";
+export type { Logger } from "./diagnostics/logger.ts";
+export type { LeasedResource, LeaseTrace, OperationTrace, StateTrace, WaitTrace } from "./diagnostics/tracing.ts";
 export type { Capability } from "./driver/capability.ts";
-export type { Credential, SaslCredential } from "./driver/credentials.ts";
 export type {
   Connected,
+  Credential,
   Driver,
   DriverEvents,
   DriverOptions,
   DriverSession,
+  SaslCredential,
   ServerAddress,
+  ServerVersion,
   WatchEvent,
 } from "./driver/driver.ts";
-export type { ServerVersion } from "./driver/server-version.ts";
 export type { TlsOptions } from "./driver/tls-options.ts";
 export {
   AbortedError,
@@ -66,20 +68,19 @@ export {
   NoWatcherError,
   ServerError,
 } from "./errors/server-errors.ts";
-export type { Logger } from "./logger.ts";
 export type { CreateModeName, CreateNodeOptions, CreateOptions } from "./operations/creation.ts";
 export type { EnsembleConfig, ReconfigOptions } from "./operations/reconfig.ts";
 export type { Transaction, TransactionResult } from "./operations/transaction.ts";
 export type { ZnodeOperations } from "./operations/znode-operations.ts";
 export type { Created, DeleteOptions, NodeAcl, SyncOptions, VersionOptions, Znode } from "./operations/znode-types.ts";
-export { type RandomSource, systemRandom } from "./random.ts";
 export type { Lease, LeaseTransaction, SuspendedPolicy } from "./recipe/lease.ts";
 export { ZnodeReplacedError } from "./recipe/write-base.ts";
 export type { RetryOptions } from "./retry/retry-policy.ts";
+export { type RandomSource, systemRandom } from "./runtime/random.ts";
 export type { Session } from "./session/session.ts";
-export type { LeasedResource, LeaseTrace, OperationTrace, StateTrace, WaitTrace } from "./tracing.ts";
 export { netTransport } from "./transport/net-transport.ts";
 export { serversOfService } from "./transport/service-records.ts";
 export type { ByteStream, StreamEvents, StreamTarget, Transport } from "./transport/transport.ts";
 export type { Resync, Watch, WatchMode, WatchOptions, ZnodeChange, ZnodeEvent } from "./watch/watch.ts";
 export { type WireDriverOptions, wireDriver } from "./wire/wire-driver.ts";
+export { creatorAcl, type DigestAclOptions, digestAcl, openAcl, readAcl } from "./znode/acl.ts";

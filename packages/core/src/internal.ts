@@ -15,26 +15,21 @@ export {
   type OptionNames,
   signalOptionNames,
   validatePath,
-} from "./arguments.ts";
-export { clampDelay, onAbort, onceAborted, pause, withCallerSignal, withDeadlineSignal } from "./async/deadline.ts";
+} from "./arguments/arguments.ts";
+export { checkInteger, checkNumber, invalidArgument, type Range } from "./arguments/ranges.ts";
+export { onAbort, onceAborted, pause } from "./async/abort.ts";
+export { withCallerSignal, withDeadlineSignal } from "./async/deadline.ts";
 export { LatestValue, stoppable } from "./async/latest-value.ts";
+export { LinkedQueue } from "./async/linked-queue.ts";
 export { Notifier } from "./async/notifier.ts";
-export { type BackoffOptions, backoffMs } from "./backoff.ts";
+export { isPromise, type MaybePromise } from "./async/promises.ts";
 export { unknownStat } from "./cache/cached-node.ts";
-export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./clock.ts";
-export { defaultContenderId, defaultParticipantId } from "./default-id.ts";
-export { durationUnitsMs, parseDurationMs } from "./duration.ts";
+export { guarded, guardedRandom } from "./diagnostics/logger.ts";
+export { hex, type LeasedResource, traced, type WaitTrace, waitChannel } from "./diagnostics/tracing.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
-export { guarded, guardedRandom } from "./guarded.ts";
-export { hex } from "./hex.ts";
-export { LinkedQueue } from "./linked-queue.ts";
-export { isPromise, type MaybePromise } from "./maybe-promise.ts";
 export { quorumRead } from "./operations/quorum-read.ts";
 export { type Chroot } from "./operations/request-executor.ts";
 export { statAt } from "./operations/transaction.ts";
-export { isWithin, joinPath, nodeName, parentPath } from "./path.ts";
-export { checkInteger, checkNumber, invalidArgument, type Range } from "./ranges.ts";
-export { isError, isPlainObject, messageOf } from "./realm.ts";
 export {
   assertContendersFit,
   type ContenderNode,
@@ -107,9 +102,14 @@ export { ServerClock } from "./recipe/server-clock.ts";
 export { LimitError } from "./recipe/text-error.ts";
 export { type InvalidValueDetails, type Present, type Write } from "./recipe/typed-value.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
-export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "./simulation-scope.ts";
-export { followFakeTimers, holdRealTime, realTimers, type Timers, timers } from "./timers.ts";
-export { type LeasedResource, traced, type WaitTrace, waitChannel } from "./tracing.ts";
+export { type BackoffOptions, backoffMs } from "./retry/backoff.ts";
+export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";
+export { isError, isPlainObject, messageOf } from "./runtime/realm.ts";
+export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./time/clock.ts";
+export { durationUnitsMs, parseDurationMs } from "./time/duration.ts";
+export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "./time/simulation-scope.ts";
+export { clampDelay, followFakeTimers, holdRealTime, realTimers, type Timers, timers } from "./time/timers.ts";
 export { replaceDefaultTransport } from "./transport/default-transport.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./transport/four-letter-word.ts";
 export { type OneShot, type OneShotKind, type OneShotReplies } from "./watch/one-shots.ts";
+export { isWithin, joinPath, nodeName, parentPath } from "./znode/path.ts";

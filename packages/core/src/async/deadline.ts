@@ -1,12 +1,7 @@
-import { checkObject, checkOptions, describeValue, type OptionNames } from "../arguments.ts";
-import {
-  AbortedError,
-  ConnectionLossError,
-  InvalidArgumentError,
-  type Outcome,
-  TimeoutError,
-} from "../errors/client-errors.ts";
-import { ignoresFakeTimers, timers } from "../timers.ts";
+import { checkObject, checkOptions, describeValue, type OptionNames } from "../arguments/arguments.ts";
+import { AbortedError, InvalidArgumentError, type Outcome, TimeoutError } from "../errors/client-errors.ts";
+import { clampDelay, ignoresFakeTimers, timers } from "../time/timers.ts";
+import { isMassAbort, onAbort } from "./abort.ts";
 
 /** How long a caller is willing to wait. */
 export interface CallOptions {
@@ -168,13 +163,6 @@ async function started<T>(run: (signal: AbortSignal) => Promise<T>, signal: Abor
   return run(signal);
 }
 
-/** Timers of Node.js fire at once if the delay is longer. */
-const maxDelayMs = 2 ** 31 - 1;
-
-export function clampDelay(delayMs: number): number {
-  return Math.min(Math.max(delayMs, 0), maxDelayMs);
-}
-
 /**
  * @throws InvalidArgumentError
  */
@@ -204,7 +192,7 @@ export function aborted(signal: AbortSignal, context: ErrorContext): AbortedErro
   const isInner = signal.reason instanceof AbortedError || signal.reason instanceof TimeoutError;
   const { stackTraceLimit } = Error;
   const { op, path, outcome } = details(context);
-  if (isInner || (followers.get(signal)?.isCrowded ?? false)) Reflect.set(Error, "stackTraceLimit", 0);
+  if (isInner || isMassAbort(signal)) Reflect.set(Error, "stackTraceLimit", 0);
   try {
     return new AbortedError(`${describe(context)}: aborted by the caller's signal`, {
       op,
@@ -227,149 +215,4 @@ function describe({ op, path }: ErrorContext): string {
 
 function details({ op, path, outcome }: ErrorContext): { op: string; path: string | undefined; outcome: Outcome } {
   return { op, path, outcome: outcome?.() ?? "unknown" };
-}
-
-/** Resolves after this time, 24 days at most, or as soon as one of the signals aborts. */
-export function pause(delayMs: number, ...signals: readonly (AbortSignal | undefined)[]): Promise<void> {
-  return new Promise((resolve) => {
-    const finish = (): void => {
-      timers.clearTimeout(timer);
-      for (const unfollow of following) unfollow();
-      resolve();
-    };
-    const timer = timers.setTimeout(finish, clampDelay(delayMs));
-    const following = signals.map((signal) => onAbort(signal, finish));
-    if (signals.some((signal) => signal?.aborted === true)) finish();
-  });
-}
-
-export interface WaitOptions {
-  readonly signal?: AbortSignal | undefined;
-  /** Rejects the wait with ConnectionLossError, `outcome: "not-applied"`, when it passes. Default: no limit. */
-  readonly limit?: WaitLimit | undefined;
-}
-
-export interface WaitLimit {
-  /** Milliseconds after `since`. */
-  readonly ms: number;
-  /** A moment of `performance.now()`: several waits may share a limit. */
-  readonly since: number;
-  /** The option that set the limit, for the error. */
-  readonly option: string;
-}
-
-/** A condition that many can wait for. It comes and goes, and can fail for good. */
-export class Gate {
-  #open = false;
-  #failure: Error | undefined;
-  readonly #waiters = new Set<{ resolve: () => void; reject: (error: Error) => void }>();
-
-  get isOpen(): boolean {
-    return this.#open;
-  }
-
-  open(): void {
-    if (this.#failure !== undefined) return;
-    this.#open = true;
-    for (const waiter of this.#waiters) waiter.resolve();
-  }
-
-  shut(): void {
-    this.#open = false;
-  }
-
-  /** Final: rejects every wait, now and later. */
-  fail(error: Error): void {
-    this.#open = false;
-    this.#failure ??= error;
-    for (const waiter of this.#waiters) waiter.reject(this.#failure);
-  }
-
-  /** Rejects with the failure, with the signal's reason, or with ConnectionLossError at the limit. */
-  wait({ signal, limit }: WaitOptions = {}): Promise<void> {
-    if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (this.#open) return Promise.resolve();
-    if (signal?.aborted) return Promise.reject(signal.reason);
-    return new Promise((resolve, reject) => {
-      const leave = (): void => {
-        timers.clearTimeout(timer);
-        unfollow();
-        this.#waiters.delete(waiter);
-      };
-      const waiter = {
-        resolve: (): void => {
-          leave();
-          resolve();
-        },
-        reject: (error: Error): void => {
-          leave();
-          reject(error);
-        },
-      };
-      const timer =
-        limit === undefined
-          ? undefined
-          : timers.setTimeout(
-              () => waiter.reject(noServer(limit)),
-              clampDelay(limit.since + limit.ms - timers.performance.now()),
-            );
-      const unfollow = onAbort(signal, () => waiter.reject(signal?.reason));
-      this.#waiters.add(waiter);
-    });
-  }
-}
-
-function noServer({ ms, option }: WaitLimit): ConnectionLossError {
-  return new ConnectionLossError(`no server could be reached within ${ms} ms (${option})`, { outcome: "not-applied" });
-}
-
-interface Followers {
-  readonly listeners: Set<() => void>;
-  /** The one listener on the signal itself. */
-  readonly tell: () => void;
-  /** Whether the signal had more than `crowd` listeners when it aborted. */
-  isCrowded: boolean;
-}
-
-const crowd = 100;
-
-const followers = new WeakMap<AbortSignal, Followers>();
-
-/**
- * Calls `listener` once, when the signal aborts; never if it has aborted already. All followers of a signal share one listener on it: a session's
- * signal, or a signal given to many calls, has dozens of followers, and Node.js 20 warns of a leak from the eleventh listener on.
- *
- * @returns a function that stops following
- */
-export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
-  if (signal === undefined || signal.aborted) return () => {};
-  const { listeners, tell } = followersOf(signal);
-  const own = (): void => listener();
-  listeners.add(own);
-  return () => {
-    if (!listeners.delete(own) || listeners.size > 0 || signal.aborted) return;
-    followers.delete(signal);
-    signal.removeEventListener("abort", tell);
-  };
-}
-
-/** Like `onAbort`, but calls `listener` at once if the signal has aborted already. */
-export function onceAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
-  if (signal?.aborted === true) listener();
-  return onAbort(signal, listener);
-}
-
-function followersOf(signal: AbortSignal): Followers {
-  const known = followers.get(signal);
-  if (known !== undefined) return known;
-  const listeners = new Set<() => void>();
-  const tell = (): void => {
-    added.isCrowded = listeners.size > crowd;
-    // An earlier listener can remove a later one, which is then not called, as with the signal's own listeners.
-    for (const listener of listeners) listener();
-  };
-  const added = { listeners, tell, isCrowded: false };
-  followers.set(signal, added);
-  signal.addEventListener("abort", tell, { once: true });
-  return added;
 }

@@ -1,4 +1,4 @@
-import { onAbort } from "./deadline.ts";
+import { onAbort } from "./abort.ts";
 
 /**
  * A value whose changes any number of iterators can follow. A slow iterator misses intermediate values and always gets the newest: nothing is queued.

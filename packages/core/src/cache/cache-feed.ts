@@ -1,10 +1,10 @@
 import type { Stat } from "@quorate/protocol";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
-import { joinPath, parentPath } from "../path.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { Watch, ZnodeEvent } from "../watch/watch.ts";
+import { joinPath, parentPath } from "../znode/path.ts";
 import { type CacheReader, type Patrolled, Turns } from "./cache-reader.ts";
 import { type CachedNode, type CacheScope, depthOf, isSameState, isStored, NodeStore } from "./cached-node.ts";
 import { WorkQueue } from "./work-queue.ts";

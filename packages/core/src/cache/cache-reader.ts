@@ -1,9 +1,9 @@
 import type { Stat } from "@quorate/protocol";
-import type { Logger } from "../logger.ts";
+import { soon } from "../async/promises.ts";
+import type { Logger } from "../diagnostics/logger.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
 import { type RequestExecutor, subjectOf } from "../operations/request-executor.ts";
-import { soon } from "../soon.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
 

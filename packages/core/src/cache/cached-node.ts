@@ -1,5 +1,5 @@
 import type { Stat } from "@quorate/protocol";
-import { joinPath, nodeName, parentPath } from "../path.ts";
+import { joinPath, nodeName, parentPath } from "../znode/path.ts";
 
 /** A znode as last read. Treat `data` as read-only: all callers get the same bytes. */
 export interface CachedNode {

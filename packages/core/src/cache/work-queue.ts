@@ -1,4 +1,4 @@
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 
 export interface WorkQueueOptions<Kind extends string> {
   /** The most items that run at once. */

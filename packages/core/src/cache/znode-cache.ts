@@ -5,8 +5,9 @@ import {
   describeValue,
   type OptionNames,
   signalOptionNames,
-} from "../arguments.ts";
-import { onAbort, withDeadlineSignal } from "../async/deadline.ts";
+} from "../arguments/arguments.ts";
+import { onAbort } from "../async/abort.ts";
+import { withDeadlineSignal } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { EventQueue } from "../watch/subscription.ts";
 import { CacheFeed } from "./cache-feed.ts";

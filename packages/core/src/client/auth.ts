@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import type { Credential, SaslCredential } from "../driver/credentials.ts";
+import type { Credential, SaslCredential } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
 /** An identity to present to the servers. */

@@ -6,20 +6,21 @@ import {
   type OptionNames,
   signalOptionNames,
   validatePath,
-} from "../arguments.ts";
-import { type CallOptions, checkCallOptions, type ErrorContext, Gate, withDeadline } from "../async/deadline.ts";
+} from "../arguments/arguments.ts";
+import { type CallOptions, checkCallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
+import { Gate } from "../async/gate.ts";
 import { LatestValue } from "../async/latest-value.ts";
 import { cacheReader, Patrol } from "../cache/cache-reader.ts";
 import { type CacheMode, type CacheOptions, type CacheTypes, openCache } from "../cache/znode-cache.ts";
-import type { Connected, DriverOptions } from "../driver/driver.ts";
-import type { ServerVersion } from "../driver/server-version.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+import { traceState } from "../diagnostics/tracing.ts";
+import type { Connected, DriverOptions, ServerVersion } from "../driver/driver.ts";
 import {
   ClosedError,
   type ConnectAttempt,
   InvalidArgumentError,
   SessionExpiredError,
 } from "../errors/client-errors.ts";
-import type { Logger } from "../logger.ts";
 import { type EnsembleConfig, ensembleConfig, type ReconfigOptions, reconfigure } from "../operations/reconfig.ts";
 import {
   type CallerOptions,
@@ -31,7 +32,6 @@ import {
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
-import { traceState } from "../tracing.ts";
 import { type Watch, type WatchOptions, watchOptions } from "../watch/watch.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { type Auth, credentialOf } from "./auth.ts";

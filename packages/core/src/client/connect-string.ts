@@ -1,6 +1,6 @@
 // oxlint-disable-next-line no-restricted-imports -- looks at text, opens nothing
 import { isIPv6 } from "node:net";
-import { describeValue, validatePath } from "../arguments.ts";
+import { describeValue, validatePath } from "../arguments/arguments.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 

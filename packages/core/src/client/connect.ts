@@ -1,7 +1,7 @@
 import { withDeadlineSignal } from "../async/deadline.ts";
 import { type ConnectAttempt, ConnectError, InvalidArgumentError } from "../errors/client-errors.ts";
-import { messageOf } from "../realm.ts";
-import { holdRealTime } from "../timers.ts";
+import { messageOf } from "../runtime/realm.ts";
+import { holdRealTime } from "../time/timers.ts";
 import { Client } from "./client.ts";
 import { parseConnectString } from "./connect-string.ts";
 import { type ConnectOptions, resolveOptions } from "./options.ts";

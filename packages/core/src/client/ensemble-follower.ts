@@ -1,11 +1,12 @@
-import { type CallOptions, onAbort, pause } from "../async/deadline.ts";
+import { onAbort, pause } from "../async/abort.ts";
+import { type CallOptions } from "../async/deadline.ts";
 import { Notifier } from "../async/notifier.ts";
+import { silentLogger } from "../diagnostics/logger.ts";
 import type { ServerAddress } from "../driver/driver.ts";
-import { silentLogger } from "../logger.ts";
 import { configPath, ensembleConfig } from "../operations/reconfig.ts";
 import type { RequestExecutor } from "../operations/request-executor.ts";
 import type { SessionCore } from "../session/session-core.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { formatServer } from "./connect-string.ts";
 import { isLoopback, type Member, membersIn } from "./ensemble-members.ts";

@@ -1,19 +1,18 @@
 import type { Acl } from "@quorate/protocol";
-import { checkAcl, openAcl } from "../acl/acl.ts";
-import { checkedFlag, checkOptions, defineOptions, describeValue, type OptionNames } from "../arguments.ts";
-import { isOpen, unsupported } from "../driver/capabilities.ts";
+import { checkedFlag, checkOptions, defineOptions, describeValue, type OptionNames } from "../arguments/arguments.ts";
+import { guardedRandom, type Logger, silentLogger, unfailing } from "../diagnostics/logger.ts";
+import { isOpen } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
-import type { Credential, SaslCredential } from "../driver/credentials.ts";
-import type { Driver } from "../driver/driver.ts";
+import type { Credential, Driver, SaslCredential } from "../driver/driver.ts";
 import type { RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { guardedRandom } from "../guarded.ts";
-import { type Logger, silentLogger, unfailing } from "../logger.ts";
-import { type RandomSource, systemRandom } from "../random.ts";
-import { messageOf } from "../realm.ts";
+import { unsupported } from "../errors/unsupported.ts";
 import { type RetryOptions, type RetryPolicy, retryPolicy } from "../retry/retry-policy.ts";
+import { type RandomSource, systemRandom } from "../runtime/random.ts";
+import { messageOf } from "../runtime/realm.ts";
 import { renewedTls } from "../transport/renewed-tls.ts";
 import { wireDriver } from "../wire/wire-driver.ts";
+import { checkAcl, openAcl } from "../znode/acl.ts";
 import { type Auth, credentialsOf } from "./auth.ts";
 
 export interface ConnectOptions {

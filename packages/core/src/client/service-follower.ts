@@ -1,9 +1,9 @@
-import { onAbort } from "../async/deadline.ts";
+import { onAbort } from "../async/abort.ts";
 import { Notifier } from "../async/notifier.ts";
 import type { ServerAddress } from "../driver/driver.ts";
-import { isError } from "../realm.ts";
+import { isError } from "../runtime/realm.ts";
 import type { SessionCore } from "../session/session-core.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import { serversOfService } from "../transport/service-records.ts";
 import { formatServer } from "./connect-string.ts";
 import type { ConnectionState } from "./connection-state.ts";

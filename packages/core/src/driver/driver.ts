@@ -1,9 +1,7 @@
 import type { Operation, OperationName, QuorateError, Reply, WatchEventType } from "@quorate/protocol";
-import type { Logger } from "../logger.ts";
-import type { RandomSource } from "../random.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+import type { RandomSource } from "../runtime/random.ts";
 import type { Capability } from "./capability.ts";
-import type { Credential, SaslCredential } from "./credentials.ts";
-import type { ServerVersion } from "./server-version.ts";
 import type { RenewableTlsOptions } from "./tls-options.ts";
 
 /**
@@ -142,3 +140,22 @@ export interface DriverSession {
    */
   close(options?: CloseOptions): Promise<void>;
 }
+
+/** A credential presented with ZooKeeper's `auth` packet. */
+export interface Credential {
+  /** The scheme's name, such as `digest`. */
+  readonly scheme: string;
+  readonly credential: Uint8Array;
+}
+
+/** SASL DIGEST-MD5. */
+export interface SaslCredential {
+  readonly username: string;
+  readonly password: string;
+}
+
+/**
+ * The oldest release that the server in use can be, judged by the requests it knows: servers do not tell clients their version. `"3.7"` stands for
+ * everything newer as well.
+ */
+export type ServerVersion = "3.4" | "3.5" | "3.6" | "3.7";

@@ -1,5 +1,4 @@
 import { type Acl, CreateMode, type Operation, type Stat } from "@quorate/protocol";
-import { checkAcl } from "../acl/acl.ts";
 import {
   bytesOf,
   checkObject,
@@ -10,11 +9,12 @@ import {
   type OptionNames,
   validatePath,
   validateSequentialPath,
-} from "../arguments.ts";
+} from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
 import { ConnectionLossError, InvalidArgumentError, UnsupportedError } from "../errors/client-errors.ts";
 import { ignoreNoNode, NoAuthError, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
-import { joinPath, nodeName, parentPath, prefixesOf } from "../path.ts";
+import { checkAcl } from "../znode/acl.ts";
+import { joinPath, nodeName, parentPath, prefixesOf } from "../znode/path.ts";
 import type { Chroot, RequestExecutor } from "./request-executor.ts";
 import type { BasicOperations, Created } from "./znode-types.ts";
 

@@ -1,9 +1,15 @@
 import type { Stat } from "@quorate/protocol";
-import { callOptionNames, checkOptions, defineCallOptions, describeValue, type OptionNames } from "../arguments.ts";
+import {
+  callOptionNames,
+  checkOptions,
+  defineCallOptions,
+  describeValue,
+  type OptionNames,
+} from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
-import { unsupported } from "../driver/capabilities.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
+import { unsupported } from "../errors/unsupported.ts";
 import type { RequestExecutor } from "./request-executor.ts";
 
 /**

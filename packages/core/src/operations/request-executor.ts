@@ -9,15 +9,10 @@ import {
   type Reply,
   type Stat,
 } from "@quorate/protocol";
-import {
-  aborted,
-  type CallOptions,
-  onAbort,
-  type WaitLimit,
-  type WaitOptions,
-  withDeadline,
-  withDeadlineSignal,
-} from "../async/deadline.ts";
+import { onAbort } from "../async/abort.ts";
+import { aborted, type CallOptions, withDeadline, withDeadlineSignal } from "../async/deadline.ts";
+import { type WaitLimit, type WaitOptions } from "../async/gate.ts";
+import { type OperationTrace, operationChannel, traced } from "../diagnostics/tracing.ts";
 import type { Capability } from "../driver/capability.ts";
 import {
   ClosedError,
@@ -29,12 +24,11 @@ import {
   UnsupportedError,
 } from "../errors/client-errors.ts";
 import { errorFromServer, ignoreNoNode, NoAuthError, NoNodeError, ServerError } from "../errors/server-errors.ts";
-import { joinPath } from "../path.ts";
-import type { RandomSource } from "../random.ts";
 import type { RetryPolicy } from "../retry/retry-policy.ts";
-import { retrying } from "../retry/retrying.ts";
-import { timers } from "../timers.ts";
-import { type OperationTrace, operationChannel, traced } from "../tracing.ts";
+import { retrying } from "../retry/retry-policy.ts";
+import type { RandomSource } from "../runtime/random.ts";
+import { timers } from "../time/timers.ts";
+import { joinPath } from "../znode/path.ts";
 
 /**
  * How to handle a lost answer. Every intent repeats a request that provably was not applied.

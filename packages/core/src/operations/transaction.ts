@@ -8,7 +8,7 @@ import {
   defineOptions,
   type OptionNames,
   validatePath,
-} from "../arguments.ts";
+} from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import {

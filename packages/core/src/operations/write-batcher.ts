@@ -1,7 +1,7 @@
 import type { MultiResult, Operation, OperationName, Reply } from "@quorate/protocol";
-import { newStat } from "../new-stat.ts";
-import { parentPath } from "../path.ts";
-import { soon } from "../soon.ts";
+import { soon } from "../async/promises.ts";
+import { newStat } from "../znode/new-stat.ts";
+import { parentPath } from "../znode/path.ts";
 import { ReadBatch } from "./read-batch.ts";
 import type { Route } from "./request-executor.ts";
 

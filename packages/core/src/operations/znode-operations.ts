@@ -1,5 +1,4 @@
 import { type Acl, type ClientInfo, CreateMode, type Operation, type Stat } from "@quorate/protocol";
-import { checkAcl } from "../acl/acl.ts";
 import {
   bytesOf,
   callOptionNames,
@@ -8,12 +7,13 @@ import {
   checkOptions,
   type Data,
   validatePath,
-} from "../arguments.ts";
+} from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
 import type { Capability } from "../driver/capability.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { ignoreNoNode, NoNodeError, NotEmptyError } from "../errors/server-errors.ts";
-import { ancestors, isWithin, joinPath } from "../path.ts";
+import { checkAcl } from "../znode/acl.ts";
+import { ancestors, isWithin, joinPath } from "../znode/path.ts";
 import {
   type CreateOperation,
   type CreateOptions,

@@ -1,5 +1,5 @@
 import type { Acl, Stat } from "@quorate/protocol";
-import { defineCallOptions, type OptionNames } from "../arguments.ts";
+import { defineCallOptions, type OptionNames } from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
 
 export interface Created {

@@ -1,12 +1,12 @@
-import type { Data } from "../arguments.ts";
+import type { Data } from "../arguments/arguments.ts";
+import { soon } from "../async/promises.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+import type { LeasedResource } from "../diagnostics/tracing.ts";
 import { ignoreNoNode } from "../errors/server-errors.ts";
-import type { Logger } from "../logger.ts";
 import type { Created } from "../operations/znode-types.ts";
-import { joinPath, nodeName } from "../path.ts";
 import { ephemeralBytes } from "../session/ephemeral-ledger.ts";
 import { coreOf, pooled, type Session } from "../session/session.ts";
-import { soon } from "../soon.ts";
-import type { LeasedResource } from "../tracing.ts";
+import { joinPath, nodeName } from "../znode/path.ts";
 import { admissionOf, admissionShares, type Slot } from "./admission.ts";
 import { DeletionWatch, waitForDeletion } from "./deletion-watch.ts";
 import { catchNoAuth, confirmSession, isSessionConfirmed, retryOnConnectionLoss } from "./in-session.ts";

@@ -1,8 +1,8 @@
-import { onAbort } from "../async/deadline.ts";
-import { LinkedQueue } from "../linked-queue.ts";
+import { onAbort } from "../async/abort.ts";
+import { LinkedQueue } from "../async/linked-queue.ts";
 import type { EphemeralLedger } from "../session/ephemeral-ledger.ts";
 import { coreOf, type Session } from "../session/session.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 
 /** The shares of the session's limit on ephemeral paths up to which contenders get a znode. The rest is for other creates. */
 export const admissionShares: Readonly<Record<"follower" | "contender" | "reserve", number>> = {

@@ -1,5 +1,5 @@
-import { onAbort } from "../async/deadline.ts";
-import { timers } from "../timers.ts";
+import { onAbort } from "../async/abort.ts";
+import { timers } from "../time/timers.ts";
 import { isConnectionOrSessionLoss } from "./compare-and-set.ts";
 
 /** An attempt that takes longer lets the next one start: its callback may be slow, or may wait for another change of the same value. Milliseconds. */

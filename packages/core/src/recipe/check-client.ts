@@ -1,7 +1,7 @@
+import { isPromise } from "../async/promises.ts";
 import type { Client } from "../client/client.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { isPromise } from "../maybe-promise.ts";
-import { isPlainObject } from "../realm.ts";
+import { isPlainObject } from "../runtime/realm.ts";
 
 /**
  * Checks a recipe's `client` argument for callers without a type checker. It checks the shape, not the class, so it accepts wrappers of a client

@@ -5,7 +5,7 @@ import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { beforeLateWrite, type CallBounds, storedVersion } from "../operations/request-executor.ts";
 import type { Znode } from "../operations/znode-types.ts";
-import { systemRandom } from "../random.ts";
+import { systemRandom } from "../runtime/random.ts";
 import { checkClient } from "./check-client.ts";
 import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
 

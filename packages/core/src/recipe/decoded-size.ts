@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { isPlainObject } from "../realm.ts";
+import { isPlainObject } from "../runtime/realm.ts";
 import { LimitError } from "./text-error.ts";
 
 /** A heap of 256 MB survives any data within these limits, while it also holds the previous value. */

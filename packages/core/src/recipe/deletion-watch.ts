@@ -1,11 +1,11 @@
-import { onAbort } from "../async/deadline.ts";
+import { onAbort } from "../async/abort.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { ConnectionLossError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError, ServerError } from "../errors/server-errors.ts";
-import { nodeName, parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { OneShot, OneShotKind } from "../watch/one-shots.ts";
+import { nodeName, parentPath } from "../znode/path.ts";
 
 /** One znode, as opposed to any later znode with the same path. */
 export interface ZnodeIdentity {

@@ -25,20 +25,12 @@ export {
   signalOptionNames as followNames,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   validatePath,
-} from "../arguments.ts";
+} from "../arguments/arguments.ts";
 export {
   /** @deprecated Use `CallOptions`. */
   type CallOptions as Bounds,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  clampDelay,
   /** @deprecated Use `ErrorContext`. */
   type ErrorContext as Subject,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  onAbort,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  onceAborted,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  pause,
   /** @deprecated Use `withDeadline`. */
   withDeadline as within,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
@@ -52,8 +44,42 @@ export {
 } from "../async/latest-value.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isPromise,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type MaybePromise,
+} from "../async/promises.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   unknownStat,
 } from "../cache/cached-node.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  guarded,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  guardedRandom as unfailingRandom,
+} from "../diagnostics/logger.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  hex,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type LeasedResource,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  traced,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type WaitTrace,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  waitChannel,
+} from "../diagnostics/tracing.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  errorFromServer,
+  /** @deprecated Use `ignoreNoNode`. */
+  ignoreNoNode as unlessMissing,
+} from "../errors/server-errors.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Chroot,
+} from "../operations/request-executor.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type ClockMemory,
@@ -65,53 +91,7 @@ export {
   swapClockMemory as remember,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   wallClockMs,
-} from "../clock.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  errorFromServer,
-  /** @deprecated Use `ignoreNoNode`. */
-  ignoreNoNode as unlessMissing,
-} from "../errors/server-errors.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  guarded,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  guardedRandom as unfailingRandom,
-} from "../guarded.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  hex,
-} from "../hex.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  isPromise,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type MaybePromise,
-} from "../maybe-promise.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Chroot,
-} from "../operations/request-executor.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  isWithin,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  joinPath,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  nodeName,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  parentPath,
-} from "../path.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type LeasedResource,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  traced,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type WaitTrace,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  waitChannel,
-} from "../tracing.ts";
+} from "../time/clock.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   replaceDefaultTransport,
@@ -124,6 +104,16 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type OneShotReplies,
 } from "../watch/one-shots.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  isWithin,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  joinPath,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  nodeName,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  parentPath,
+} from "../znode/path.ts";
 export {
   /** @deprecated Use `AcquireLeaseOptions`. */
   type AcquireLeaseOptions as FirstInLineOptions,
@@ -301,3 +291,15 @@ export class Bell extends Notifier {
     return this.wait();
   }
 }
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  onAbort,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  onceAborted,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  pause,
+} from "../async/abort.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  clampDelay,
+} from "../time/timers.ts";

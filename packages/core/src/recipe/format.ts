@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { chain, isPromise, type MaybePromise } from "../async/promises.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { chain, isPromise, type MaybePromise } from "../maybe-promise.ts";
 import { DecodedSize, valueLimits } from "./decoded-size.ts";
 import { findJsonIssue } from "./json-issue.ts";
 import { parseBoundedJson } from "./parse-json.ts";

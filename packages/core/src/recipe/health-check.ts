@@ -1,7 +1,8 @@
-import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
-import { pause, withDeadlineSignal } from "../async/deadline.ts";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
+import { pause } from "../async/abort.ts";
+import { withDeadlineSignal } from "../async/deadline.ts";
+import { type Logger, silentLogger } from "../diagnostics/logger.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { type Logger, silentLogger } from "../logger.ts";
 
 /** Decides again and again whether a node may be present. A function alone uses the defaults. */
 export type HealthCheck = HealthCheckOptions | HealthCheckOptions["check"];

@@ -1,11 +1,11 @@
 import { QuorateError } from "@quorate/protocol";
 import type { Client } from "../client/client.ts";
-import { unsupported } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import { ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
 import { lastingRefusals, NoAuthError } from "../errors/server-errors.ts";
+import { unsupported } from "../errors/unsupported.ts";
 import { coreOf, type Session } from "../session/session.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import { checkClient } from "./check-client.ts";
 
 /**

@@ -1,8 +1,8 @@
-import { bytesOf, callOptionNames, type Data, signalOptionNames } from "../arguments.ts";
+import { bytesOf, callOptionNames, type Data, signalOptionNames } from "../arguments/arguments.ts";
 import { type CallOptions, checkCallOptions, withDeadline } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { ClosedError } from "../errors/client-errors.ts";
-import { nodeName } from "../path.ts";
+import { nodeName } from "../znode/path.ts";
 import { checkClient } from "./check-client.ts";
 import { cleanupTimeoutMs, isPermanentError } from "./in-session.ts";
 import { creationOf, type KeepOptions, type NodeState } from "./keep-options.ts";

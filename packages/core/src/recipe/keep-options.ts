@@ -1,5 +1,12 @@
 import type { Acl } from "@quorate/protocol";
-import { bytesOf, checkOptions, type Data, defineCallOptions, type OptionNames, validatePath } from "../arguments.ts";
+import {
+  bytesOf,
+  checkOptions,
+  type Data,
+  defineCallOptions,
+  type OptionNames,
+  validatePath,
+} from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import type { CreateOptions } from "../operations/creation.ts";

@@ -1,9 +1,9 @@
 import type { Stat } from "@quorate/protocol";
-import { bytesOf, type Data } from "../arguments.ts";
+import { bytesOf, type Data } from "../arguments/arguments.ts";
 import { ignoreNoNode, NodeExistsError, ServerError } from "../errors/server-errors.ts";
 import type { TransactionResult } from "../operations/transaction.ts";
-import { joinPath } from "../path.ts";
 import type { Session } from "../session/session.ts";
+import { joinPath } from "../znode/path.ts";
 import { isStoredIn } from "./compare-and-set.ts";
 import { catchNoAuth, retryOnConnectionLoss } from "./in-session.ts";
 import { type Creation, isSessionBound } from "./keep-options.ts";

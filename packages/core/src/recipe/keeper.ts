@@ -1,6 +1,6 @@
 import type { Stat } from "@quorate/protocol";
-import type { Data } from "../arguments.ts";
-import { clampDelay, onAbort, pause } from "../async/deadline.ts";
+import type { Data } from "../arguments/arguments.ts";
+import { onAbort, pause } from "../async/abort.ts";
 import { LatestValue } from "../async/latest-value.ts";
 import { Notifier } from "../async/notifier.ts";
 import { unknownStat } from "../cache/cached-node.ts";
@@ -14,9 +14,9 @@ import {
   NotEmptyError,
   ServerError,
 } from "../errors/server-errors.ts";
-import { nodeName, parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
-import { timers } from "../timers.ts";
+import { clampDelay, timers } from "../time/timers.ts";
+import { nodeName, parentPath } from "../znode/path.ts";
 import { watchOnce } from "./deletion-watch.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
 import { isPermanentError, retryOnConnectionLoss } from "./in-session.ts";

@@ -1,6 +1,9 @@
 import { ErrorCode } from "@quorate/protocol";
-import { type Data, describeValue } from "../arguments.ts";
-import { type CallOptions, onAbort } from "../async/deadline.ts";
+import { type Data, describeValue } from "../arguments/arguments.ts";
+import { onAbort } from "../async/abort.ts";
+import { type CallOptions } from "../async/deadline.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+import { type LeasedResource, type LeaseTrace, leaseChannel } from "../diagnostics/tracing.ts";
 import {
   ClosedError,
   InvalidArgumentError,
@@ -9,12 +12,10 @@ import {
   SessionExpiredError,
 } from "../errors/client-errors.ts";
 import { errorFromServer, NoNodeError, ServerError } from "../errors/server-errors.ts";
-import type { Logger } from "../logger.ts";
 import type { CreateNodeOptions } from "../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../operations/transaction.ts";
 import { coreOf, pooled, type Session } from "../session/session.ts";
-import { timers } from "../timers.ts";
-import { type LeasedResource, type LeaseTrace, leaseChannel } from "../tracing.ts";
+import { timers } from "../time/timers.ts";
 import { DeletionWatch } from "./deletion-watch.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
 import { LeaseLoss } from "./lease-loss.ts";

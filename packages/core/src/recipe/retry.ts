@@ -1,4 +1,4 @@
-import { pause } from "../async/deadline.ts";
+import { pause } from "../async/abort.ts";
 import type { Client } from "../client/client.ts";
 import type { Session } from "../session/session.ts";
 import { isPermanentError } from "./in-session.ts";

@@ -1,7 +1,7 @@
 import type { Stat } from "@quorate/protocol";
 import { SequenceExhaustedError } from "../errors/client-errors.ts";
-import { parentPath } from "../path.ts";
 import { coreOf, type Session } from "../session/session.ts";
+import { parentPath } from "../znode/path.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
 
 /** A directory's sequence counter stays at `max` on servers from 3.6 on (ZOOKEEPER-3249). Older servers wrap to negative numbers. */

@@ -1,5 +1,5 @@
 import type { Stat } from "@quorate/protocol";
-import { elapsedSince, now } from "../clock.ts";
+import { elapsedSince, now } from "../time/clock.ts";
 
 interface Sample {
   readonly serverMs: number;

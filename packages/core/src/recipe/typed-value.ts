@@ -1,6 +1,7 @@
 import { QuorateError, type QuorateErrorDetails, type Stat } from "@quorate/protocol";
-import { callOptionNames } from "../arguments.ts";
-import { type CallOptions, pause, withCallerSignal } from "../async/deadline.ts";
+import { callOptionNames } from "../arguments/arguments.ts";
+import { pause } from "../async/abort.ts";
+import { type CallOptions, withCallerSignal } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";

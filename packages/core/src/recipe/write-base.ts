@@ -3,7 +3,7 @@ import type { CallOptions } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { ignoreNoNode } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 
 /**
  * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares only its version, which starts

@@ -1,5 +1,8 @@
-import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
+import pRetry from "p-retry";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
+import { pause } from "../async/abort.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
+import type { RandomSource } from "../runtime/random.ts";
 
 /** How the client repeats reads over connection loss. The delay doubles from retry to retry, and jitter adds up to as much again. */
 export interface RetryOptions {
@@ -37,4 +40,28 @@ export function retryPolicy(options: RetryOptions | false = {}): RetryPolicy {
 
 function invalid(message: string): InvalidArgumentError {
   return new InvalidArgumentError(message, { op: "connect" });
+}
+
+export interface RetryRun {
+  readonly policy: RetryPolicy;
+  readonly random: RandomSource;
+  readonly signal: AbortSignal;
+  readonly shouldRetry: (error: Error) => boolean;
+}
+
+/** p-retry with the SDK's own randomness and timers: its built-in delay uses `Math.random()` and the global `setTimeout`. */
+export function retrying<T>(attempt: () => Promise<T>, { policy, random, signal, shouldRetry }: RetryRun): Promise<T> {
+  // Scaling the first delay jitters the whole series.
+  const firstDelayMs = Math.round(policy.minDelayMs * (1 + random.float()));
+  return pRetry(attempt, {
+    retries: policy.retries,
+    minTimeout: 0,
+    signal,
+    async shouldRetry({ error, retriesConsumed }) {
+      if (!shouldRetry(error)) return false;
+      const delayMs = Math.min(firstDelayMs * 2 ** retriesConsumed, policy.maxDelayMs);
+      if (delayMs > 0) await pause(delayMs, signal);
+      return true;
+    },
+  });
 }

@@ -1,8 +1,8 @@
 import { CreateMode, type MultiOperation, type Operation, QuorateError } from "@quorate/protocol";
 import { EphemeralLimitError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
-import { nodeName, prefixesOf } from "../path.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
+import { nodeName, prefixesOf } from "../znode/path.ts";
 import { type EphemeralsLink, listEphemerals } from "./list-ephemerals.ts";
 
 /** The bytes that a path takes in the transaction that ends its session. A sequence number has up to 11 characters. */

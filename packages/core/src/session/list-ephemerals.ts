@@ -1,6 +1,6 @@
 import { ignoreNoNode, NoAuthError, NoNodeError } from "../errors/server-errors.ts";
 import type { Route } from "../operations/request-executor.ts";
-import { joinPath, parentPath, prefixesOf } from "../path.ts";
+import { joinPath, parentPath, prefixesOf } from "../znode/path.ts";
 
 export type EphemeralsLink = Pick<Route, "request" | "capabilities" | "sessionId">;
 

@@ -1,18 +1,27 @@
 import type { Operation, OperationName, Reply } from "@quorate/protocol";
-import { clampDelay, Gate, onAbort, type WaitOptions } from "../async/deadline.ts";
-import { certainUntil, marginOf } from "../clock.ts";
-import { allCapabilities, cannot, type Means, offeredBy } from "../driver/capabilities.ts";
+import { onAbort } from "../async/abort.ts";
+import { Gate, type WaitOptions } from "../async/gate.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+import { allCapabilities, type Means, offeredBy } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
-import type { Credential } from "../driver/credentials.ts";
-import type { CloseOptions, Connected, Driver, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
+import type {
+  CloseOptions,
+  Connected,
+  Credential,
+  Driver,
+  DriverOptions,
+  DriverSession,
+  ServerAddress,
+} from "../driver/driver.ts";
 import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
-import type { Logger } from "../logger.ts";
+import { cannot } from "../errors/unsupported.ts";
 import type { Route } from "../operations/request-executor.ts";
-import { isSimulated, outsideSimulation } from "../simulation-scope.ts";
-import { timers } from "../timers.ts";
+import { certainUntil, marginOf } from "../time/clock.ts";
+import { isSimulated, outsideSimulation } from "../time/simulation-scope.ts";
+import { clampDelay, timers } from "../time/timers.ts";
+import type { SessionLink } from "../watch/session-link.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { EphemeralLedger } from "./ephemeral-ledger.ts";
-import type { SessionLink } from "./session-link.ts";
 
 export interface SessionHooks {
   connected(info: Connected): void;

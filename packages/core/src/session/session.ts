@@ -1,10 +1,10 @@
 import type { Acl } from "@quorate/protocol";
-import { callOptionNames } from "../arguments.ts";
+import { callOptionNames } from "../arguments/arguments.ts";
 import { type CallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
 import { type CallerOptions, type Chroot, RequestExecutor } from "../operations/request-executor.ts";
 import { WriteBatcher } from "../operations/write-batcher.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
-import { sharedState } from "../shared-state.ts";
+import { sharedState } from "../runtime/realm.ts";
 import type { SessionCore } from "./session-core.ts";
 
 /** One ZooKeeper session. Its operations are pinned to it: they reject once it has ended, and the next session never replays them. */

@@ -1,5 +1,5 @@
-import { sharedState } from "../shared-state.ts";
-import { isSimulated } from "../simulation-scope.ts";
+import { sharedState } from "../runtime/realm.ts";
+import { isSimulated } from "../time/simulation-scope.ts";
 import { netTransport } from "./net-transport.ts";
 import type { Transport } from "./transport.ts";
 

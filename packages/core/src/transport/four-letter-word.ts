@@ -1,7 +1,7 @@
-import { onceAborted } from "../async/deadline.ts";
+import { onceAborted } from "../async/abort.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import type { TlsOptions } from "../driver/tls-options.ts";
-import { realTimers } from "../timers.ts";
+import { realTimers } from "../time/timers.ts";
 import { netTransport } from "./net-transport.ts";
 
 export interface FourLetterWordOptions {

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
+import type { Logger } from "../diagnostics/logger.ts";
 import type { CurrentTls, RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
-import type { Logger } from "../logger.ts";
-import { isError } from "../realm.ts";
+import { isError } from "../runtime/realm.ts";
 import { netTransport } from "./net-transport.ts";
 
 /**

@@ -1,5 +1,4 @@
 import { AddWatchMode } from "@quorate/protocol";
-import type { SessionLink } from "../session/session-link.ts";
 import {
   childrenSource,
   nodeSource,
@@ -9,6 +8,7 @@ import {
   treeSource,
 } from "./fallback.ts";
 import type { Cover } from "./one-shots.ts";
+import type { SessionLink } from "./session-link.ts";
 import type { Subscription } from "./subscription.ts";
 import type { WatchMode, ZnodeChange } from "./watch.ts";
 

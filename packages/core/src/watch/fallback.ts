@@ -1,10 +1,10 @@
 import type { Stat, WatchEventType } from "@quorate/protocol";
 import type { WatchEvent } from "../driver/driver.ts";
 import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
-import { joinPath, nodeName, parentPath } from "../path.ts";
-import type { SessionLink } from "../session/session-link.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
+import { joinPath, nodeName, parentPath } from "../znode/path.ts";
 import { changesBetween, type OneShot, type OneShotKind, type OneShotReplies, type Version } from "./one-shots.ts";
+import type { SessionLink } from "./session-link.ts";
 
 /** Reports the changes of one path in one session by one-shot watches, for servers that have no others. */
 export interface Source {

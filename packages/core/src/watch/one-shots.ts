@@ -6,10 +6,10 @@ import {
   type WatchEventType,
   WatcherType,
 } from "@quorate/protocol";
+import type { Logger } from "../diagnostics/logger.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { ignoreNoNode, NoNodeError } from "../errors/server-errors.ts";
-import type { Logger } from "../logger.ts";
-import type { SessionLink } from "../session/session-link.ts";
+import type { SessionLink } from "./session-link.ts";
 
 /**
  * The events that a persistent watch of a path, held or asked for, reports in place of one-shot watches: `all`, or, if it is recursive, all but

@@ -1,7 +1,7 @@
 import type { WatchEventType } from "@quorate/protocol";
-import { onAbort } from "../async/deadline.ts";
+import { onAbort } from "../async/abort.ts";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
-import { isWithin } from "../path.ts";
+import { isWithin } from "../znode/path.ts";
 import type { Resync, Watch, WatchMode, ZnodeEvent } from "./watch.ts";
 
 export interface SubscriptionOptions {

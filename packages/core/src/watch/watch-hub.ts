@@ -1,13 +1,13 @@
 import { WatcherType } from "@quorate/protocol";
-import { describeValue } from "../arguments.ts";
+import { describeValue } from "../arguments/arguments.ts";
 import { checkCallOptions } from "../async/deadline.ts";
+import { type Logger, silentLogger } from "../diagnostics/logger.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { type Logger, silentLogger } from "../logger.ts";
-import { isWithin, parentPath } from "../path.ts";
-import type { SessionLink } from "../session/session-link.ts";
+import { isWithin, parentPath } from "../znode/path.ts";
 import { Arming, type ArmingContext } from "./arming.ts";
 import { type OneShot, type OneShotKind, OneShots, Removals } from "./one-shots.ts";
+import type { SessionLink } from "./session-link.ts";
 import { Subscription } from "./subscription.ts";
 import type { WatchOptions, ZnodeEvent } from "./watch.ts";
 

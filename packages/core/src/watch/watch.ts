@@ -1,5 +1,5 @@
 import type { WatchEventType } from "@quorate/protocol";
-import { defineCallOptions, type OptionNames } from "../arguments.ts";
+import { defineCallOptions, type OptionNames } from "../arguments/arguments.ts";
 
 export interface WatchOptions {
   /** Default `"node"`. */

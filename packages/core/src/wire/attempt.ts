@@ -1,9 +1,8 @@
 import { ErrorCode, type WatcherEvent } from "@quorate/protocol";
-import type { DriverOptions, ServerAddress } from "../driver/driver.ts";
-import type { ServerVersion } from "../driver/server-version.ts";
+import type { DriverOptions, ServerAddress, ServerVersion } from "../driver/driver.ts";
 import { TimeoutError } from "../errors/client-errors.ts";
 import { AuthFailedError } from "../errors/server-errors.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { Transport } from "../transport/transport.ts";
 import type { CredentialList } from "./credential-list.ts";
 import { authenticate, openSession } from "./handshake.ts";

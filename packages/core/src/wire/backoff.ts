@@ -1,4 +1,4 @@
-import type { RandomSource } from "../random.ts";
+import type { RandomSource } from "../runtime/random.ts";
 
 const firstMs = 50;
 const maxMs = 1000;

@@ -16,11 +16,11 @@ import {
   Writer,
   Xid,
 } from "@quorate/protocol";
-import { now } from "../clock.ts";
-import type { Credential } from "../driver/credentials.ts";
+import type { Credential } from "../driver/driver.ts";
 import { TooLargeError } from "../errors/client-errors.ts";
 import { AuthFailedError, errorFromServer } from "../errors/server-errors.ts";
-import { timers } from "../timers.ts";
+import { now } from "../time/clock.ts";
+import { timers } from "../time/timers.ts";
 import type { ByteStream } from "../transport/transport.ts";
 import {
   congested,

@@ -1,4 +1,4 @@
-import type { Credential } from "../driver/credentials.ts";
+import type { Credential } from "../driver/driver.ts";
 import { AuthFailedError } from "../errors/server-errors.ts";
 import type { SessionConnection } from "./session-connection.ts";
 

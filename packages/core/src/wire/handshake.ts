@@ -1,7 +1,6 @@
 import { type ConnectResponse, ProtocolError } from "@quorate/protocol";
-import { marginOf } from "../clock.ts";
-import type { DriverOptions } from "../driver/driver.ts";
-import type { ServerVersion } from "../driver/server-version.ts";
+import type { DriverOptions, ServerVersion } from "../driver/driver.ts";
+import { marginOf } from "../time/clock.ts";
 import type { CredentialList } from "./credential-list.ts";
 import type { KnownServer } from "./known-servers.ts";
 import { saslConversation } from "./sasl/conversation.ts";

@@ -1,4 +1,4 @@
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 
 /**
  * The longest time that one search for another server takes while most of them serve. Milliseconds. Measured on three real servers: 1 s with two of

@@ -1,7 +1,7 @@
 import { ErrorCode, type Operation } from "@quorate/protocol";
 import { neededCapabilities } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
-import type { ServerVersion } from "../driver/server-version.ts";
+import type { ServerVersion } from "../driver/driver.ts";
 import { ConnectionLossError, UnsupportedError } from "../errors/client-errors.ts";
 import { AuthFailedError, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import type { Transport } from "../transport/transport.ts";

@@ -1,4 +1,4 @@
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { Transport } from "../transport/transport.ts";
 
 /** Gets the addresses of a name. */

@@ -1,5 +1,5 @@
 import type { DriverOptions, ServerAddress } from "../driver/driver.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import type { ByteStream, Transport } from "../transport/transport.ts";
 import type { Lookups } from "./lookups.ts";
 import { type Candidate, ServerList } from "./server-list.ts";

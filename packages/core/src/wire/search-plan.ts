@@ -1,4 +1,4 @@
-import type { RandomSource } from "../random.ts";
+import type { RandomSource } from "../runtime/random.ts";
 import { backoffMs } from "./backoff.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 

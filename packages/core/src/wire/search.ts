@@ -1,5 +1,5 @@
 import type { ServerAddress } from "../driver/driver.ts";
-import { timers } from "../timers.ts";
+import { timers } from "../time/timers.ts";
 import { Attempt, type AttemptContext, type AttemptEvents, type Host } from "./attempt.ts";
 import { paceOf, type Scene, SearchPlan } from "./search-plan.ts";
 import { type Candidate, ServerList, serverName } from "./server-list.ts";

@@ -1,5 +1,5 @@
 import type { ServerAddress } from "../driver/driver.ts";
-import { type RandomSource, shuffled } from "../random.ts";
+import { type RandomSource, shuffled } from "../runtime/random.ts";
 
 /** The next thing to try: a server whose name has no addresses yet, or one address of a server. */
 export interface Candidate {

@@ -1,5 +1,5 @@
 import type { ConnectRequest, ConnectResponse, Operation, WatcherEvent } from "@quorate/protocol";
-import type { Credential } from "../driver/credentials.ts";
+import type { Credential } from "../driver/driver.ts";
 import type { AuthFailedError } from "../errors/server-errors.ts";
 import type { StreamTarget, Transport } from "../transport/transport.ts";
 import type { Refusal } from "./refusals.ts";

@@ -1,5 +1,4 @@
-import type { ServerAddress } from "../driver/driver.ts";
-import type { ServerVersion } from "../driver/server-version.ts";
+import type { ServerAddress, ServerVersion } from "../driver/driver.ts";
 import { disconnected, type Refusal } from "./refusals.ts";
 import type { SessionConnection } from "./session-connection.ts";
 

@@ -1,4 +1,4 @@
-import { elapsedBetween } from "../clock.ts";
+import { elapsedBetween } from "../time/clock.ts";
 import { pingEveryMs } from "./heartbeat.ts";
 
 /** The driver's data about its session: enough to resume it at any server. */

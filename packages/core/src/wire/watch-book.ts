@@ -11,7 +11,7 @@ import {
   type Writer,
 } from "@quorate/protocol";
 import { capabilitySince } from "../driver/capabilities.ts";
-import type { ServerVersion } from "../driver/server-version.ts";
+import type { ServerVersion } from "../driver/driver.ts";
 
 /**
  * Java's clients put at most this many bytes of paths into one frame (ClientCnxn.SET_WATCHES_MAX_LENGTH): far enough under the servers' limit of 1 MB

@@ -1,9 +1,9 @@
-import { checkOptions, defineOptions, type OptionNames } from "../arguments.ts";
+import { checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
 import { allCapabilities } from "../driver/capabilities.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { TlsOptions } from "../driver/tls-options.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
-import { messageOf } from "../realm.ts";
+import { messageOf } from "../runtime/realm.ts";
 import { defaultTransport } from "../transport/default-transport.ts";
 import type { Transport } from "../transport/transport.ts";
 import { Connection } from "./connection.ts";

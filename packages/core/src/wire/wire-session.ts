@@ -6,13 +6,18 @@ import {
   type WatcherEvent,
   watchEventTypes,
 } from "@quorate/protocol";
-import { clampDelay } from "../async/deadline.ts";
-import { certainUntil } from "../clock.ts";
-import type { Credential } from "../driver/credentials.ts";
-import type { CloseOptions, DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../driver/driver.ts";
-import type { Logger } from "../logger.ts";
-import { soon } from "../soon.ts";
-import { timers } from "../timers.ts";
+import { soon } from "../async/promises.ts";
+import type { Logger } from "../diagnostics/logger.ts";
+import type {
+  CloseOptions,
+  Credential,
+  DriverEvents,
+  DriverOptions,
+  DriverSession,
+  ServerAddress,
+} from "../driver/driver.ts";
+import { certainUntil } from "../time/clock.ts";
+import { clampDelay, timers } from "../time/timers.ts";
 import type { Host, WireContext } from "./attempt.ts";
 import { CredentialList } from "./credential-list.ts";
 import { answerWithinMs } from "./heartbeat.ts";

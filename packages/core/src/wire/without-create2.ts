@@ -1,5 +1,5 @@
 import { CreateMode, type MultiOperation, type Operation, type OperationName, type Reply } from "@quorate/protocol";
-import { newStat } from "../new-stat.ts";
+import { newStat } from "../znode/new-stat.ts";
 
 type Ask = <Name extends OperationName>(operation: Operation<Name>) => Promise<Reply<Name>>;
 type Creation = Operation<"create2">;

@@ -1,6 +1,6 @@
 import { type CacheReader, Patrol } from "../../src/cache/cache-reader.ts";
 import type { CachedNode } from "../../src/cache/cached-node.ts";
-import { silentLogger } from "../../src/logger.ts";
+import { silentLogger } from "../../src/diagnostics/logger.ts";
 import type { WatchHub } from "../../src/watch/watch-hub.ts";
 import { stat } from "../support/stat.ts";
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { connect } from "../../src/client/connect.ts";
+import type { Logger } from "../../src/diagnostics/logger.ts";
 import { ConnectError, InvalidArgumentError } from "../../src/errors/client-errors.ts";
 import { AuthFailedError } from "../../src/errors/server-errors.ts";
-import type { Logger } from "../../src/logger.ts";
 import { FakeDriver } from "../support/fake-driver.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { rejection, turns } from "../support/turns.ts";

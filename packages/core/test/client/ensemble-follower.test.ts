@@ -1,13 +1,13 @@
 import type { Operation } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { onAbort } from "../../src/async/deadline.ts";
+import { onAbort } from "../../src/async/abort.ts";
 import { Notifier } from "../../src/async/notifier.ts";
 import { formatServer } from "../../src/client/connect-string.ts";
 import { EnsembleFollower, type Following } from "../../src/client/ensemble-follower.ts";
 import { Servers } from "../../src/client/servers.ts";
+import { silentLogger } from "../../src/diagnostics/logger.ts";
 import type { ServerAddress } from "../../src/driver/driver.ts";
-import { silentLogger } from "../../src/logger.ts";
 import type { RequestExecutor } from "../../src/operations/request-executor.ts";
 
 /** What a server answers: the configuration, and the stat of the root. */

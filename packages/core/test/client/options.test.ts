@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { openAcl } from "../../src/acl/acl.ts";
 import { credentialOf, credentialsOf } from "../../src/client/auth.ts";
 import { type ConnectOptions, resolveOptions } from "../../src/client/options.ts";
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
+import { openAcl } from "../../src/znode/acl.ts";
 
 function refusal(act: () => unknown): InvalidArgumentError {
   try {

@@ -1,6 +1,5 @@
 import { ErrorCode, type Operation } from "@quorate/protocol";
 import { afterEach, describe, expect, it } from "vitest";
-import { creatorAcl, readAcl } from "../../src/acl/acl.ts";
 import type { Client } from "../../src/client/client.ts";
 import { connect } from "../../src/client/connect.ts";
 import type { ConnectOptions } from "../../src/client/options.ts";
@@ -9,6 +8,7 @@ import type { Capability } from "../../src/driver/capability.ts";
 import { UnsupportedError } from "../../src/errors/client-errors.ts";
 import { errorFromServer } from "../../src/errors/server-errors.ts";
 import { requireCapability } from "../../src/recipe/in-session.ts";
+import { creatorAcl, readAcl } from "../../src/znode/acl.ts";
 import { FakeDriver } from "../support/fake-driver.ts";
 import { stat } from "../support/stat.ts";
 import { turns } from "../support/turns.ts";

@@ -1,9 +1,9 @@
 import { CreateMode } from "@quorate/protocol";
 import { describe, expect, it } from "vitest";
-import { creatorAcl, openAcl } from "../../src/acl/acl.ts";
-import type { Data } from "../../src/arguments.ts";
+import type { Data } from "../../src/arguments/arguments.ts";
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
 import { type CreateNodeOptions, creation } from "../../src/operations/creation.ts";
+import { creatorAcl, openAcl } from "../../src/znode/acl.ts";
 
 const defaults = { acl: openAcl, noData: null };
 

@@ -1,6 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { openAcl } from "../../src/acl/acl.ts";
+import { openAcl } from "../../src/znode/acl.ts";
 import { type Opened, openClient } from "../support/open-client.ts";
 import { stat } from "../support/stat.ts";
 import { rejection } from "../support/turns.ts";

@@ -1,7 +1,7 @@
 import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
-import { openAcl } from "../../src/acl/acl.ts";
 import type { Client } from "../../src/client/client.ts";
+import { openAcl } from "../../src/znode/acl.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 import { stat } from "../support/stat.ts";
 import { rejection, turns, watched } from "../support/turns.ts";

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { silentLogger } from "../../src/logger.ts";
+import { silentLogger } from "../../src/diagnostics/logger.ts";
 import { type HealthCheckOptions, type HealthCheckResult, HealthGate } from "../../src/recipe/health-check.ts";
 import { turns } from "../support/turns.ts";
 

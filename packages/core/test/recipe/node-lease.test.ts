@@ -1,8 +1,8 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, it, vi } from "vitest";
+import type { Logger } from "../../src/diagnostics/logger.ts";
 import { LeaseLostError } from "../../src/errors/client-errors.ts";
-import type { Logger } from "../../src/logger.ts";
 import type { Transaction } from "../../src/operations/transaction.ts";
 import { DeletionWatch } from "../../src/recipe/deletion-watch.ts";
 import { type Lease, NodeLease, type NodeLeaseOptions } from "../../src/recipe/lease.ts";

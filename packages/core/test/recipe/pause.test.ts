@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { pause } from "../../src/async/deadline.ts";
+import { pause } from "../../src/async/abort.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { turns, watched } from "../support/turns.ts";
 

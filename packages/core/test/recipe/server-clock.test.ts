@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { resetClock } from "../../src/clock.ts";
 import { ServerClock } from "../../src/recipe/server-clock.ts";
+import { resetClock } from "../../src/time/clock.ts";
 import { type Clocks, movedClocks } from "../support/clocks.ts";
 
 const noon = Date.parse("2031-01-01T12:00Z");

@@ -1,9 +1,9 @@
 import os from "node:os";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { silentLogger } from "../../src/diagnostics/logger.ts";
 import type { DriverOptions } from "../../src/driver/driver.ts";
 import { ClosedError, SessionExpiredError } from "../../src/errors/client-errors.ts";
 import { AuthFailedError } from "../../src/errors/server-errors.ts";
-import { silentLogger } from "../../src/logger.ts";
 import { SessionCore, type SessionHooks } from "../../src/session/session-core.ts";
 import { WatchHub } from "../../src/watch/watch-hub.ts";
 import { FakeDriver, type FakeSession } from "../support/fake-driver.ts";

@@ -2,7 +2,7 @@ import type { Client } from "../../src/client/client.ts";
 import { connect } from "../../src/client/connect.ts";
 import type { ConnectOptions } from "../../src/client/options.ts";
 import type { Connected } from "../../src/driver/driver.ts";
-import type { RandomSource } from "../../src/random.ts";
+import type { RandomSource } from "../../src/runtime/random.ts";
 import { FakeDriver } from "./fake-driver.ts";
 import { turns } from "./turns.ts";
 

@@ -5,7 +5,7 @@ import { ServerState } from "../../../testing/src/embedded/server-state.ts";
 import type { Transaction, Znode } from "../../../testing/src/embedded/tree/znode.ts";
 import { resolveVersion } from "../../../testing/src/embedded/version.ts";
 import type { Watcher } from "../../../testing/src/embedded/watches/watch-table.ts";
-import { systemRandom } from "../../src/random.ts";
+import { systemRandom } from "../../src/runtime/random.ts";
 
 export type Listener = (...event: Parameters<Watcher["notify"]>) => void;
 

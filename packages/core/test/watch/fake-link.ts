@@ -2,7 +2,7 @@ import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import { allCapabilities } from "../../src/driver/capabilities.ts";
 import type { Capability } from "../../src/driver/capability.ts";
 import { ConnectionLossError, SessionExpiredError } from "../../src/errors/client-errors.ts";
-import type { SessionLink } from "../../src/session/session-link.ts";
+import type { SessionLink } from "../../src/watch/session-link.ts";
 
 interface Asked {
   readonly operation: Operation;

@@ -1,6 +1,6 @@
 import { AddWatchMode, ErrorCode, OpCode, type Operation, WatcherType } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
-import { silentLogger } from "../../src/logger.ts";
+import { silentLogger } from "../../src/diagnostics/logger.ts";
 import { WatchBook } from "../../src/wire/watch-book.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { type Opened, openConnected, rejection, until } from "./support/open-session.ts";

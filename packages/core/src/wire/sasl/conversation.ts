@@ -1,8 +1,8 @@
 import { timingSafeEqual } from "node:crypto";
 import { ErrorCode, type Operation, ProtocolError, type SaslToken } from "@quorate/protocol";
-import type { SaslCredential } from "../../driver/credentials.ts";
+import type { SaslCredential } from "../../driver/driver.ts";
 import { AuthFailedError } from "../../errors/server-errors.ts";
-import type { RandomSource } from "../../random.ts";
+import type { RandomSource } from "../../runtime/random.ts";
 import { digestMd5, nonceCount } from "./digest-md5.ts";
 import { parseDirectives, quoted } from "./directives.ts";
 

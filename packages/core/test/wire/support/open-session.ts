@@ -1,7 +1,7 @@
 import { vi } from "vitest";
+import { silentLogger } from "../../../src/diagnostics/logger.ts";
 import type { DriverEvents, DriverOptions, DriverSession, ServerAddress } from "../../../src/driver/driver.ts";
-import { silentLogger } from "../../../src/logger.ts";
-import type { RandomSource } from "../../../src/random.ts";
+import type { RandomSource } from "../../../src/runtime/random.ts";
 import { wireDriver } from "../../../src/wire/wire-driver.ts";
 import type { MemoryNetwork } from "./memory-network.ts";
 

@@ -1,0 +1,83 @@
+import { ConnectionLossError } from "../errors/client-errors.ts";
+import { clampDelay, timers } from "../time/timers.ts";
+import { onAbort } from "./abort.ts";
+
+export interface WaitOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Rejects the wait with ConnectionLossError, `outcome: "not-applied"`, when it passes. Default: no limit. */
+  readonly limit?: WaitLimit | undefined;
+}
+
+export interface WaitLimit {
+  /** Milliseconds after `since`. */
+  readonly ms: number;
+  /** A moment of `performance.now()`: several waits may share a limit. */
+  readonly since: number;
+  /** The option that set the limit, for the error. */
+  readonly option: string;
+}
+
+/** A condition that many can wait for. It comes and goes, and can fail for good. */
+export class Gate {
+  #open = false;
+  #failure: Error | undefined;
+  readonly #waiters = new Set<{ resolve: () => void; reject: (error: Error) => void }>();
+
+  get isOpen(): boolean {
+    return this.#open;
+  }
+
+  open(): void {
+    if (this.#failure !== undefined) return;
+    this.#open = true;
+    for (const waiter of this.#waiters) waiter.resolve();
+  }
+
+  shut(): void {
+    this.#open = false;
+  }
+
+  /** Final: rejects every wait, now and later. */
+  fail(error: Error): void {
+    this.#open = false;
+    this.#failure ??= error;
+    for (const waiter of this.#waiters) waiter.reject(this.#failure);
+  }
+
+  /** Rejects with the failure, with the signal's reason, or with ConnectionLossError at the limit. */
+  wait({ signal, limit }: WaitOptions = {}): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (this.#open) return Promise.resolve();
+    if (signal?.aborted) return Promise.reject(signal.reason);
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        timers.clearTimeout(timer);
+        unfollow();
+        this.#waiters.delete(waiter);
+      };
+      const waiter = {
+        resolve: (): void => {
+          leave();
+          resolve();
+        },
+        reject: (error: Error): void => {
+          leave();
+          reject(error);
+        },
+      };
+      const timer =
+        limit === undefined
+          ? undefined
+          : timers.setTimeout(
+              () => waiter.reject(noServer(limit)),
+              clampDelay(limit.since + limit.ms - timers.performance.now()),
+            );
+      const unfollow = onAbort(signal, () => waiter.reject(signal?.reason));
+      this.#waiters.add(waiter);
+    });
+  }
+}
+
+function noServer({ ms, option }: WaitLimit): ConnectionLossError {
+  return new ConnectionLossError(`no server could be reached within ${ms} ms (${option})`, { outcome: "not-applied" });
+}

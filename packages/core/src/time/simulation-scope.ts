@@ -1,0 +1,31 @@
+import { sharedState } from "../runtime/realm.ts";
+
+/** Separates the code of a running simulation from the real clients in the same thread. */
+export interface SimulationScope {
+  /** Whether the code that runs now belongs to the simulation. */
+  isInside(): boolean;
+  /** Runs a callback, and everything that it starts, as code that does not belong to the simulation. */
+  exit<T>(run: () => T): T;
+}
+
+const state = sharedState<{ scope: SimulationScope | undefined }>("simulation-scope", () => ({ scope: undefined }));
+
+/** Announces the start of a simulation, or with undefined its end. */
+export function setSimulationScope(scope: SimulationScope | undefined): void {
+  state.scope = scope;
+}
+
+/** Whether a simulation runs in this thread. */
+export function isSimulationRunning(): boolean {
+  return state.scope !== undefined;
+}
+
+/** Whether the code that runs now belongs to a simulation. */
+export function isSimulated(): boolean {
+  return state.scope?.isInside() === true;
+}
+
+/** Runs a callback with the real clocks, timers and sockets, also if a simulation calls it. */
+export function outsideSimulation<T>(run: () => T): T {
+  return state.scope === undefined ? run() : state.scope.exit(run);
+}

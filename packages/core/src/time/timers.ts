@@ -1,0 +1,114 @@
+// oxlint-disable-next-line no-restricted-imports -- this module decides between the global timers and these
+import nodeTimers from "node:timers";
+import { sharedState } from "../runtime/realm.ts";
+import { isSimulated } from "./simulation-scope.ts";
+
+type Timeout = ReturnType<typeof setTimeout>;
+type Immediate = ReturnType<typeof setImmediate>;
+
+/** A monotonic clock with its timers. */
+export interface Timers {
+  readonly performance: { now(): number; readonly timeOrigin: number };
+  setTimeout(run: () => void, delayMs: number): Timeout;
+  clearTimeout(timer: Timeout | undefined): void;
+  setInterval(run: () => void, intervalMs: number): Timeout;
+  clearInterval(timer: Timeout | undefined): void;
+  setImmediate(run: () => void): Immediate;
+  clearImmediate(immediate: Immediate | undefined): void;
+  nextTick(run: () => void): void;
+}
+
+/** Jest and vitest may have installed their fakes before this module loads. Each fake refers to a `clock` that keeps the original. */
+function original<Owner, Name extends keyof Owner & string>(owner: Owner, name: Name): Owner[Name] {
+  const value = owner[name] as Owner[Name] & { readonly clock?: Readonly<Record<string, Owner[Name]>> };
+  return value.clock?.[`_${name}`] ?? value;
+}
+
+/** The clock and the timers of Node.js, whether or not a test has installed fake timers. */
+export const realTimers: Timers = sharedState("real-timers", () => ({
+  performance: original(globalThis, "performance"),
+  setTimeout: original(nodeTimers, "setTimeout"),
+  clearTimeout: original(nodeTimers, "clearTimeout"),
+  setInterval: original(nodeTimers, "setInterval"),
+  clearInterval: original(nodeTimers, "clearInterval"),
+  setImmediate: original(nodeTimers, "setImmediate"),
+  clearImmediate: original(nodeTimers, "clearImmediate"),
+  nextTick: original(process, "nextTick"),
+}));
+
+const realTimeHolders = sharedState("real-time-holders", () => new Set<symbol>());
+
+/**
+ * Makes {@link timers} ignore fake timers. The peer of a socket lives in real time: a client that followed fake timers would stop its pings while
+ * they stand still, and give up its session when they jump.
+ *
+ * @returns a function that ends this hold; idempotent
+ */
+export function holdRealTime(): () => void {
+  const holder = Symbol();
+  if (!isSimulated()) realTimeHolders.add(holder);
+  return () => void realTimeHolders.delete(holder);
+}
+
+const fakeTimeHolders = sharedState("fake-time-holders", () => new Set<symbol>());
+
+/**
+ * If fake timers are installed now, lets them drive the clock and the timeouts despite {@link holdRealTime}. This is for an embedded server that starts
+ * under fake timers: both ends of its sockets are in this process, so they can share the fake clock.
+ *
+ * @returns a function that ends this hold; idempotent
+ */
+export function followFakeTimers(): () => void {
+  const holder = Symbol();
+  if (hasFakeTimers()) fakeTimeHolders.add(holder);
+  return () => void fakeTimeHolders.delete(holder);
+}
+
+function hasFakeTimers(): boolean {
+  return Object.hasOwn(globalThis.setTimeout, "clock");
+}
+
+/** The source of immediates. They stay real while sockets are in use, so that calls complete while fake time stands still. */
+function immediateSource(): Omit<Timers, "nextTick"> {
+  return realTimeHolders.size === 0 || isSimulated() ? globalThis : realTimers;
+}
+
+function source(): Omit<Timers, "nextTick"> {
+  return fakeTimeHolders.size > 0 ? globalThis : immediateSource();
+}
+
+/** Whether a test has faked `setTimeout`, and {@link timers} ignores the fake. */
+export function ignoresFakeTimers(): boolean {
+  return source() === realTimers && hasFakeTimers();
+}
+
+/** A test can install or remove fake timers while a timer is pending, so the handle decides which function clears it. */
+function ownerOf(handle: Timeout | Immediate): Omit<Timers, "nextTick"> {
+  return typeof handle === "object" && ("_onTimeout" in handle || "_onImmediate" in handle) ? realTimers : globalThis;
+}
+
+/**
+ * The clock and the timers of clients, recipes and the embedded server. They are the global ones, so a simulation or fake timers drive them, except
+ * during {@link holdRealTime}.
+ */
+export const timers: Timers = {
+  get performance() {
+    return source().performance;
+  },
+  setTimeout: (run, delayMs) => source().setTimeout(run, delayMs),
+  clearTimeout: (timer) => timer && ownerOf(timer).clearTimeout(timer),
+  // Intervals only poll, and no deadline depends on them: a test that fakes `setInterval` alone may drive them.
+  setInterval: (run, intervalMs) => (ignoresFakeTimers() ? realTimers : globalThis).setInterval(run, intervalMs),
+  clearInterval: (timer) => timer && ownerOf(timer).clearInterval(timer),
+  setImmediate: (run) => immediateSource().setImmediate(run),
+  clearImmediate: (immediate) => immediate && ownerOf(immediate).clearImmediate(immediate),
+  // Jest fakes `process.nextTick`, although no time passes before a tick.
+  nextTick: realTimers.nextTick,
+};
+
+/** Timers of Node.js fire at once if the delay is longer. */
+const maxDelayMs = 2 ** 31 - 1;
+
+export function clampDelay(delayMs: number): number {
+  return Math.min(Math.max(delayMs, 0), maxDelayMs);
+}
