@@ -2,12 +2,13 @@ import { rangeOf, union } from "./started.ts";
 import type { ScheduleState, StoredFire } from "./state.ts";
 import { instant } from "./wall-clock.ts";
 
-// The claims of one task of node-cron. It takes scheduled times from the local clock, so they arrive in any order, and may be in the future.
+// The claims of one node-cron task. node-cron takes scheduled times from the local clock, so they arrive in any order
+// and may be in the future.
 
-/** The number of fires that a task's history keeps. */
+/** The number of runs that a task's history keeps. */
 const historyLimit = 50;
 
-/** A scheduled time that is further ahead of the servers' clock proves that one of the two clocks is wrong. Milliseconds. */
+/** If a scheduled time is further ahead of the server clock than this, one of the two clocks is wrong. */
 const maxAheadMs = 60_000;
 
 export const noClaims: ScheduleState = { settledUntil: instant(0), fires: [] };
@@ -29,7 +30,7 @@ export function wasClaimedEarly(state: ScheduleState, at: Date): boolean {
   return record === undefined ? rangeOf(state.started ?? [], at.getTime()) !== undefined : !isOnTime(record);
 }
 
-/** Whether the process that claimed this run agreed with the servers' clock. */
+/** Whether the clock of the process that claimed this run agreed with the server clock. */
 export function isOnTime({ at, startedAt }: StoredFire): boolean {
   return !isEarly(at, (startedAt ?? at).getTime());
 }

@@ -1,23 +1,23 @@
 import type { Lease } from "@quorate/core";
 import { type NodeLease, onAbort, timers } from "@quorate/core/internal";
 
-/** One run of the job. It proves that this process may do the run, and tells for how long. */
+/** One run of a scheduled job, with the lease that entitles this process to execute it. */
 export interface Fire extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
-  /** The scheduled time. A late run and a repeated run keep it. */
+  /** The scheduled time. It stays the same if the run is late or is repeated. */
   readonly at: Date;
 }
 
-/** A lease whose loss is reported this long after its deadline was lost to a blocked event loop. Milliseconds. */
+/** If the loss of a lease is reported this long after its deadline, the event loop was blocked. */
 const blockedMs = 100;
 
-/** The end of a callback. */
+/** How a callback ended. */
 export interface CallbackResult {
   /** Undefined if the callback returned. */
   readonly failure: { readonly error: unknown } | undefined;
-  /** Undefined if the turn was still held. */
+  /** Undefined if the lease was still held. */
   readonly loss:
     | {
-        /** Whether the callback could learn of the loss, and so may have stopped early. */
+        /** Whether the callback could have noticed the loss, and so may have stopped early. */
         readonly isVisible: boolean;
         /** Whether the event loop was blocked when the deadline passed. */
         readonly isBlocked: boolean;

@@ -3,21 +3,29 @@ import { isRunning, type ScheduleState, type StoredFire, unlessEnded } from "./s
 import { readableTimes, type Times, type Timetable } from "./timetable.ts";
 import { instant } from "./wall-clock.ts";
 
-/** The rules for fires that do not run on time. */
+/** What a schedule does with runs that are late, overlap or are interrupted. */
 export interface Rules {
   /**
-   * The rule for fires that could not start on time. `none`: a fire is skipped if it is more than 60 seconds late, or was due before `run()` was
-   * called. `latest`: the last of them runs, late. `all`: they run one after the other, the oldest first. Default `latest`.
+   * The policy for runs that could not start on time. Default `latest`.
+   *
+   * - `none`: skips a run that is more than 60 seconds late, or was due before `run()` was called.
+   * - `latest`: executes only the most recent missed run.
+   * - `all`: executes all missed runs in sequence, oldest first.
    */
   readonly catchUp: "none" | "latest" | "all";
   /**
-   * The rule for fires that come while another one still runs; two never run at once. `wait`: they become late ones when it has ended, and
-   * `catchUp` decides. `skip`: they are left out. Default `wait`.
+   * The policy for runs that become due while another run is in progress. Runs never execute concurrently. Default
+   * `wait`.
+   *
+   * - `wait`: treats them as missed runs after the current run has ended, so `catchUp` applies.
+   * - `skip`: skips them.
    */
   readonly onOverlap: "wait" | "skip";
   /**
-   * The rule for a fire whose process died, or lost its hold, before the body had ended. `skip`: it does not run again. `rerun`: it runs again,
-   * before any other. Default `skip`.
+   * The policy for a run whose process died or lost its lease before the callback finished. Default `skip`.
+   *
+   * - `skip`: does not repeat the run.
+   * - `rerun`: repeats the run before any other.
    */
   readonly onInterrupted: "skip" | "rerun";
 }
@@ -25,34 +33,37 @@ export interface Rules {
 /** The schedule's settings in this process. */
 export interface Terms extends Rules {
   readonly timetable: Timetable;
-  /** The number of fires that the history keeps. */
+  /** The number of runs that the history keeps. */
   readonly historyLimit: number;
 }
 
-/** The process whose turn it is. */
+/** The settings and the situation of the process that holds the schedule's lease. */
 export interface Turn extends Terms {
-  /** The time when the process came, by the servers' clock. */
+  /** The server time at which the process joined the schedule. */
   readonly since: number;
-  /** The present time, by the servers' clock. */
+  /** The current server time. */
   readonly now: number;
-  /** The name of the process. */
+  /** The id of the process. */
   readonly by: string;
-  /** The name of the znode that exists for as long as the turn lasts. */
+  /** The name of the lease's znode. */
   readonly run: string;
 }
 
 export type Step =
   /** There is nothing to do before this time, which may be Infinity. */
   | { readonly kind: "wait"; readonly until: number }
-  /** Nothing runs, but the state must be written: it leaves fires out, or has the new timetable. */
+  /** Nothing runs, but the state must be written to record skipped runs or a new spec. */
   | { readonly kind: "note"; readonly state: ScheduleState }
-  /** This fire runs, after the state that records it is written. */
+  /** The run starts after the state that records it has been written. */
   | { readonly kind: "run"; readonly at: Date; readonly state: ScheduleState };
 
-/** With `catchUp: "none"`, the greatest delay with which a run still starts. It covers a leader election or a session timeout. Milliseconds. */
+/**
+ * With `catchUp: "none"`, the longest delay after which a run still starts. It covers a leader election or a session
+ * timeout.
+ */
 const graceMs = 60_000;
 
-/** The next step of the process whose turn it is. The process that had the turn before is gone. */
+/** Decides the next step of the lease holder. The previous holder is gone by now. */
 export function nextStep(found: ScheduleState, turn: Turn): Step {
   const last = found.fires.findLast(({ outcome }) => outcome !== "skipped");
   const state = { ...found, fires: found.fires.map(unlessEnded) };
@@ -60,7 +71,7 @@ export function nextStep(found: ScheduleState, turn: Turn): Step {
 
   const settled = found.settledUntil.getTime();
   const isOwn = JSON.stringify(found.timetable) === JSON.stringify(turn.timetable);
-  // If the stored timetable is another one, it counts up to the moment when a process with the new one came.
+  // A different stored spec applies up to the time at which a process with the new spec joined.
   const end = isOwn ? turn.now : Math.min(turn.now, turn.since);
   const times = pendingTimes(found);
   const first = times?.after(settled);
@@ -86,7 +97,7 @@ function kept(fires: readonly StoredFire[], { historyLimit }: Turn): StoredFire[
   return fires.slice(-historyLimit);
 }
 
-/** The times of the stored timetable that have not started, and `all` of them. Undefined without a readable timetable. */
+/** The times of the stored spec that have not started, and `all` its times. Undefined if there is no readable spec. */
 export function pendingTimes({ timetable, started = [] }: ScheduleState): (Times & { all: Times }) | undefined {
   const all = timetable && readableTimes(timetable);
   return all && { ...notStarted(all, started), all };
@@ -94,13 +105,13 @@ export function pendingTimes({ timetable, started = [] }: ScheduleState): (Times
 
 interface Due {
   readonly times: Times;
-  /** The oldest fire that is due. */
+  /** The oldest run that is due. */
   readonly first: number;
   readonly end: number;
   readonly fires: readonly StoredFire[];
 }
 
-/** Picks the due fire that runs now, if any. */
+/** Picks the due run that starts now, if any. */
 function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since, now }: Turn): number | undefined {
   const endOfOther = (at: number): number | undefined =>
     fires
@@ -121,7 +132,7 @@ function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since, 
   return at !== undefined && at <= end ? at : undefined;
 }
 
-/** The last skipped fires in between, as many as the history keeps. */
+/** The records of the runs that are skipped between two times: the most recent ones, up to the history limit. */
 function leftOut(times: Times, between: { readonly after: number; readonly before: number }, turn: Turn): StoredFire[] {
   const fires: StoredFire[] = [];
   for (let at = times.upTo(between.before - 1); at !== undefined && at > between.after; at = times.upTo(at - 1)) {

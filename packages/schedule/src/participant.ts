@@ -14,6 +14,7 @@ import {
   isPermanentError,
   retryAcrossSessions,
   retryOnConnectionLoss,
+  retryTransient,
   withDeadline,
 } from "@quorate/core/recipe";
 import { type CallbackResult, type Fire, invoke } from "./fire.ts";
@@ -25,9 +26,6 @@ import { recheckMs, superviseTurn } from "./takeover.ts";
 import { timesOf } from "./timetable.ts";
 import { instant } from "./wall-clock.ts";
 
-/** The wait after a transient failure, milliseconds. */
-export const retryDelayMs = 500;
-
 interface Job {
   readonly client: Client;
   readonly path: string;
@@ -37,13 +35,13 @@ interface Job {
   readonly signal: AbortSignal | undefined;
 }
 
-/** One call of `run()`. It uses the servers' time and monotonic time, never the local wall clock. */
+/** One call of `run()`. It uses server time and monotonic time, never the local wall clock. */
 export class Participant {
   readonly #job: Job;
   readonly #store: StateStore;
   readonly #clock = new ServerClock();
   readonly #seniority = new Seniority();
-  /** The scheduled time of the last callback that blocked the event loop until the turn was lost. */
+  /** The scheduled time of the last callback that lost the lease by blocking the event loop. */
   #blockedAt: number | undefined;
   #isExhausted = false;
 
@@ -52,14 +50,17 @@ export class Participant {
     this.#store = new StateStore(job.client, job.path, job.terms.timetable);
   }
 
-  /** Waits for the turn and for the next scheduled time, and runs the callback. Returns early if the caller's signal aborts. */
+  /**
+   * Acquires the lease, waits for the next scheduled time and runs the callback. Returns early if the caller's signal
+   * aborts.
+   */
   async takeTurn(): Promise<void> {
     const { client, path, signal } = this.#job;
     await using turn = await withDeadline(
       { signal },
       { op: "run", path },
       (inner) => retryAcrossSessions(client, inner.signal, (session) => this.#acquire(session, inner.signal)),
-      (lease) => lease[Symbol.asyncDispose](),
+      (late) => late[Symbol.asyncDispose](),
       cleanupTimeoutMs(client),
     );
     const at = await this.#claim(turn);
@@ -99,20 +100,24 @@ export class Participant {
     }
   }
 
-  /** Waits for the next scheduled time and claims it. Undefined if the caller's signal aborts first, or an older process is to run it. */
+  /**
+   * Waits for the next scheduled time and claims it. Returns undefined if the caller's signal aborts first, or if this
+   * process yields to an older one.
+   */
   async #claim(turn: NodeLease): Promise<Date | undefined> {
     const { client, path, id, terms, signal } = this.#job;
     const clock = this.#clock;
     const acquiredAt = timers.performance.now();
     const shouldPass = (): Promise<boolean> => this.#seniority.shouldPass(client.session, path);
     if (await shouldPass()) return undefined;
-    // No local clock shows a pause of the virtual machine since the last turn.
+    // The virtual machine may have been paused since the last sample, and no local clock would show that.
     await retryOnConnectionLoss(() => clock.sample(() => this.#touch(turn)));
     const run = nodeName(turn.path);
     while (signal?.aborted !== true) {
       const holder = {
         run,
-        // The caller's signal does not end a claim: with its response lost, the run would be lost too.
+        // The caller's signal must not cancel a claim: if the claim was applied but its response discarded, the run
+        // would be lost.
         signal: turn.signal,
         since: clock.latestMs - elapsedSince(acquiredAt),
         now: () => clock.earliestMs,
@@ -131,7 +136,7 @@ export class Participant {
     return undefined;
   }
 
-  /** Waits for this time of the servers' clock, but at most `recheckMs`: that clock may be corrected meanwhile. */
+  /** Waits until this server time, but at most `recheckMs`, because the server clock may be corrected meanwhile. */
   async #waitUntil(time: number, turn: NodeLease): Promise<void> {
     const { client, path, signal } = this.#job;
     if (time === Number.POSITIVE_INFINITY && !this.#isExhausted) {
@@ -156,9 +161,10 @@ export class Participant {
     const { client, path, callback, signal } = this.#job;
     turn.assertHeld();
     const result = await invoke(callback, turn, at);
-    const subject = `schedule ${path}: the fire of ${at.toISOString()}`;
+    const subject = `schedule ${path}: the run of ${at.toISOString()}`;
     if (result.failure !== undefined) {
-      // The shutdown of this process cut the callback short. As after a crash, the next holder of the turn decides about the run.
+      // The shutdown of this process interrupted the callback. As after a crash, the next lease holder decides whether
+      // to repeat the run.
       if (signal?.aborted === true) return;
       client.logger.error(`${subject} failed`, result.failure);
     }
@@ -169,22 +175,20 @@ export class Participant {
     }
     const now = (): number => this.#clock.earliestMs;
     const end = { run: nodeName(turn.path), at, outcome, endedAt: instant(now()) };
-    for (;;) {
-      try {
-        return await this.#store.recordEnd(end, now);
-      } catch (error) {
-        const isGivenUp = signal?.aborted === true && turn.signal.aborted;
-        if (isGivenUp || client.state === "closed" || isPermanentError(error)) throw error;
-        await pause(retryDelayMs);
-      }
-    }
+    await retryTransient(() => this.#store.recordEnd(end, now), {
+      client,
+      action: `record the end of a run of schedule ${path}`,
+      // During a shutdown, the retries continue for as long as the lease is held.
+      shouldRetry: () => client.state !== "closed" && !(signal?.aborted === true && turn.signal.aborted),
+    });
   }
 
   #outcomeOf({ failure, loss }: CallbackResult, at: Date): FireOutcome {
     if (loss === undefined) return failure === undefined ? "done" : "failed";
     if (failure === undefined && !loss.isVisible) return "done";
     if (!loss.isBlocked || (failure !== undefined && loss.isVisible)) return "interrupted";
-    // The callback may have stopped early. But if it loses the turn by blocking each time, no further attempt will do better.
+    // The callback may have stopped early. But if it blocks the event loop and loses the lease every time, another
+    // attempt will not help.
     if (this.#blockedAt === at.getTime()) return failure === undefined ? "ended" : "failed";
     this.#blockedAt = at.getTime();
     return "interrupted";

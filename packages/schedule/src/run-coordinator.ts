@@ -1,20 +1,29 @@
 import { hostname } from "node:os";
 import { type Client, InvalidArgumentError, systemRandom } from "@quorate/core";
-import { checkClient, describeValue, joinPath, ServerClock, validatePath } from "@quorate/core/internal";
+import {
+  checkClient,
+  defaultParticipantId,
+  describeValue,
+  invalidArgument,
+  joinPath,
+  ServerClock,
+  validatePath,
+} from "@quorate/core/internal";
 import { type EphemeralNode, ignoreNoNode, keepAlive, readNewest } from "@quorate/core/recipe";
 import { isClaimed, isEarly, isOnTime, noClaims, recordOf, rewound, wasClaimedEarly, withClaim } from "./claims.ts";
 import { isRunning, runWrite, type ScheduleState, type StateValue, type StoredFire, stateAt } from "./state.ts";
 import { instant, instantIn } from "./wall-clock.ts";
 
-/** The interface that `distributed` tasks of node-cron ask before they run: the `RunCoordinator` of its version 4.6. */
+/** The `RunCoordinator` interface of node-cron 4.6, which a `distributed` task consults before each run. */
 export interface RunCoordinator {
   /**
-   * Whether this process runs the fire with this key, `<name of the task>:<scheduled time>`. Only one process ever gets `true`, however early or
-   * late others ask: a claim does not expire.
+   * Whether this process should execute the run with this key, `<task name>:<scheduled time>`. Only one process ever
+   * gets `true`, however early or late the others call, because a claim does not expire.
    *
-   * A process whose clock is more than 60 seconds ahead of the servers' logs a warning, and leaves the task to processes whose clocks are right.
+   * If the local clock is more than 60 seconds ahead of the server clock, the process logs a warning and yields to
+   * processes with a correct clock.
    *
-   * @throws InvalidArgumentError for another key; as any write. node-cron leaves the fire out then
+   * @throws InvalidArgumentError if the key has another format; the errors of any write. node-cron then skips the run
    */
   shouldRun(key: string, ttlMs?: number): Promise<boolean>;
   /** Records that the run has ended. */
@@ -24,12 +33,15 @@ export interface RunCoordinator {
 /** The number of claims that a process remembers for each task. */
 const knownLimit = 1000;
 
-/** How often a process whose clock is ahead yields after another process's last claim. One miss may be a race with that process. */
+/**
+ * How many times a process whose clock is ahead yields after another process's last claim. A single unclaimed run may
+ * only be a race with that process.
+ */
 const maxYields = 2;
 
-/** A process's memory of one task. */
+/** The state that a process keeps in memory for one task. */
 class Task {
-  /** The scheduled times that are known to be claimed. They outlast a deleted or restored state. */
+  /** The scheduled times that are known to be claimed. They survive a deletion or restore of the stored state. */
   readonly #claimed = new Set<number>();
   #lastOnTime: number | undefined;
   #yields = 0;
@@ -53,15 +65,16 @@ class Task {
 }
 
 /**
- * Lets each fire of a `distributed` task of node-cron run on one process.
+ * Creates a coordinator for node-cron, so that only one process executes each run of a `distributed` task.
  *
- * @param path the directory of the tasks: `<path>/<name of the task>/state` holds the outcomes of a task's last fires, for `readSchedule()`
- * @throws InvalidArgumentError on a bad path
+ * @param path the parent znode of the tasks. `<path>/<task name>/state` holds a task's recent runs, which
+ *   `readSchedule()` reads
+ * @throws InvalidArgumentError if the path is invalid
  */
 export function runCoordinator(client: Client, path: string): RunCoordinator {
   checkClient(client, { op: "runCoordinator", path });
   validatePath(path, "runCoordinator");
-  const by = `${hostname()}:${process.pid}`;
+  const by = defaultParticipantId();
   const clock = new ServerClock();
   const runs = new Map<string, { readonly state: StateValue; readonly node: EphemeralNode }>();
   const tasks = new Map<string, Task>();
@@ -76,12 +89,12 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       if (isClaimed(value, at)) return false;
       const fire: StoredFire = { at, by, startedAt: instant(now), outcome: "running", run };
       const { data } = await state.written(withClaim(value, fire, now), "shouldRun");
-      const transaction = runWrite(client, state, { base, run, bounds: callOptions }, (bytes, version, writing) =>
+      const transaction = runWrite(client, state, { base, run, callOptions }, (bytes, version, writing) =>
         client.set(state.path, bytes, { ...writing, version }),
       );
       if (!(await write(base, data, { transaction }))) return undefined;
       if (reading.kind === "invalid") client.logger.warn(`replaced ${state.path}, which cannot be read`);
-      if (value !== found) client.logger.warn(`${state.path} was ahead of the servers' time: a clock is or was wrong`);
+      if (value !== found) client.logger.warn(`${state.path} was ahead of the server time: a clock is or was wrong`);
       return true;
     });
 
@@ -93,7 +106,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       const task = tasks.get(name) ?? new Task();
       tasks.set(name, task);
       const subject = `schedule ${directory}: the run of ${at.toISOString()}`;
-      // Most processes ask too late, and need not write.
+      // Most processes find the run already claimed, and need no write.
       const reading = await state.read(await ignoreNoNode(client.get(state.path)), "shouldRun");
       const seen = reading.kind === "value" ? reading.value : noClaims;
       if (wasClaimedEarly(seen, at))
@@ -101,7 +114,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       if (recordOf(seen, at) !== undefined) task.remember(at);
       if (task.isClaimed(at)) return false;
       const run = `run-${systemRandom.uuid()}`;
-      // This znode comes before the claim: a reader that finds a run without its znode takes the process for dead.
+      // Create this znode before the claim: a reader that finds a run without its znode assumes that the process died.
       const node = await keepAlive(client, joinPath(directory, run), by);
       let isOurs = false;
       try {
@@ -109,7 +122,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
         if (isEarly(at, clock.earliestMs)) {
           const aheadS = Math.round((at.getTime() - clock.earliestMs) / 1000);
           client.logger.warn(
-            `${subject} is ${aheadS} s ahead of the servers' time: this machine's clock or theirs is wrong`,
+            `${subject} is ${aheadS} s ahead of the server time: the local clock or the server clock is wrong`,
           );
           if (task.shouldYield(seen)) return false;
         }
@@ -154,7 +167,5 @@ function partsOf(key: string): { readonly name: string; readonly at: Date } {
   const [, name, time] = /^(.+):(\d{4}-\d\d-\d\dT[\d:.]+Z)$/s.exec(key) ?? [];
   const at = instantIn(time);
   if (name !== undefined && at !== undefined) return { name: encodeURIComponent(name), at };
-  throw new InvalidArgumentError(`key ${describeValue(key)} is not <name of the task>:<scheduled time>`, {
-    op: "shouldRun",
-  });
+  throw invalidArgument("key", "of the form <task name>:<scheduled time>", key, { op: "shouldRun" });
 }

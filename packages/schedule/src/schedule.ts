@@ -2,16 +2,19 @@ import { hostname } from "node:os";
 import { type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
 import {
   checkClient,
+  checkInteger,
   checkOptions,
+  defaultParticipantId,
   defineOptions,
   describeValue,
+  invalidArgument,
   type OptionNames,
   pause,
   requireCapability,
   signalOptionNames,
   validatePath,
 } from "@quorate/core/internal";
-import { type CallOptions, isPermanentError } from "@quorate/core/recipe";
+import { type CallOptions, isPermanentError, retryTransient } from "@quorate/core/recipe";
 import type { Fire } from "./fire.ts";
 import type { Rules, Terms } from "./next-step.ts";
 import { Participant, retryDelayMs } from "./participant.ts";
@@ -19,9 +22,12 @@ import { type FireRecord, readSchedule, ScheduleInvalidError } from "./state.ts"
 import { checkedTimetable, nextFires, type Timetable } from "./timetable.ts";
 
 export interface ScheduleOptions extends Timetable, Partial<Rules> {
-  /** The name of this process in the history. Default `<host name>:<process id>`. */
+  /** Identifies this process in the history. At most 100 characters. Default `<hostname>:<pid>`. */
   readonly id?: string | undefined;
-  /** How many fires the history keeps, 1 to 1000. Each takes some 200 bytes of a znode that is written twice for each fire. Default 50. */
+  /**
+   * The number of runs that the history keeps, from 1 to 1000. Each takes about 200 bytes in a znode that is written
+   * twice per run. Default 50.
+   */
   readonly historyLimit?: number | undefined;
 }
 
@@ -37,10 +43,19 @@ const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
 });
 
 /**
- * A job that runs at its times once across all processes. They take turns: the first in line waits for the next fire, claims it by writing it
- * into the schedule's state, runs it, records its end and goes to the end of the line.
+ * A distributed cron job: one of the participating processes executes each scheduled run.
  *
- * `<path>/state` holds the timetable and the last fires; `<path>/_c_<uuid>-turn-<sequence>`, ephemeral, are the processes.
+ * The processes share a wait queue. The first one holds the lease: it waits for the next scheduled time, claims the run
+ * in the schedule's state, executes it, records the outcome and moves to the end of the queue.
+ *
+ * `<path>/state` holds the spec and the recent runs. Each process has an ephemeral znode
+ * `<path>/_c_<uuid>-turn-<sequence>`.
+ *
+ * @example
+ * ```ts
+ * const schedule = new Schedule(client, "/jobs/report", { cron: "0 3 * * *", timeZone: "Europe/Berlin" });
+ * await schedule.run((run) => console.log(`report for ${run.at.toISOString()}`));
+ * ```
  */
 export class Schedule {
   readonly path: string;
@@ -48,24 +63,16 @@ export class Schedule {
   readonly #client: Client;
   readonly #terms: Terms;
 
-  /** @throws InvalidArgumentError on a bad path or option */
+  /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: ScheduleOptions) {
     const context = { op: "new Schedule", path };
     validatePath(path, "schedule");
     checkOptions(options, scheduleOptions, context);
-    const { id = `${hostname()}:${process.pid}`, historyLimit = 50 } = options;
+    const { id = defaultParticipantId(), historyLimit = 50 } = options;
     if (typeof id !== "string" || id.length > maxIdLength) {
-      throw new InvalidArgumentError(
-        `id ${describeValue(id)} is not a string of at most ${maxIdLength} characters`,
-        context,
-      );
+      throw invalidArgument("id", `a string of at most ${maxIdLength} characters`, id, context);
     }
-    if (!Number.isInteger(historyLimit) || historyLimit < 1 || historyLimit > 1000) {
-      throw new InvalidArgumentError(
-        `historyLimit ${describeValue(historyLimit)} is no whole number from 1 to 1000`,
-        context,
-      );
-    }
+    checkInteger("historyLimit", historyLimit, { min: 1, max: 1000 }, context);
     this.path = path;
     this.id = id;
     this.#client = client;
@@ -73,49 +80,56 @@ export class Schedule {
     checkClient(client, context);
   }
 
-  /** The next fires by this timetable, from now on by the local clock. */
+  /** The next `count` scheduled times, starting from the local clock's current time. */
   next(count = 1): Date[] {
     return nextFires(this.#terms.timetable, count);
   }
 
   /**
-   * Takes part: runs `body` for each fire that falls to this process, one after the other. Goes on over connection loss and lost sessions. An
-   * error of the body is logged and recorded as `failed`, and the next fire comes as ever.
+   * Joins the schedule and calls `callback` for each run that this process claims, one run at a time. Survives
+   * connection loss and session expiry. If the callback throws, the error is logged, the run is recorded as `failed`,
+   * and the schedule continues.
    *
-   * Resolves after `signal` has aborted. It takes no more fires then, but waits for a running body and records its end. If the body throws then,
-   * the fire counts as interrupted, and another process runs it again with `onInterrupted: "rerun"`. `fire.signal` only tells the body that this
-   * process may have lost its hold.
+   * Resolves after `signal` aborts. The process then claims no more runs, but waits for a running callback and records
+   * its outcome. If the callback throws at that point, the run counts as interrupted, and with `onInterrupted: "rerun"`
+   * another process repeats it. The run's own `signal` aborts only if this process may have lost the lease.
    *
-   * @throws UnsupportedError without transactions, as with the native driver; a refusal that will not pass, such as
+   * @throws UnsupportedError if the driver has no transactions, like the native driver; a permanent error such as
    *   NoAuthError; ClosedError if the client is closed
    */
-  async run(body: (fire: Fire) => unknown, options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
-    const context = { op: "run", path: this.path };
-    checkOptions(options, signalOptionNames, context);
-    if (typeof body !== "function") throw new InvalidArgumentError("run needs a function to run", context);
-    requireCapability(this.#client, "transactions", context);
-    const { signal } = options;
+  async run(
+    callback: (run: Fire) => unknown,
+    options: { readonly signal?: AbortSignal | undefined } = {},
+  ): Promise<void> {
     const { path, id } = this;
-    const participant = new Participant({ client: this.#client, path, id, terms: this.#terms, callback: body, signal });
-    const isOver = (): boolean => signal?.aborted === true;
-    while (!isOver()) {
-      try {
-        await participant.takeTurn();
-      } catch (error) {
-        if (isOver()) return;
-        if (this.#client.state === "closed") {
-          throw new ClosedError(`run ${this.path}: the client was closed`, { ...context, cause: error });
-        }
-        if (error instanceof ScheduleInvalidError || isPermanentError(error)) throw error;
-        this.#client.logger.warn(`schedule ${this.path}: taking another turn after a failure`, { error });
-        await pause(retryDelayMs, signal);
-      }
+    const client = this.#client;
+    const context = { op: "run", path };
+    checkOptions(options, signalOptionNames, context);
+    if (typeof callback !== "function") throw invalidArgument("callback", "a function", callback, context);
+    requireCapability(client, "transactions", context);
+    const { signal } = options;
+    const participant = new Participant({ client, path, id, terms: this.#terms, callback, signal });
+    const isAborted = (): boolean => signal?.aborted === true;
+    const runUntilAborted = async (): Promise<void> => {
+      while (!isAborted()) await participant.takeTurn();
+    };
+    try {
+      await retryTransient(runUntilAborted, {
+        client,
+        signal,
+        action: `run schedule ${path}`,
+        shouldRetry: (error) => client.state !== "closed" && !(error instanceof ScheduleInvalidError),
+      });
+    } catch (error) {
+      if (isAborted()) return;
+      if (client.state !== "closed") throw error;
+      throw new ClosedError(`run ${path}: the client was closed`, { ...context, cause: error });
     }
   }
 
-  /** The last fires, newest first: those that run, have run or were left out. */
-  async history(callOptions: CallOptions = {}): Promise<FireRecord[]> {
-    return (await readSchedule(this.#client, this.path, callOptions))?.history ?? [];
+  /** The recent runs, newest first, including running and skipped ones. */
+  async history(options: CallOptions = {}): Promise<FireRecord[]> {
+    return (await readSchedule(this.#client, this.path, options))?.history ?? [];
   }
 }
 
@@ -128,7 +142,7 @@ function checkedRules(
 ): Rules {
   const check = (name: string, value: string, values: readonly string[]): void => {
     if (values.includes(value)) return;
-    throw new InvalidArgumentError(`${name} ${describeValue(value)} is none of ${values.join(", ")}`, context);
+    throw invalidArgument(name, `one of ${values.map((allowed) => `"${allowed}"`).join(", ")}`, value, context);
   };
   check("catchUp", catchUp, ["none", "latest", "all"]);
   check("onOverlap", onOverlap, ["wait", "skip"]);

@@ -8,8 +8,9 @@ export const marker = "turn-";
 const marginMs = 1_000;
 
 /**
- * The age of one call of `run()`. A process that dies in its callback blocks the schedule until its session expires, and one in a crash loop would do
- * so again and again. For its first session timeout a process therefore leaves the runs to older ones, and its znode's name states its age.
+ * The age of one call of `run()`. A process that dies in its callback blocks the schedule until its session expires,
+ * and a process in a crash loop would do so repeatedly. During its first session timeout, a process therefore yields
+ * runs to older processes, and puts its age in the name of its znode.
  */
 export class Seniority {
   readonly #startedAt = timers.performance.now();
@@ -27,7 +28,9 @@ export class Seniority {
     return this.isNew(session) ? `age${Math.floor(this.ageMs)}-${marker}` : marker;
   }
 
-  /** Whether this process is new and an older one waits in the directory. The order is strict, so the turn is never passed in a circle. */
+  /**
+   * Whether this process is new and an older one is waiting. The order is strict, so processes never yield in a cycle.
+   */
   async shouldPass(session: Session, directory: string): Promise<boolean> {
     if (!this.isNew(session)) return false;
     const contenders = sortContenders(await retryOnConnectionLoss(() => session.children(directory)), marker);

@@ -1,11 +1,12 @@
 import type { Times } from "./timetable.ts";
 
-/** A closed range of scheduled times, milliseconds since 1970. */
+/** An inclusive range of scheduled times, in milliseconds since the epoch. */
 export type TimeRange = readonly [from: number, to: number];
 
 /**
- * The scheduled times that must not start again: ascending, disjoint ranges. Consecutive runs share a range, so this outlasts the history. It
- * prevents repeats when `settledUntil` moves back, after a clock was corrected or a state was restored.
+ * The scheduled times that must not start again, as ascending, disjoint ranges. Consecutive runs share a range, so this
+ * reaches back further than the history. It prevents duplicate runs when `settledUntil` moves back after a clock
+ * correction or a restore.
  */
 export type Started = readonly TimeRange[];
 

@@ -13,22 +13,22 @@ import {
 import { readableTimes, type Timetable } from "./timetable.ts";
 import { instant } from "./wall-clock.ts";
 
-/** A state that is further ahead of the servers' clock than this was written by a wrong clock. Milliseconds. */
+/** A state that is further ahead of the server clock than this was written with a wrong clock. */
 const maxAheadMs = 5_000;
 
 export function isInFuture({ settledUntil }: ScheduleState, now: number): boolean {
   return settledUntil.getTime() > now + maxAheadMs;
 }
 
-/** The process that holds the turn. All times are by the servers' clock. */
+/** The process that holds the schedule's lease. All times are server times. */
 interface Holder {
-  /** The name of the turn's znode. */
+  /** The name of the lease's znode. */
   readonly run: string;
   readonly signal: AbortSignal;
-  /** The start of the turn: no other process has started a later run. */
+  /** When the lease was acquired. No other process has started a run since then. */
   readonly since: number;
   now(): number;
-  /** Writes over this version of the state, only while the turn lasts. */
+  /** Overwrites the given version of the state, only while the lease is held. */
   readonly set: StateWrite;
 }
 
@@ -41,8 +41,8 @@ interface Recovered {
 }
 
 /**
- * The znode `state` for one call of `run()`. Repairs a state that is missing, unreadable, restored or in the future, and remembers enough of the
- * states that it has seen to repeat no run.
+ * Reads and writes the `state` znode for one call of `run()`. Repairs a state that is missing, unreadable, restored or
+ * in the future, and remembers enough of earlier states to avoid repeating a run.
  */
 export class StateStore {
   readonly #client: Client;
@@ -89,7 +89,7 @@ export class StateStore {
       const decision = recovered.isRepaired ? undefined : decide(this.#withoutFinished(recovered.state));
       const next = decision === undefined ? recovered.state : decision.state;
       if (next === undefined) return { decision };
-      const transaction = runWrite(this.#client, this.#value, { base, run, bounds: callOptions }, set);
+      const transaction = runWrite(this.#client, this.#value, { base, run, callOptions }, set);
       if (!(await write(base, await this.#encode(next, base), { transaction }))) return undefined;
       this.#wrote(next, recovered);
       return { decision };
@@ -97,7 +97,10 @@ export class StateStore {
     return result.decision;
   }
 
-  /** Records the end of a run. Its turn may be over, and the next holder may have recorded it as interrupted. */
+  /**
+   * Records the end of a run. Its lease may be lost by now, and the next holder may have recorded the run as
+   * interrupted.
+   */
   async recordEnd(
     { run, at, outcome, endedAt }: Pick<StoredFire, "run" | "at" | "outcome" | "endedAt">,
     now: () => number,
@@ -120,7 +123,7 @@ export class StateStore {
     }
   }
 
-  /** @param undecidedFrom the time after which no run has started, for a state that tells nothing */
+  /** @param undecidedFrom the time after which no run has started; used if the state is missing or unreadable */
   async #recover(node: Znode | undefined, now: number, undecidedFrom: number): Promise<Recovered> {
     const warnings: string[] = [];
     const found = await this.observe(node);
@@ -132,7 +135,7 @@ export class StateStore {
       state = { timetable: this.#timetable, settledUntil: instant(undecidedFrom), fires: [] };
     } else {
       state = found;
-      // A copy does not tell which runs started between the backup and the restore.
+      // A restored copy does not show which runs started between the backup and the restore.
       const isCopy = found.revision !== undefined && found.revision !== revisionOf(node.stat);
       if (isCopy || this.#isOutdated(found)) {
         warnings.push("the state was restored or edited; runs that may have started before that are skipped");
@@ -146,8 +149,8 @@ export class StateStore {
     }
     if (isInFuture(state, now)) {
       warnings.push(
-        `the state reaches to ${state.settledUntil.toISOString()}, but the servers' time is ${instant(now).toISOString()}: ` +
-          "a clock is or was wrong; continuing from the servers' time, without the runs that have already started",
+        `the state covers runs up to ${state.settledUntil.toISOString()}, but the server time is ${instant(now).toISOString()}: ` +
+          "a clock is or was wrong; continuing from the server time and skipping the runs that have already started",
       );
       const fires = state.fires.filter(({ at, outcome }) => outcome !== "skipped" || at.getTime() <= now);
       state = { ...state, settledUntil: instant(now), fires };

@@ -24,45 +24,53 @@ import type { Timetable } from "./timetable.ts";
 import { instantIn } from "./wall-clock.ts";
 
 /**
- * - `running`: it has not ended yet.
- * - `done`, `failed`: the body returned, or threw an error.
- * - `ended`: it has ended with an unknown result, because node-cron does not report one, or because the callback returned after
- *   it had lost its lease for the second time by blocking the event loop.
- * - `interrupted`: the process died or lost its hold before the body had ended. It may have done everything, or nothing.
- * - `skipped`: the rules of the schedule left it out.
+ * The outcome of a run.
+ *
+ * - `running`: the run has not ended yet.
+ * - `done`: the callback returned.
+ * - `failed`: the callback threw an error.
+ * - `ended`: the run ended with an unknown result. Either node-cron ran it, which reports no result, or the callback
+ *   returned after losing its lease for the second time by blocking the event loop.
+ * - `interrupted`: the process died or lost its lease before the callback finished. The callback may have done all of
+ *   its work, or none.
+ * - `skipped`: the schedule's misfire policy skipped the run.
  */
 export type FireOutcome = "running" | "done" | "failed" | "ended" | "interrupted" | "skipped";
 
-/** The record of one fire. */
+/** One run in a schedule's history. */
 export interface FireRecord {
   /** The scheduled time. */
   readonly at: Date;
-  /** The process that ran it, or that left it out. */
+  /** The id of the process that executed or skipped the run. */
   readonly by: string;
-  /** The time by the servers' clock; undefined if the fire was left out. */
+  /** The server time at which the run started. Undefined if it was skipped. */
   readonly startedAt?: Date | undefined;
-  /** The time by the servers' clock; undefined unless the body has ended and the process could record it. */
+  /**
+   * The server time at which the run ended. Undefined unless the callback finished and the process could record that.
+   */
   readonly endedAt?: Date | undefined;
   readonly outcome: FireOutcome;
 }
 
 /** The stored form of a record. */
 export interface StoredFire extends FireRecord {
-  /** The name, in the schedule's directory, of the ephemeral znode that exists for as long as the fire may run. */
+  /** The name of the ephemeral znode, under the schedule's path, that exists while the run may be in progress. */
   readonly run?: string | undefined;
 }
 
-/** The known state of a schedule: the data of its znode `state`, as JSON. */
+/** The JSON data of a schedule's `state` znode. The field names are part of the stored format. */
 export interface ScheduleState {
-  /** Missing if another scheduler keeps the time. */
+  /** Missing if another scheduler, such as node-cron, determines the times. */
   readonly timetable?: Timetable | undefined;
-  /** All fires up to this time are decided. */
+  /** All runs up to this time have been started or skipped. */
   readonly settledUntil: Date;
-  /** The last fires, the oldest first. */
+  /** The recent runs, oldest first. */
   readonly fires: readonly StoredFire[];
   /** Missing in a state that an earlier release wrote. */
   readonly started?: Started | undefined;
-  /** The czxid and version that the znode has with this data. A copy of the data, such as an imported one, has others. */
+  /**
+   * The czxid and version of the znode when it holds this data. They do not match for a copy, such as an imported one.
+   */
   readonly revision?: string | undefined;
 }
 
@@ -79,7 +87,7 @@ const schema: Schema<ScheduleState> = {
   "~standard": {
     validate: (value) => {
       const state = stateIn(value);
-      return state === undefined ? { issues: [{ message: "is no state of a schedule" }] } : { value: state };
+      return state === undefined ? { issues: [{ message: "is not a valid schedule state" }] } : { value: state };
     },
   },
 };
@@ -121,7 +129,7 @@ function fireIn(value: unknown): StoredFire | undefined {
   return { at: time, by, startedAt: start, endedAt: end, outcome: outcome as FireOutcome, run };
 }
 
-/** The znode of a schedule holds something other than a schedule's state. */
+/** A schedule's `state` znode does not hold a valid schedule state. */
 export class ScheduleInvalidError extends InvalidValueError {
   static override readonly name: string = "ScheduleInvalidError";
   readonly code = "SCHEDULE_INVALID";
@@ -130,8 +138,8 @@ export class ScheduleInvalidError extends InvalidValueError {
 export type StateValue = TypedValue<ScheduleState, ScheduleInvalidError>;
 
 /**
- * The state of the schedule at this path. It has a znode of its own below the path, because the servers remove an empty directory together with
- * its data.
+ * The state of the schedule at this path. It is stored in a child znode, because the server removes an empty container
+ * together with its data.
  */
 export function stateAt(client: Client, path: string): StateValue {
   const format = new Format(codecOf("json", { op: "schedule", path }), schema);
@@ -139,9 +147,10 @@ export function stateAt(client: Client, path: string): StateValue {
 }
 
 /**
- * The state that the servers know now. Fires whose process has died count as interrupted. Undefined if there is no schedule.
+ * Reads the current state, or undefined if there is no schedule. Runs whose process has died are reported as
+ * interrupted.
  *
- * @throws ScheduleInvalidError; as any read
+ * @throws ScheduleInvalidError; the errors of any read
  */
 async function readState(client: Client, path: string, callOptions: CallOptions): Promise<ScheduleState | undefined> {
   const stored = stateAt(client, path);
@@ -153,7 +162,7 @@ async function readState(client: Client, path: string, callOptions: CallOptions)
   if (!state?.fires.some(isRunning)) return state;
   const present = new Set(await client.children(path, callOptions));
   const gone = new Set(state.fires.filter(({ run = "" }) => !present.has(run)).map(({ run }) => run));
-  // A fire that ended meanwhile was recorded before its znode went, so this second read has its record.
+  // A run that ended meanwhile was recorded before its znode was deleted, so this second read sees the outcome.
   const now = await read();
   return now && { ...now, fires: now.fires.map((fire) => (gone.has(fire.run) ? unlessEnded(fire) : fire)) };
 }
@@ -162,33 +171,37 @@ export function isRunning({ outcome }: FireRecord): boolean {
   return outcome === "running";
 }
 
-/** The record of a fire whose process is gone. */
+/** Marks a run as interrupted unless it has ended. Call it when the run's process is gone. */
 export function unlessEnded(fire: StoredFire): StoredFire {
   return isRunning(fire) ? { ...fire, outcome: "interrupted" } : fire;
 }
 
-/** Writes over this version of the znode and over no other. */
+/** Overwrites the znode only if it has this version. */
 export type StateWrite = (data: Uint8Array, version: number, callOptions: CallOptions) => Promise<Stat>;
 
 /**
- * A write that records this run. The run's name in the state proves whether a write without an answer was applied.
- * A record that was lost
- * together with the znode counts as a conflict: its callback has not started, so the run may be claimed again.
+ * A write that records this run. After a lost response, the run's name in the state shows whether the write was
+ * applied. If the record was deleted along with the znode, that counts as a conflict: the callback has not started, so
+ * the run may be claimed again.
  */
 export function runWrite(
   client: Client,
   state: StateValue,
-  { base, run, bounds }: { readonly base: Znode | undefined; readonly run: string; readonly bounds: CallOptions },
+  {
+    base,
+    run,
+    callOptions,
+  }: { readonly base: Znode | undefined; readonly run: string; readonly callOptions: CallOptions },
   set: StateWrite,
 ): CompareAndSetTransaction {
   const { path } = state;
   return {
     commit: async (data, writing) => {
       if (base !== undefined) return set(data, base.stat.version, writing);
-      return (await client.create(path, data, { ...bounds, parents: "container" })).stat;
+      return (await client.create(path, data, { ...callOptions, parents: "container" })).stat;
     },
     fate: async () => {
-      const node = await ignoreNoNode(client.get(path, bounds));
+      const node = await ignoreNoNode(client.get(path, callOptions));
       const reading = await state.read(node, "run");
       const isWritten = reading.kind === "value" && reading.value.fires.some((fire) => fire.run === run);
       if (node !== undefined && isWritten) return { kind: "written", stat: node.stat };
@@ -199,9 +212,10 @@ export function runWrite(
 }
 
 /**
- * The schedule in the data of a znode `state`, for tools that follow many schedules. Undefined if the data is no schedule.
+ * Decodes the data of a `state` znode, for tools that watch many schedules. Returns undefined if the data is not a
+ * schedule.
  *
- * @param names the names beside it, in the schedule's directory: they show whether a fire still runs
+ * @param names the children of the schedule's path, which show whether a run is still in progress
  */
 export function scheduleIn(data: Uint8Array | null, names: readonly string[]): StoredSchedule | undefined {
   const state = stateIn(parsed(data));
@@ -223,26 +237,26 @@ function publicRecord({ at, by, startedAt, endedAt, outcome }: StoredFire): Fire
   return { at, by, startedAt, endedAt, outcome };
 }
 
-/** A schedule as the servers know it. */
+/** A schedule as it is stored on the servers. */
 export interface StoredSchedule {
-  /** Undefined if another scheduler keeps the time, such as node-cron. */
+  /** Undefined if another scheduler, such as node-cron, determines the times. */
   readonly timetable: Timetable | undefined;
-  /** The last fires, newest first. */
+  /** The recent runs, newest first. */
   readonly history: FireRecord[];
 }
 
 /**
- * The schedule at this path, for clients that do not take part in it. Undefined if there is none.
+ * Reads the schedule at this path without joining it. Resolves with undefined if there is none.
  *
- * @throws ScheduleInvalidError if the znode holds something else; as any read
+ * @throws ScheduleInvalidError if the `state` znode holds other data; the errors of any read
  */
 export function readSchedule(
   client: Client,
   path: string,
-  callOptions: CallOptions = {},
+  options: CallOptions = {},
 ): Promise<StoredSchedule | undefined> {
   validatePath(path, "schedule");
-  return withDeadline(callOptions, { op: "history", path, options: callOptionNames }, async (inner) => {
+  return withDeadline(options, { op: "history", path, options: callOptionNames }, async (inner) => {
     checkClient(client, { op: "history", path });
     const state = await readState(client, path, inner);
     return state && { timetable: state.timetable, history: state.fires.map(publicRecord).toReversed() };

@@ -7,13 +7,13 @@ import { isRunning } from "./state.ts";
 import { isInFuture, type StateStore } from "./state-store.ts";
 import type { Times } from "./timetable.ts";
 
-/** The time that the holder of the turn has to claim a due run, before and again after a waiter's check. Milliseconds. */
+/** How long the lease holder has to claim a due run, both before and after a waiter's check. */
 const claimMs = 250;
 
-/** The number of predecessors that one transaction evicts. */
+/** The maximum number of predecessors that one transaction evicts. */
 const maxEvicted = 100;
 
-/** The longest time between two checks of the state and the servers' clock, milliseconds. */
+/** The longest time between two checks of the state and the server clock. */
 export const recheckMs = 60_000;
 
 export interface Waiter {
@@ -21,19 +21,20 @@ export interface Waiter {
   /** The times of this process's schedule. */
   readonly times: Times;
   readonly logger: Logger;
-  /** Whether this process leaves the runs to older ones. */
+  /** Whether this process still yields runs to older processes. */
   readonly isNew: () => boolean;
 }
 
 /**
- * Checks after each scheduled time that the holder of the turn has claimed the run, until `signal` aborts. Never rejects.
+ * Checks after each scheduled time that the lease holder has claimed the run, until `signal` aborts. Never rejects.
  *
- * The znode of a dead process stays in the wait queue until its session expires. A crash loop adds such znodes as fast as they expire, and each of
- * them would hold the turn. So a waiter evicts predecessors that leave a run unclaimed. That is safe: a claim is fenced by the turn's znode.
+ * The znode of a dead process stays in the wait queue until its session expires. A crash loop adds such znodes as fast
+ * as they expire, and each of them would hold the lease for a while. A waiter therefore evicts predecessors that leave
+ * a run unclaimed. This is safe, because a claim is fenced by the lease's znode.
  */
 export async function superviseTurn(place: ContenderNode, waiter: Waiter, signal: AbortSignal): Promise<void> {
   const { session, path } = place;
-  // A write would count as a sign of life. The creation of the znode gives a lower bound, which is enough here.
+  // A write would count as a sign of life. The znode's creation time gives a lower bound, which is enough here.
   const clock = new ServerClock();
   try {
     await retryOnConnectionLoss(() => clock.sample(async () => (await session.get(path)).stat));
@@ -91,5 +92,5 @@ async function evictIdle(
   if (!present.has(holder) && idle.length === 0) return;
   for (const other of idle) eviction.delete(joinPath(line.directory, other), { version: 0 });
   await eviction.commit();
-  logger.warn(`schedule ${line.directory}: took the turn from a process that did not claim a due run`);
+  logger.warn(`schedule ${line.directory}: evicted a process that did not claim a due run`);
 }

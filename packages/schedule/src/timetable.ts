@@ -1,39 +1,39 @@
 import { InvalidArgumentError } from "@quorate/core";
-import { describeValue, wallClockMs } from "@quorate/core/internal";
+import { describeValue, invalidArgument, parseDurationMs, wallClockMs } from "@quorate/core/internal";
 import { Cron } from "croner";
 import { instant } from "./wall-clock.ts";
 
-/** The times of a schedule's fires: by a cron expression or at an interval. */
+/** When a schedule runs: at the times of a cron expression, or at a fixed interval. */
 export interface Timetable {
   /**
-   * A cron expression of five fields, minute first; with six the first one is seconds, with seven the last one is years. Also `@hourly`, `@daily`,
-   * `@weekly`, `@monthly` and `@yearly`.
+   * A cron expression with five fields, minutes first. A sixth field at the start is seconds, and a seventh at the end
+   * is years. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` are also accepted.
    */
   readonly cron?: string | undefined;
   /**
-   * The time zone of the cron expression, by its IANA name, such as `Europe/Berlin`. Default `UTC`, as the machines of a fleet may have
-   * different ones.
+   * The IANA time zone of the cron expression, such as `Europe/Berlin`. Default `UTC`, because machines may have
+   * different local time zones.
    */
   readonly timeZone?: string | undefined;
   /**
-   * An interval in place of a cron expression: a number with a unit, `30s`, `15m`, `2h` or `1d`. Fires come at its multiples since 1970 in UTC: with
-   * `15m` at the full hour, a quarter past and so on.
+   * An interval instead of a cron expression: an integer with a unit, such as `30s`, `15m`, `2h` or `1d`. Runs are due
+   * at its multiples since the epoch, in UTC: with `15m`, on the hour, at a quarter past, and so on.
    */
   readonly every?: string | undefined;
 }
 
-/** The times of a timetable, in milliseconds since 1970. */
+/** The scheduled times of a spec, in milliseconds since the epoch. */
 export interface Times {
-  /** The first one after this time; undefined if there is none. */
+  /** The first scheduled time after `time`, if there is one. */
   after(time: number): number | undefined;
-  /** The last one up to this time, which may be that time itself. */
+  /** The last scheduled time at or before `time`. */
   upTo(time: number): number | undefined;
 }
 
 /**
- * The next times from now on.
+ * The next `count` scheduled times, starting from the local clock's current time.
  *
- * @throws InvalidArgumentError
+ * @throws InvalidArgumentError if the spec is invalid
  */
 export function nextFires(timetable: Timetable, count: number): Date[] {
   const times = timesOf(timetable, { op: "next" });
@@ -50,17 +50,18 @@ interface Subject {
 }
 
 /**
- * The same timetable in its only form for storage and comparison.
+ * Validates a spec and returns its canonical form, for storage and comparison.
  *
- * @throws InvalidArgumentError, also if it matches no date. One whose times have all passed is valid: a program must not fail to
- *   start on a later day
+ * @throws InvalidArgumentError, also if the spec matches no date. A spec whose times have all passed is valid, so that
+ *   a program does not fail to start on a later day
  */
 export function checkedTimetable({ cron, timeZone, every }: Timetable, context: Subject): Timetable {
   if ((cron === undefined) === (every === undefined)) {
-    throw new InvalidArgumentError("a schedule needs either cron or every", context);
+    const given = cron === undefined ? "neither" : "both";
+    throw new InvalidArgumentError(`a schedule requires either "cron" or "every", got ${given}`, context);
   }
   if (every !== undefined && timeZone !== undefined) {
-    throw new InvalidArgumentError("timeZone belongs to cron, not to every", context);
+    throw new InvalidArgumentError('option "timeZone" requires "cron" and cannot be used with "every"', context);
   }
   const timetable = every === undefined ? { cron: oneLine(cron), timeZone: timeZone ?? "UTC" } : { every };
   if (timesOf(timetable, context).after(-1) === undefined) {
@@ -81,7 +82,10 @@ export function timesOf({ cron, timeZone = "UTC", every }: Timetable, context: S
 /** Longer than a list of all values of every field. The parser is slow on long strings. */
 const maxCronLength = 10_000;
 
-/** The times of a stored timetable. Undefined if this runtime cannot read it, such as a time zone that its ICU data lacks. */
+/**
+ * The times of a stored spec. Undefined if this runtime cannot parse it, for example because its ICU data lacks the
+ * time zone.
+ */
 export function readableTimes(timetable: Timetable): Times | undefined {
   try {
     return timesOf(timetable, { op: "run" });
@@ -90,13 +94,11 @@ export function readableTimes(timetable: Timetable): Times | undefined {
   }
 }
 
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 function timesOfInterval(every: unknown, context: Subject): Times {
-  const [, amount, unit = ""] = /^(\d{1,9})(ms|s|m|h|d)$/.exec(String(every)) ?? [];
-  const ms = Number(amount) * (unitsMs[unit] ?? Number.NaN);
-  if (!(ms > 0)) {
-    throw new InvalidArgumentError(`every ${describeValue(every)} is no interval such as 30s, 15m, 2h or 1d`, context);
+  // A stored interval has an integer of at most nine digits, so that every release can parse it.
+  const ms = /^\d{1,9}[a-z]+$/.test(String(every)) ? parseDurationMs(String(every)) : undefined;
+  if (ms === undefined || ms === 0) {
+    throw invalidArgument("every", "an interval such as 30s, 15m, 2h or 1d", every, context);
   }
   return {
     after: (time) => (Math.floor(time / ms) + 1) * ms,
@@ -110,21 +112,22 @@ function timesOfCron(expression: string, timezone: string, context: Subject): Ti
     throw new InvalidArgumentError(message, context);
   }
   const message = `cron ${describeValue(expression)} in time zone ${describeValue(timezone)}`;
-  // The library also takes a date, for a single time.
+  // The cron library would also accept a date, for a single run.
   if (!/^(@\w+|\S+( \S+){4,6})$/.test(expression)) {
-    throw new InvalidArgumentError(`${message} has not five, six or seven fields`, context);
+    throw new InvalidArgumentError(`${message} must have five, six or seven fields`, context);
   }
-  // Without a name the library takes the time zone of this machine.
+  // Without a time zone, the cron library would use the local one.
   if (typeof timezone !== "string" || timezone === "")
-    throw new InvalidArgumentError(`${message}: it has no name`, context);
+    throw new InvalidArgumentError(`${message}: timeZone must be a non-empty string`, context);
   try {
-    // If the clocks leave a time out in spring, it counts as the first time after the gap, even if it is one of several on that day.
+    // A time that a daylight saving change skips counts as the first time after the gap, even if the expression has
+    // several times that day.
     const cron = new Cron(expression, { timezone, paused: true, fixedTimeRule: "no-wildcard" });
     // The library checks the time zone only on first use.
     cron.nextRun();
     return {
       after: (time) => cron.nextRun(instant(time))?.getTime(),
-      // `previousRuns()` leaves out the time that it is given.
+      // `previousRuns()` excludes the given time.
       upTo: (time) => cron.previousRuns(1, instant(time + 1))[0]?.getTime(),
     };
   } catch (cause) {

@@ -1,11 +1,11 @@
-// Schedules and the histories that people read need the wall clock. No deadline uses it.
+// Scheduled times and the history need the wall clock. No deadline uses it.
 // oxlint-disable no-restricted-globals
 
 export function instant(epochMs: number): Date {
   return new Date(epochMs);
 }
 
-/** Undefined unless the text is a time as `toISOString()` writes it. */
+/** Parses a string in the format of `toISOString()`. Returns undefined for anything else. */
 export function instantIn(text: unknown): Date | undefined {
   if (typeof text !== "string" || !/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/.test(text)) return undefined;
   const time = new Date(text);

@@ -8,24 +8,26 @@ export interface Candidate extends Introduction, Member {
 }
 
 export interface Admission {
-  /** The members that get shards, the oldest first. */
+  /** The members that get shards, oldest first. */
   readonly admitted: readonly Candidate[];
   readonly probes: Plan["probes"];
 }
 
 /**
- * Selects the members that count. The znode of a dead process stays until its session expires, so a crash loop leaves many, and must get one share.
+ * Selects the members that get shards. The znode of a dead process stays until its session expires, so a crash loop
+ * leaves many znodes, which together must get only one share.
  *
- * Of the members with one explicit id, only the newest counts. Default ids differ with each start, and do not tell a dead process from its healthy
- * neighbour. A member with a default id therefore counts once every older member of its host is gone, or has written its znode since this one
- * joined. A probe in the plan asks for that write.
+ * Among members with the same explicit id, only the newest is admitted. Default ids change with each start, so they
+ * cannot distinguish a dead process from a healthy one on the same host. A member with a default id is therefore
+ * admitted once every older member on its host is gone, or has written its znode since this member joined. A probe in
+ * the plan requests that write.
  *
- * @param candidates the oldest first
+ * @param candidates oldest first
  */
 export function admit(candidates: readonly Candidate[], before: Plan | undefined): Admission {
   const staying = candidates.filter(({ isLeaving }) => !isLeaving);
   const newestById = new Map(staying.filter(({ host }) => host === undefined).map((member) => [member.id, member]));
-  /** For each host: the last write of the member that has been silent for longest, and the newest member that waits. */
+  /** For each host: the last write of the member that has been silent the longest, and the newest waiting member. */
   const hosts = new Map<string, { silentSince: bigint; waiting?: bigint }>();
   const admitted = staying.filter((member) => {
     if (member.host === undefined) return newestById.get(member.id) === member;

@@ -6,14 +6,14 @@ import { lineOf } from "./shard.ts";
 /** The znode of a member that holds a shard, or waits for it. */
 export interface Holder {
   readonly path: string;
-  /** Undefined if the znode may not be read. */
+  /** Undefined if the session has no read permission for the znode. */
   readonly stat: Stat | undefined;
 }
 
 /**
  * Lists the znodes in the wait queues of all shards.
  *
- * @param count the number of shards to check if `path` may not be listed
+ * @param count the number of shards to check if the session has no permission to list `path`
  */
 export async function readHolders(session: Session, path: string, count: number): Promise<Holder[]> {
   const list = (directory: string): Promise<string[] | undefined> =>

@@ -18,15 +18,16 @@ import { aborted, type Job, keepShard, type LastingJob, toEnd } from "./shard.ts
 
 /** The end of a membership after which the member does not join again. */
 export interface Ending {
-  /** The error of a body, or a refusal that will not pass. */
+  /** The error of a callback, or a permanent server error. */
   readonly failure?: { readonly error: unknown };
 }
 
 /**
- * Keeps one member from its joining to its leaving, within one session. Its znode exists before its first lease and until after its last one.
+ * Runs one membership, from joining to leaving, within one session. The member's znode exists from before its first
+ * lease until after its last one.
  *
- * @returns undefined if it has to join again: its session ended, or its znode was deleted
- * @throws the session's end, or the server's refusal, if it could not join
+ * @returns undefined if the member must rejoin, because its session ended or its znode was deleted
+ * @throws the session's error or the server's error, if the member could not join
  */
 export async function takePart(
   job: LastingJob,
@@ -43,16 +44,16 @@ class Membership {
   readonly #introduction: Introduction;
   readonly #place: ListedContenderNode;
   readonly #lease: NodeLease;
-  /** The running bodies by the ids of their shards. */
+  /** The running callbacks, by shard id. */
   readonly #runs = new Map<number, { readonly stop: AbortController; readonly ended: Promise<void> }>();
-  /** The shards that the newest plan gives to this member. */
+  /** The shards that the latest plan assigns to this member. */
   #wanted: ReadonlySet<number> = new Set();
   #failure: Ending["failure"];
   /** Aborts when this member must leave. */
   readonly #over = new AbortController();
-  /** Rung when the plan may be out of date. */
+  /** Notified when the plan may be out of date. */
   readonly #planning = new Notifier();
-  /** The check of the membership that is about to be sent. */
+  /** The membership check that is about to be sent. */
   #confirming: Promise<boolean> | undefined;
   /** The last probe to which this member has responded. */
   #probe: string | undefined;
@@ -81,7 +82,7 @@ class Membership {
 
   async last(signal: AbortSignal | undefined): Promise<Ending | undefined> {
     const unfollow = [signal, this.#lease.signal].map((ending) => onceAborted(ending, () => this.#over.abort()));
-    // Planning goes on while this member leaves: only the first in line plans.
+    // Planning continues while this member leaves, because only the first member in the wait queue plans.
     const gone = new AbortController();
     onceAborted(this.#lease.signal, () => gone.abort());
     const tasks = [
@@ -102,7 +103,10 @@ class Membership {
     return signal?.aborted === true ? {} : undefined;
   }
 
-  /** Near the session's limit on ephemeral paths, shards wait locally and do not run. Warns of those that wait from one check to the next. */
+  /**
+   * When the session is near its limit on ephemeral paths, shards wait locally and do not run. Warns about shards that
+   * are still waiting after a full polling interval.
+   */
   #reportUnqueued(): () => void {
     const { client, path, unqueued } = this.#job;
     let before = new Set<number>();
@@ -116,7 +120,7 @@ class Membership {
     });
   }
 
-  /** Watches only the data, so members that come and go wake nobody but the planner. */
+  /** Watches only the plan's data, so a member that joins or leaves wakes only the planner. */
   async #followPlan(over: AbortSignal): Promise<void> {
     const { session, line } = this.#place;
     const { client, path } = this.#job;
@@ -132,7 +136,7 @@ class Membership {
       cancel = shot.cancel;
       return (await shot.reply).data;
     };
-    const attempts = { client, session, signal: over, action: `read who is to have the shards of ${path}` };
+    const attempts = { client, session, signal: over, action: `read the shard assignment of ${path}` };
     try {
       for (; !over.aborted; await news.wait()) {
         const plan = decodePlan(await retryTransient(() => retryOnConnectionLoss(read), attempts));
@@ -151,7 +155,7 @@ class Membership {
     }
   }
 
-  /** Writes the member's znode, with `leaving` once the membership is ending. */
+  /** Writes the member's znode, with `leaving` set if the membership is ending. */
   async #announce(): Promise<void> {
     const { session, path } = this.#place;
     const data = (): string => encodeMember({ ...this.#introduction, isLeaving: this.#over.signal.aborted });
@@ -173,7 +177,7 @@ class Membership {
   #want(ids: ReadonlySet<number>): void {
     this.#wanted = ids;
     for (const [id, { stop }] of this.#runs) {
-      if (!ids.has(id)) stop.abort(toEnd(this.#job.path, `shard ${id} moves to another member`));
+      if (!ids.has(id)) stop.abort(toEnd(this.#job.path, `shard ${id} is moving to another member`));
     }
     for (const id of ids) if (!this.#runs.has(id)) this.#begin(id);
   }
@@ -184,19 +188,19 @@ class Membership {
       .catch((error: unknown) => this.#fail(error))
       .then(() => {
         this.#runs.delete(id);
-        // The shard may have come back while its body was ending.
+        // The shard may have been reassigned to this member while its callback was stopping.
         if (this.#wanted.has(id) && stop.signal.aborted) this.#begin(id);
       });
     this.#runs.set(id, { stop, ended });
   }
 
-  /** Announces the end before it leaves, so that the next member of each shard is waiting already. */
+  /** Announces the departure first, so that the next owner of each shard is already waiting when it is released. */
   async #leave(): Promise<void> {
     this.#wanted = new Set();
     const runs = [...this.#runs.values()];
-    for (const { stop } of runs) stop.abort(toEnd(this.#job.path, "this member leaves"));
+    for (const { stop } of runs) stop.abort(toEnd(this.#job.path, "this member is leaving"));
     if (runs.length > 0 && !this.#lease.signal.aborted) {
-      // If this write fails, the others learn of the end a little later, when the znode goes.
+      // If this write fails, the other members find out slightly later, when the znode is deleted.
       await this.#announce().catch(() => {});
     }
     await Promise.all(runs.map(({ ended }) => ended));

@@ -18,29 +18,30 @@ import { lineOf } from "./shard.ts";
 /** The member that holds the lease of a shard. */
 export interface ShardOwner {
   readonly shard: number;
-  /** The member's id. The name of its znode if that may not be read. */
+  /** The member's id, or the name of its znode if the client has no read permission for it. */
   readonly id: string;
-  /** The token of its lease; -1 if its znode may not be read. */
+  /** The fencing token of its lease, or -1 if the client has no read permission for its znode. */
   readonly fencingToken: bigint;
 }
 
-/** The owners of the shards, as the servers know them. */
+/** The current owners of the shards. */
 export interface Ownership {
-  /** The number of shards; undefined if nobody has run any lately. */
+  /** The number of shards. Undefined if no member has been running recently. */
   readonly count: number | undefined;
-  /** The owners in the order of the shards. Leaves out shards without an owner. */
+  /** The owners, ordered by shard. Shards without an owner are omitted. */
   readonly owners: readonly ShardOwner[];
 }
 
 /**
- * Reads the owners of the shards at this path, after a plain `sync()`. It is for callers that do not know the count;
- * otherwise see `Shards`.
+ * Reads the owners of the shards at this path, after a plain `sync()`. Unlike `Shards.owners()`, it does not require
+ * the shard count.
  *
- * @throws InvalidArgumentError; NoAuthError if the path may not be read; TimeoutError, AbortedError; ClosedError
+ * @throws InvalidArgumentError; NoAuthError without read permission for the path; TimeoutError, AbortedError;
+ *   ClosedError
  */
-export function readOwnership(client: Client, path: string, callOptions: CallOptions = {}): Promise<Ownership> {
+export function readOwnership(client: Client, path: string, options: CallOptions = {}): Promise<Ownership> {
   validatePath(path, "owners");
-  return withDeadline(callOptions, { op: "owners", path, options: callOptionNames }, async (inner) => {
+  return withDeadline(options, { op: "owners", path, options: callOptionNames }, async (inner) => {
     checkClient(client, { op: "owners", path });
     // The connected server may lag behind.
     await client.sync(path, inner);
@@ -50,10 +51,10 @@ export function readOwnership(client: Client, path: string, callOptions: CallOpt
 }
 
 /**
- * Follows the owners of the shards: gives the state now, and then every newer one. A slow reader misses states that newer ones have replaced.
- * Finishes when `signal` aborts or the client is closed.
+ * Watches the owners of the shards: yields the current state, then each new one. A slow reader skips intermediate
+ * states. The iteration ends when `signal` aborts or the client is closed.
  *
- * @throws InvalidArgumentError; NoAuthError, from the iteration, if the path may not be read
+ * @throws InvalidArgumentError; NoAuthError, from the iteration, without read permission for the path
  */
 export function watchOwnership(
   client: Client,

@@ -1,33 +1,34 @@
 import { parseJson } from "@quorate/core/internal";
 
-/** A member as the plan needs it. */
+/** The properties of a member that planning uses. */
 export interface Member {
-  /** The czxid of its znode, which is new each time it joins. */
+  /** The czxid of the member's znode, which changes each time it joins. */
   readonly key: string;
   readonly count: number;
   readonly weight: number;
-  /** Whether it gives its shards back and must get no new ones. */
+  /** Whether the member is releasing its shards and must not get new ones. */
   readonly isLeaving: boolean;
 }
 
-/** Says which shards each member tries to have. */
+/** The assignment of shards to members. Each member tries to acquire the shards that are assigned to it. */
 export interface Plan {
   /** The number of shards. */
   readonly count: number;
-  /** The shards by the members' keys. */
+  /** The shards of each member, by member key. */
   readonly shards: ReadonlyMap<string, readonly number[]>;
-  /** The members that must show that they are alive, by their keys. A member writes its znode once for each new value. */
+  /** Liveness probes, by member key. A member responds by writing its znode once for each new value. */
   readonly probes?: ReadonlyMap<string, string> | undefined;
 }
 
 /**
- * Shares the shards out anew. Each member has its share by weight, rounded up or down, so equal members differ by one at most. No other
- * assignment that does this moves fewer shards away from the plan before. A function of the members alone would move more, so this needs the
- * plan before.
+ * Rebalances the shards. Each member gets its share by weight, rounded up or down, so members of equal weight differ by
+ * at most one shard. Among such assignments, the result moves the fewest shards. That requires the previous plan: a
+ * function of the members alone would move more.
  *
- * All shards are for members of one count: that of the plan before, as long as a member has it, else that of the oldest member.
+ * Only members with the same shard count get shards. That is the previous plan's count while any member still uses it,
+ * and otherwise the oldest member's count.
  *
- * @param members the oldest member first
+ * @param members oldest first
  */
 export function nextPlan(before: Plan | undefined, members: readonly Member[]): Plan {
   const count = countOf(before?.count, members);
@@ -49,12 +50,15 @@ export function nextPlan(before: Plan | undefined, members: readonly Member[]): 
   return { count, shards: new Map(shards) };
 }
 
-/** The previous count as long as a member has it, else that of the oldest member. */
+/** The previous count while any member still uses it, otherwise the oldest member's count. */
 export function countOf(previous: number | undefined, members: readonly Member[]): number {
   return (members.find(({ count }) => count === previous) ?? members[0])?.count ?? 0;
 }
 
-/** The number of shards for each member. The remainder from rounding goes first to members that would have to give a shard away without it. */
+/**
+ * The number of shards for each member. The remainder from rounding goes first to members that would otherwise lose a
+ * shard.
+ */
 function sizesOf(count: number, members: readonly Member[], sizeBefore: (member: Member) => number): number[] {
   const total = members.reduce((sum, { weight }) => sum + weight, 0);
   const sizes = members.map(({ weight }) => Math.floor((count * weight) / total));
@@ -76,7 +80,7 @@ export function encodePlan({ count, shards, probes = new Map() }: Plan): string 
   return JSON.stringify({ count, shards: Object.fromEntries(shards), ...asked });
 }
 
-/** @returns undefined if the data is no plan */
+/** @returns undefined if the data is not a plan */
 export function decodePlan(data: Uint8Array | null): Plan | undefined {
   const { count, shards, probes } = parsed(data);
   if (!isCount(count) || typeof shards !== "object" || shards === null) return undefined;
@@ -95,7 +99,7 @@ export function decodePlan(data: Uint8Array | null): Plan | undefined {
   };
 }
 
-/** The data of a member's znode, which introduces it to the others. */
+/** The data of a member's znode. */
 export interface Introduction extends Omit<Member, "key"> {
   readonly id: string;
   /** The host name, if the id is the default one. Such a member responds to probes. */
@@ -106,7 +110,7 @@ export function encodeMember({ id, host, count, weight, isLeaving }: Introductio
   return JSON.stringify({ id, host, count, weight, ...(isLeaving && { leaving: true }) });
 }
 
-/** @returns undefined if the data is no member */
+/** Decodes the data of a member's znode. Returns undefined if the data does not describe a member. */
 export function decodeMember(data: Uint8Array | null): Introduction | undefined {
   const { id, host, count, weight, leaving } = parsed(data);
   if (typeof id !== "string" || !isCount(count) || !isWeight(weight)) return undefined;

@@ -15,24 +15,24 @@ import { type Holder, readHolders } from "./holders.ts";
 import { countOf, decodeMember, decodePlan, encodePlan, nextPlan, type Plan } from "./plan.ts";
 import type { Job } from "./shard.ts";
 
-/** The line of the members. The first of them plans, and the plan is the directory's data. */
+/** The wait queue of the members. The first member is the planner, and the plan is stored as the directory's data. */
 export function membersOf(path: string): WaitQueue {
   return { directory: joinPath(path, "members"), marker: "member-" };
 }
 
 /**
- * The time that the planner waits for more changes before it plans anew, milliseconds. Members often come and go together, and each of them
- * reads every plan.
+ * How long the planner waits for further changes before it rebalances. Members often join and leave together, and every
+ * member reads every plan.
  */
 const gatherMs = 100;
 const gatherMsPerMember = 2;
 
 /**
- * Waits until this member is the first in line, and from then on keeps the plan up to date. The plan says which member tries to have
- * a shard, and the shard's own line decides which one has it.
+ * Waits until this member is first in the wait queue, then keeps the plan up to date. The plan only says which member
+ * tries to acquire a shard. The shard's own wait queue decides which member holds it.
  *
- * @param bell rung when the plan may have changed
- * @throws the session's end, the signal's reason, a refusal that will not pass
+ * @param replan notified when the plan may have changed
+ * @throws the session's error, the signal's reason, or a permanent error
  */
 export async function keepPlanning(
   { client, path }: Pick<Job, "client" | "path">,
@@ -76,7 +76,7 @@ export async function keepPlanning(
   }
 }
 
-/** The plan as it was read, and the version to write over. */
+/** The plan as it was read, and the version that the next write expects. */
 interface Stored {
   readonly plan: Plan | undefined;
   readonly text: string;
@@ -87,7 +87,7 @@ class Planner {
   readonly #client: Client;
   readonly #path: string;
   readonly #place: ContenderNode;
-  /** The keys of the members that a newer one with their id has replaced, and that were reported. */
+  /** The keys of the members that were already reported as replaced by a newer member with the same id. */
   #replaced: ReadonlySet<string> = new Set();
   #isBlocked = false;
 
@@ -97,7 +97,7 @@ class Planner {
     this.#place = place;
   }
 
-  /** @returns a shard's znode that must go before there can be a new plan */
+  /** @returns a shard's znode that must be deleted before a new plan is possible */
   async plan(gather: () => Promise<Candidate[]>): Promise<Holder | undefined> {
     let members = await gather();
     let stored = await this.#read();
@@ -127,10 +127,10 @@ class Planner {
   }
 
   /**
-   * The count of the next plan. A member whose znode was deleted still holds its shards while their callbacks end, so the members alone do not tell
-   * whether a count is in use.
+   * Determines the shard count of the next plan. A member whose znode was deleted still holds its shards while their
+   * callbacks stop, so the list of members does not show whether a count is still in use.
    *
-   * @returns a holder that may have another count, if there is one; undefined if no member can be read
+   * @returns a holder that may use a different count, if there is one; undefined if no member can be read
    */
   async #countFor(before: Plan | undefined, members: readonly Candidate[]): Promise<number | Holder | undefined> {
     if (members.length === 0) return undefined;
@@ -138,7 +138,7 @@ class Planner {
     if (count === before?.count) return count;
     const holders = await readHolders(this.#place.session, this.#path, before?.count ?? count);
     if (before !== undefined || holders.length === 0) return holders.at(-1) ?? count;
-    // The plan was lost. Holders that are still members tell its count.
+    // The plan was lost. Recover its count from the holders that are still members.
     const bySession = new Map(members.toReversed().map((member) => [member.session, member]));
     const counts = holders.map(({ stat }) => {
       const member = stat && bySession.get(stat.ephemeralOwner);
@@ -153,7 +153,10 @@ class Planner {
     return { plan: decodePlan(data), text: Buffer.from(data ?? []).toString("utf8"), version: stat.version };
   }
 
-  /** Writes over the version that was read, and only while the planner's znode exists: a recreated directory has the same versions again. */
+  /**
+   * Overwrites the version that was read, and only while the planner's znode exists, because a recreated directory
+   * repeats the same versions.
+   */
   async #write({ text, version }: Stored, plan: Plan): Promise<void> {
     const { session, line, path } = this.#place;
     // Every member reads the plan, so its size must not grow with members that have no shard.
@@ -176,7 +179,7 @@ class Planner {
   }
 }
 
-/** The members, the oldest first. Leaves out znodes that may not be read, or that describe no member. */
+/** The members, oldest first. Omits znodes that the client cannot read or that do not describe a member. */
 function membersIn(cache: ChildrenCache, { directory, marker }: WaitQueue): Candidate[] {
   return sortContenders(cache.children(), marker).flatMap(({ name }) => {
     const node = cache.get(joinPath(directory, name));

@@ -2,18 +2,19 @@ import { AbortedError, type Client, type Lease, type Session } from "@quorate/co
 import { joinPath, type NodeLease, onceAborted, pause, type SuspendedPolicy } from "@quorate/core/internal";
 import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
 
-/** One shard while this member has it. The lease ends by itself after the body has ended. */
+/** A shard that this member owns. Its lease is released automatically after the callback has stopped. */
 export interface Shard extends Pick<Lease, "fencingToken" | "validUntil" | "assertHeld" | "transaction"> {
-  /** From 0 to one less than the count. */
+  /** From 0 to `count - 1`. */
   readonly id: number;
   /**
-   * Aborts when the body has to end: with an AbortedError if the shard moves or `run()` ends, and with a LeaseLostError if the lease is lost. In
-   * the first case the lease is still held, for `drainTimeoutMs` at most, so that the body can record its progress.
+   * Aborts when the callback must stop. The reason is an AbortedError if the shard is moving or `run()` is ending, and
+   * a LeaseLostError if the lease is lost. In the first case the lease is held for up to `drainTimeoutMs` more, so that
+   * the callback can save its progress.
    */
   readonly signal: AbortSignal;
 }
 
-/** The work of a member on its shards, across sessions. */
+/** The settings and state that a member needs to run its shards. */
 export interface Job {
   readonly client: Client;
   readonly path: string;
@@ -21,28 +22,29 @@ export interface Job {
   readonly drainTimeoutMs: number;
   readonly onSuspended: SuspendedPolicy;
   readonly body: (shard: Shard) => unknown;
-  /** The shards whose leases this member has. */
+  /** The shards whose leases this member holds. */
   readonly held: Set<HeldShard>;
-  /** Called at once with an error that a body throws while it should go on. */
+  /** Called immediately if a callback throws before it was asked to stop. */
   readonly onFailure: (error: unknown) => void;
-  /** Asks the servers whether the member's znode still exists. If it does not, the membership ends. */
+  /** Checks on the server that the member's znode still exists. If it does not, the membership ends. */
   readonly confirmMember: () => Promise<boolean>;
   /** The shards for which this member has no znode yet. */
   readonly unqueued: Set<number>;
 }
 
-/** The part of a job that outlasts a membership. */
+/** The part of a job that stays the same across memberships. */
 export type LastingJob = Omit<Job, "onFailure" | "confirmMember" | "unqueued">;
 
-/** The line of members for a shard. The first in line has the shard. */
+/** The wait queue of a shard. Its first member owns the shard. */
 export function lineOf(path: string, shard: number | string): WaitQueue {
   return { directory: joinPath(path, String(shard)), marker: "shard-" };
 }
 
 /**
- * Holds a shard and runs the body on it until `stop` aborts or the session ends. If the lease is lost before, it lines up again.
+ * Holds a shard and runs its callback until `stop` aborts or the session ends. Acquires the lease again if it is lost
+ * earlier.
  *
- * @throws a refusal that will not pass, such as NoAuthError
+ * @throws a permanent error, such as NoAuthError
  */
 export async function keepShard(job: Job, session: Session, id: number, stop: AbortSignal): Promise<void> {
   while (!stop.aborted && !session.signal.aborted) {
@@ -60,7 +62,10 @@ export async function keepShard(job: Job, session: Session, id: number, stop: Ab
   }
 }
 
-/** @returns undefined if this member should not have the shard any more, or has to line up again because its znode was deleted */
+/**
+ * @returns undefined if this member should no longer have the shard, or must enqueue again because its znode was
+ *   deleted
+ */
 async function take(job: Job, session: Session, id: number, stop: AbortSignal): Promise<NodeLease | undefined> {
   const { client, path, onSuspended } = job;
   const subject = `shard ${id} of ${path}`;
@@ -79,7 +84,8 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
     }).finally(() => job.unqueued.delete(id));
     let isMember = false;
     try {
-      // Before it changes the count, the planner waits for the shards of members that are gone. It cannot see one that is acquired after that.
+      // Before it changes the count, the planner waits for the shards of former members. It would miss a shard that is
+      // acquired after that check.
       isMember = lease !== undefined && (await job.confirmMember());
     } finally {
       if (!isMember) await lease?.[Symbol.asyncDispose]();
@@ -87,14 +93,14 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
     return isMember ? lease : undefined;
   };
   try {
-    return await retryTransient(contend, { client, session, signal: stop, action: `line up for ${subject}` });
+    return await retryTransient(contend, { client, session, signal: stop, action: `acquire ${subject}` });
   } catch (error) {
     if (stop.aborted || session.signal.aborted) return undefined;
     throw error;
   }
 }
 
-/** Runs the body, and resolves when the lease must be given back. */
+/** Runs the callback, and resolves when the lease must be released. */
 async function work({ client, path, body, drainTimeoutMs, onFailure }: Job, shard: HeldShard): Promise<void> {
   const ended = new AbortController();
   const run = async (): Promise<void> => {
@@ -102,16 +108,21 @@ async function work({ client, path, body, drainTimeoutMs, onFailure }: Job, shar
       await body(shard);
     } catch (error) {
       if (shard.isHeld && !shard.signal.aborted) onFailure(error);
-      else client.logger.debug(`the body of shard ${shard.id} of ${path} failed after it was to end`, { error });
+      else
+        client.logger.debug(`the callback of shard ${shard.id} of ${path} failed after it was asked to stop`, {
+          error,
+        });
     }
     ended.abort();
   };
   void run();
-  // This also waits after the body has returned by itself: if the shard were given back, it would only run again.
+  // Wait even if the callback has already returned: releasing the shard would only run it again.
   await aborted(shard.signal);
   await pause(drainTimeoutMs, ended.signal);
   if (ended.signal.aborted) return;
-  client.logger.warn(`the body of shard ${shard.id} of ${path} did not end in ${drainTimeoutMs} ms: its lease ends`);
+  client.logger.warn(
+    `the callback of shard ${shard.id} of ${path} did not stop within ${drainTimeoutMs} ms; releasing its lease`,
+  );
 }
 
 export function aborted(signal: AbortSignal): Promise<void> {
@@ -146,7 +157,7 @@ export class HeldShard implements Shard {
     return this.#lease.validUntil;
   }
 
-  /** Looks at the clock itself. */
+  /** Checks the lease deadline against the clock, without waiting for a timer. */
   get isHeld(): boolean {
     try {
       this.assertHeld();
@@ -169,7 +180,7 @@ export class HeldShard implements Shard {
   }
 }
 
-/** The reason for a body to end while its lease is still held. */
+/** The abort reason that asks a callback to stop while its lease is still held. */
 export function toEnd(path: string, why: string): AbortedError {
   return new AbortedError(`shards ${path}: ${why}`, { op: "run", path });
 }

@@ -2,9 +2,13 @@ import { hostname } from "node:os";
 import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
   checkClient,
+  checkInteger,
+  checkNumber,
   checkOptions,
+  defaultParticipantId,
   defineOptions,
   describeValue,
+  invalidArgument,
   type OptionNames,
   type SuspendedPolicy,
   signalOptionNames,
@@ -20,25 +24,25 @@ import type { HeldShard, Shard } from "./shard.ts";
 
 export interface ShardsOptions {
   /**
-   * The number of shards, from 1 to 10,000. It must be the same for all members: a member with another count has no shard until the last one
-   * with the old count has left.
+   * The number of shards, from 1 to 10,000. It must be the same for all members: a member with a different count gets
+   * no shards until the last member with the old count has left.
    */
   readonly count: number;
   /**
-   * The name of this member, for all to see. Of the members with one id, only the newest gets shards. Default `<host name>:<process id>`; all
-   * living members with a default id get shards.
+   * Identifies this member to other clients. If several members have the same id, only the newest gets shards. Default
+   * `<hostname>:<pid>`; all live members with a default id get shards.
    */
   readonly id?: string | undefined;
-  /** The share of this member compared with others, a whole number from 1 to 1,000: twice the weight, twice the shards. Default 1. */
+  /** This member's relative share, an integer from 1 to 1,000. Twice the weight gets twice the shards. Default 1. */
   readonly weight?: number | undefined;
   /**
-   * The time that a body has to end after its `signal` aborts, milliseconds. Then the lease ends without it, and the next member begins. Default
-   * 30,000.
+   * How long a callback has to stop after its `signal` aborts, in milliseconds. After that the lease is released
+   * anyway, and the next member starts. Default 30,000.
    */
   readonly drainTimeoutMs?: number | undefined;
   /**
-   * The policy for the leases when the connection goes away while the session may live. Default `hold-until-deadline`: held up to
-   * `shard.validUntil`.
+   * What happens to the leases when the connection is lost but the session may still be alive. Default
+   * `hold-until-deadline`, which holds them until `shard.validUntil`.
    */
   readonly onSuspended?: SuspendedPolicy | undefined;
 }
@@ -52,12 +56,23 @@ const shardsOptions: OptionNames<ShardsOptions> = defineOptions({
 });
 
 /**
- * One of the members that share a number of shards. One member at a time runs each shard, under a lease of its own.
+ * Distributes a fixed number of shards among a group of processes. Each instance is one member. One member at a time
+ * runs each shard, under a separate lease.
  *
- * The members' loads differ by one at most, or as their weights do. When a member comes or goes, no more shards move than necessary.
+ * Members get shards in proportion to their weights; with equal weights, their shard counts differ by at most one. When
+ * a member joins or leaves, as few shards as possible move.
+ *
+ * @example
+ * ```ts
+ * const shards = new Shards(client, "/shards/mailboxes", { count: 16 });
+ * await shards.run((shard) => {
+ *   console.log(`started shard ${shard.id}`);
+ *   shard.signal.addEventListener("abort", () => console.log(`stopped shard ${shard.id}`));
+ * });
+ * ```
  */
 export class Shards {
-  /** The directory where the members meet. Made when needed, of containers if the servers support containers. */
+  /** The group's znode. It and its parents are created on demand, as containers if the servers support them. */
   readonly path: string;
   readonly count: number;
   readonly id: string;
@@ -68,22 +83,18 @@ export class Shards {
   readonly #held = new Set<HeldShard>();
   #isRunning = false;
 
-  /** @throws InvalidArgumentError on a bad path or option */
+  /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: ShardsOptions) {
-    checkClient(client, { op: "new Shards", path });
+    const context = { op: "new Shards", path };
+    checkClient(client, context);
     validatePath(path, "shards");
-    checkOptions(options, shardsOptions, { op: "new Shards", path });
-    const { count, id = `${hostname()}:${process.pid}`, weight = 1, drainTimeoutMs = 30_000, onSuspended } = options;
-    const refuse = (option: string, value: unknown, wanted: string): never => {
-      throw new InvalidArgumentError(`${option} ${describeValue(value)} is not ${wanted}`, { op: "new Shards", path });
-    };
-    if (!isCount(count)) refuse("count", count, `a whole number from 1 to ${maxCount}`);
-    if (typeof id !== "string") refuse("id", id, "a string");
-    if (!isWeight(weight)) refuse("weight", weight, `a whole number from 1 to ${maxWeight}`);
-    if (!(typeof drainTimeoutMs === "number" && drainTimeoutMs >= 0)) {
-      refuse("drainTimeoutMs", drainTimeoutMs, "a number of milliseconds from 0 up");
-    }
-    this.#onSuspended = suspendedPolicy(onSuspended, { op: "new Shards", path });
+    checkOptions(options, shardsOptions, context);
+    const { count, id = defaultParticipantId(), weight = 1, drainTimeoutMs = 30_000, onSuspended } = options;
+    checkInteger("count", count, { min: 1, max: maxCount }, context);
+    if (typeof id !== "string") throw invalidArgument("id", "a string", id, context);
+    checkInteger("weight", weight, { min: 1, max: maxWeight }, context);
+    checkNumber("drainTimeoutMs", drainTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
+    this.#onSuspended = suspendedPolicy(onSuspended, context);
     this.path = path;
     this.count = count;
     this.id = id;
@@ -92,7 +103,10 @@ export class Shards {
     this.#drainTimeoutMs = drainTimeoutMs;
   }
 
-  /** The shards whose leases this member has right now, in order. Looks at the clock itself. */
+  /**
+   * The ids of the shards whose leases this member holds right now, in ascending order. Checks each lease deadline
+   * against the clock.
+   */
   get owned(): readonly number[] {
     return [...this.#held]
       .filter(({ isHeld }) => isHeld)
@@ -101,14 +115,15 @@ export class Shards {
   }
 
   /**
-   * Joins, and runs `body` for each shard that this member gets, until `signal` aborts. Then it resolves, after all shards are given back. It
-   * goes on through lost sessions.
+   * Joins the group and calls `callback` for each shard that this member gets, until `signal` aborts. Resolves after
+   * all shards have been released. Survives session expiry.
    *
-   * A body runs until its `shard.signal` aborts; later errors of the body are dropped. A body that returns before that is done: its shard stays
-   * with this member, and runs again when it moves or its lease was lost.
+   * A callback should run until its `shard.signal` aborts; errors that it throws after that are ignored. If it returns
+   * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is
+   * lost.
    *
-   * @throws errors of a body while it should go on, after all shards were given back; a refusal that will not pass, such as NoAuthError;
-   *   ClosedError; InvalidArgumentError if this object runs already
+   * @throws an error that a callback threw before its signal aborted, after all shards have been released; a permanent
+   *   error such as NoAuthError; ClosedError; InvalidArgumentError if this instance is already running
    */
   async run(
     body: (shard: Shard) => unknown,
@@ -116,10 +131,12 @@ export class Shards {
   ): Promise<void> {
     const context = { op: "run", path: this.path };
     checkOptions(options, signalOptionNames, context);
-    if (typeof body !== "function")
-      throw new InvalidArgumentError(`the body ${describeValue(body)} is not a function`, context);
+    if (typeof body !== "function") throw invalidArgument("callback", "a function", body, context);
     if (this.#isRunning) {
-      throw new InvalidArgumentError(`shards ${this.path} are run already: make another object`, context);
+      throw new InvalidArgumentError(
+        `shards ${this.path}: run() is already in progress; create another Shards instance for a second member`,
+        context,
+      );
     }
     this.#isRunning = true;
     try {
@@ -130,19 +147,20 @@ export class Shards {
   }
 
   /**
-   * The owners of the shards, after a plain `sync()`, in the order of the shards. Leaves out shards without an owner.
+   * Reads the owners of the shards, after a plain `sync()`. They are ordered by shard, and shards without an owner are
+   * omitted.
    *
-   * @throws NoAuthError if the path may not be read; TimeoutError, AbortedError; ClosedError
+   * @throws NoAuthError without read permission for the path; TimeoutError, AbortedError; ClosedError
    */
-  async owners(callOptions: CallOptions = {}): Promise<readonly ShardOwner[]> {
-    return (await readOwnership(this.#client, this.path, callOptions)).owners;
+  async owners(options: CallOptions = {}): Promise<readonly ShardOwner[]> {
+    return (await readOwnership(this.#client, this.path, options)).owners;
   }
 
   /**
-   * Follows the owners of the shards: gives the same as `owners()`, now and after every change. A slow reader misses states that newer ones have
-   * replaced. Finishes when `signal` aborts or the client is closed.
+   * Watches the owners of the shards: yields the result of `owners()` now and after every change. A slow reader skips
+   * intermediate states. The iteration ends when `signal` aborts or the client is closed.
    *
-   * @throws NoAuthError, from the iteration, if the path may not be read
+   * @throws NoAuthError, from the iteration, without read permission for the path
    */
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -162,7 +180,7 @@ export class Shards {
     const introduction: Introduction = { id, host, count, weight: this.#weight, isLeaving: false };
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
     const job = { client, path, id, drainTimeoutMs, onSuspended, body, held };
-    const action = `join those that share the shards ${path}`;
+    const action = `join the shard group ${path}`;
     const { failure } = await retryAcrossSessions(client, signal, (session) =>
       retryTransient(() => takePart(job, introduction, session, signal), { client, session, signal, action }),
     ).catch((error: unknown): Ending => {

@@ -8,17 +8,18 @@ interface Sample {
   readonly receivedAt: number;
 }
 
-/** A sample expires at this age: clocks drift or are stepped, and another server may lead by now. */
+/** A sample expires at this age, because clocks drift or are stepped, and the leader may have changed. */
 const maxAgeMs = 30_000;
 
-/** A write that the ensemble's leader stamps. Resolves with a stat whose `mtime` is the time of this write. */
+/** A write that the ensemble's leader timestamps. Resolves with a stat whose `mtime` is the time of this write. */
 type StampedWrite = () => Promise<Pick<Stat, "mtime">>;
 
 /**
- * The clock of the ensemble's leader: the `mtime` of a recent write plus the monotonic time since, a suspension of the machine included. The local
- * wall clock has no effect. The leader read its clock somewhere between request and response, so the time has two bounds, one round trip apart.
+ * Estimates the clock of the ensemble's leader: the `mtime` of a recent write plus the monotonic time since then,
+ * including any time that the machine was suspended. The local wall clock has no effect. The leader read its clock
+ * between the request and the response, so the estimate has two bounds, one round trip apart.
  *
- * A new sample replaces the previous one. The time therefore steps, in either direction, when the leader's clock does.
+ * A new sample replaces the previous one. If the leader's clock steps forward or backward, so does the estimate.
  */
 export class ServerClock {
   #sample: Sample | undefined;
@@ -28,13 +29,13 @@ export class ServerClock {
     return this.#sample !== undefined && elapsedSince(this.#sample.receivedAt) < maxAgeMs;
   }
 
-  /** A lower bound of the servers' time, milliseconds since 1970. @throws TypeError before the first sample */
+  /** A lower bound of the server time, in milliseconds since the epoch. @throws TypeError before the first sample */
   get earliestMs(): number {
     const { serverMs, receivedAt } = this.#known;
     return Math.floor(serverMs + elapsedSince(receivedAt));
   }
 
-  /** An upper bound of the servers' time, milliseconds since 1970. @throws TypeError before the first sample */
+  /** An upper bound of the server time, in milliseconds since the epoch. @throws TypeError before the first sample */
   get latestMs(): number {
     const { serverMs, sentAt } = this.#known;
     // The server truncates its time to whole milliseconds.
@@ -46,7 +47,11 @@ export class ServerClock {
     if (!this.isFresh) await this.sample(write);
   }
 
-  /** Takes a sample. Retry around this call, not inside `write`: its duration is the distance between the bounds. @throws the errors of `write` */
+  /**
+   * Takes a sample. Retry this call, not `write` itself: a slower `write` widens the bounds.
+   *
+   * @throws the errors of `write`
+   */
   async sample(write: StampedWrite): Promise<void> {
     const sentAt = now();
     const serverMs = Number((await write()).mtime);

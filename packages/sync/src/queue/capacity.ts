@@ -14,10 +14,11 @@ export interface Vacancy {
 }
 
 /**
- * Enforces `maxItems`. Every put checks and increments the version of `capacity/` that it read before it counted the items, so the count cannot have
- * grown in between. That version never restarts under a producer, because the producer's marker is a child of `capacity/`.
+ * Enforces `maxItems`. Every put checks and increments the version of `capacity/` that it read before it counted the
+ * items, so the count cannot have grown in between. That version cannot be reset during a put, because the producer's
+ * marker is a child of `capacity/`.
  *
- * Producers that wait form a wait queue. Only the first one watches, so that a removed item wakes only one.
+ * Blocked producers form a wait queue. Only the first one watches the items, so a removed item wakes only one producer.
  */
 export class Capacity {
   /** The directory for the producer's marker. */
@@ -103,7 +104,7 @@ export class Capacity {
       session,
       { directory: waiting, marker: "put-" },
       {
-        subject: `place at ${waiting}`,
+        subject: `position in ${waiting}`,
         onSuspended: "hold-until-deadline",
         logger: this.#client.logger,
         signal,

@@ -29,9 +29,9 @@ export interface Claim {
   readonly attempts: number;
   /** False if the item is too large to write again, so that the servers do not count its deliveries. */
   readonly isCounted: boolean;
-  /** What a lease on the item watches and checks. */
+  /** The znodes that a lease on the item watches and checks. */
   readonly lease: Pick<NodeLeaseOptions, "path" | "czxid" | "fencingToken" | "checks" | "deadline">;
-  /** Called if the claim expires while its session lives. */
+  /** Called if the claim expires while its session is still alive. */
   onExpired?: (() => void) | undefined;
   /** Records that a caller has received the item: from now on the attempt counts. */
   deliver(): void;
@@ -66,8 +66,11 @@ export function claimPath({ claims }: Layout, item: ItemName): string {
 }
 
 /**
- * The usual claim: an ephemeral znode under the item's name. Its transactions check three znodes. The claim excludes other consumers. The item's
- * version changes if an operator deletes the claim and another consumer takes the item. The marker is gone if the queue was deleted or restored.
+ * The usual claim: an ephemeral znode with the item's name. Its transactions check three znodes:
+ *
+ * - the claim, which excludes other consumers;
+ * - the item, whose version changes if an operator deletes the claim and another consumer takes the item;
+ * - the marker, which is gone if the queue was deleted or restored.
  */
 export class EphemeralClaim implements Claim {
   readonly #read: ReadItem;

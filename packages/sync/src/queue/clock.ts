@@ -4,7 +4,7 @@ import { retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
 import { isQuotaExceeded, statAt } from "./results.ts";
 
-/** The servers' clock, sampled by writes below the queue's path. */
+/** The server clock, sampled by writes under the queue's path. */
 export class QueueClock extends ServerClock {
   readonly #layout: Layout;
 

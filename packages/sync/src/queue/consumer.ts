@@ -13,7 +13,7 @@ import { type RenewalObserver, RenewedClaim } from "./renewed-claim.ts";
 import { isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
 import { isQuotaExceeded } from "./results.ts";
 
-/** What the consumers of one Queue share. */
+/** The objects that all consumers of one Queue share. */
 export interface ConsumerParts<Value> {
   readonly client: Client;
   readonly layout: Layout;
@@ -32,7 +32,7 @@ interface ReadAhead {
   readonly znode: Promise<Znode | undefined>;
 }
 
-/** The largest number of first items to choose from at random. */
+/** The maximum number of items at the head of the queue from which a consumer picks one at random. */
 const widestChoice = 32;
 
 /** Takes items, one at a time. */
@@ -40,8 +40,8 @@ export class Consumer<Value> {
   readonly #parts: ConsumerParts<Value>;
   #ahead: ReadAhead | undefined;
   /**
-   * The number of first items to choose one from. It is 1 without contention, which keeps the order. It doubles after each claim that another
-   * consumer won, and falls by one after each success.
+   * The number of items at the head of the queue to pick from. Without contention it is 1, which preserves the order.
+   * It doubles after each claim that another consumer won, and decreases by one after each success.
    */
   #choice = 1;
 
@@ -71,7 +71,7 @@ export class Consumer<Value> {
     });
   }
 
-  /** Prefers the item that was read ahead, if it is among the first ones. */
+  /** Prefers the item that was read ahead, if it is among the candidates. */
   readonly #choose: Chooser = (first) => {
     const choice = first(this.#choice);
     if (choice.length <= 1) return choice[0];

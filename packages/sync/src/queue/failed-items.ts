@@ -1,5 +1,12 @@
 import { type Client, InvalidArgumentError, type Stat } from "@quorate/core";
-import { callOptionNames, errorFromServer, type Format, joinPath } from "@quorate/core/internal";
+import {
+  callOptionNames,
+  ErrorCode,
+  errorFromServer,
+  type Format,
+  invalidArgument,
+  joinPath,
+} from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
 import { compareItems, type ItemName, itemId, parseItemId, parseItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
@@ -7,12 +14,10 @@ import { readItems, type SeenItem } from "./listed-item.ts";
 import { checkedLimit, type ListOptions, listOptions } from "./options.ts";
 import type { Producer, Unit } from "./producer.ts";
 
-const noNodeCode = -101;
-
-/** An item that was set aside. */
+/** A dead-lettered item. */
 export type FailedItem<Value> = SeenItem<Value>;
 
-/** The items of a queue that were set aside: handed out too often, unreadable, or set aside by a consumer. */
+/** A queue's dead letters: items that exceeded `maxAttempts`, were invalid, or were dead-lettered by a consumer. */
 export class FailedItems<Value> {
   readonly #client: Client;
   readonly #layout: Layout;
@@ -26,7 +31,11 @@ export class FailedItems<Value> {
     this.#producer = producer;
   }
 
-  /** @throws TimeoutError, AbortedError; ServerError such as NoAuthError */
+  /**
+   * Lists the dead-lettered items.
+   *
+   * @throws TimeoutError, AbortedError; a ServerError such as NoAuthError
+   */
   async list(options: ListOptions = {}): Promise<FailedItem<Value>[]> {
     const path = this.#layout.failed;
     const limit = checkedLimit(options, { op: "list", path });
@@ -39,19 +48,28 @@ export class FailedItems<Value> {
   }
 
   /**
-   * Puts an item back into the queue, at the end of its priority and with no attempts counted. Does not wait for room.
+   * Moves an item back into the queue, after the other items of its priority, and resets its attempts. Does not wait
+   * for capacity.
    *
-   * @throws NoNodeError if it is not there; as `queue.put()`
+   * @throws NoNodeError if there is no such dead-lettered item; the errors of `queue.put()`
    */
-  async putBack(id: string, callOptions: CallOptions = {}): Promise<void> {
-    const op = "putBack";
+  retry(id: string, options: CallOptions = {}): Promise<void> {
+    return this.#retry("retry", id, options);
+  }
+
+  /** @deprecated Use `retry()`. */
+  putBack(id: string, options: CallOptions = {}): Promise<void> {
+    return this.#retry("putBack", id, options);
+  }
+
+  async #retry(op: string, id: string, callOptions: CallOptions): Promise<void> {
     const item = this.#parsed(id, op);
     const path = joinPath(this.#layout.failed, item.name);
     let unit: Unit | undefined;
     const outcome = (): "unknown" | "not-applied" => (unit?.isSent === true ? "unknown" : "not-applied");
     await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
       const { data, stat } = await this.#client.get(path, inner);
-      if (!identifies(id, item, stat)) throw errorFromServer(noNodeCode, { op, path });
+      if (!identifies(id, item, stat)) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
       const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
       unit = { items, replaces: { path, version: stat.version }, isSent: false };
       await this.#producer.put(unit, inner.signal);
@@ -59,16 +77,16 @@ export class FailedItems<Value> {
   }
 
   /**
-   * Deletes an item for good. Succeeds if it is already gone.
+   * Deletes an item permanently. Succeeds if it is already gone.
    *
-   * @throws ConnectionLossError (`outcome: "unknown"`); ServerError such as NoAuthError; TimeoutError, AbortedError
+   * @throws ConnectionLossError (`outcome: "unknown"`); a ServerError such as NoAuthError; TimeoutError, AbortedError
    */
-  async delete(id: string, callOptions: CallOptions = {}): Promise<void> {
+  async delete(id: string, options: CallOptions = {}): Promise<void> {
     const item = this.#parsed(id, "delete");
     const path = joinPath(this.#layout.failed, item.name);
-    await withDeadline(callOptions, { op: "delete", path, options: callOptionNames }, async (inner) => {
+    await withDeadline(options, { op: "delete", path, options: callOptionNames }, async (inner) => {
       const stat = await this.#client.exists(path, inner);
-      // A server that lags may not have the item yet. With a version, the client may retry the deletion.
+      // A lagging server may not have the item yet. Passing a version lets the client retry the deletion.
       const isOther = stat === undefined ? id !== item.name : !identifies(id, item, stat);
       if (!isOther) await ignoreNoNode(this.#client.delete(path, { ...inner, version: stat?.version ?? 0 }));
     });
@@ -77,7 +95,7 @@ export class FailedItems<Value> {
   #parsed(id: string, op: string): ItemName {
     const item = typeof id === "string" ? parseItemId(id) : undefined;
     if (item !== undefined) return item;
-    throw new InvalidArgumentError("id is not that of an item", { op, path: this.#layout.failed });
+    throw invalidArgument("id", "the id of a queue item", id, { op, path: this.#layout.failed });
   }
 
   async #names(callOptions: CallOptions): Promise<readonly string[]> {
@@ -85,7 +103,7 @@ export class FailedItems<Value> {
   }
 }
 
-/** Whether the id means this znode, and not an earlier one with the same legacy name. */
+/** Whether the id refers to this znode, and not to an earlier one with the same legacy name. */
 function identifies(id: string, item: ItemName, stat: Stat): boolean {
   return id === item.name || id === itemId(item, stat);
 }

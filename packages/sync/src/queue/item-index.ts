@@ -11,7 +11,7 @@ export class ItemIndex {
   readonly #ready = new Heap<Entry>((a, b) => compareItems(a.item, b.item));
   readonly #delayed = new Heap<Entry>((a, b) => (a.item.dueMs ?? 0) - (b.item.dueMs ?? 0));
 
-  /** The time when the next delayed item is due, by the servers' clock. */
+  /** The server time at which the next delayed item is due. */
   get nextDueMs(): number | undefined {
     while (this.#delayed.top !== undefined && !this.#exists(this.#delayed.top)) this.#delayed.pop();
     return this.#delayed.top?.item.dueMs;

@@ -1,11 +1,11 @@
 import { type Stat, systemRandom } from "@quorate/core";
 import { hex, nodeName, wallClockMs } from "@quorate/core/internal";
 
-/** The facts in an item's name, so that consumers can sort items without reading them. */
+/** The fields encoded in an item's name, which let consumers sort items without reading them. */
 export interface ItemName {
   readonly name: string;
   readonly priority: number;
-  /** The earliest delivery, milliseconds since 1970 by the servers' clock. */
+  /** The server time of the earliest delivery, in milliseconds since the epoch. */
   readonly dueMs: number | undefined;
   /** The number of attempts under earlier names. */
   readonly attempts: number;
@@ -13,14 +13,14 @@ export interface ItemName {
   readonly generation: number;
   /** Makes the name unique. Undefined in a legacy name (formats 1 and 2), which can repeat. */
   readonly token: string | undefined;
-  /** The server's counter of the directory, an int32. */
+  /** The sequence number that the server assigned, an int32. */
   readonly sequence: number;
 }
 
 const pattern =
   /^q(-?\d{1,5})-(?:t(\d{1,16})-)?(?:a(\d{1,10})-)?(?:g([\da-z]{1,10})-([\da-z]{18,20})-)?(-\d{9,10}|\d{10})$/;
 
-/** @returns undefined if this is not an item's name */
+/** Parses the name or path of an item's znode. Returns undefined if it is not an item's. */
 export function parseItemName(pathOrName: string): ItemName | undefined {
   const name = nodeName(pathOrName);
   const parts = pattern.exec(name);
@@ -82,7 +82,7 @@ export function itemId({ name, token }: ItemName, { czxid }: Pick<Stat, "czxid">
   return token === undefined ? `${name}@${hex(czxid)}` : name;
 }
 
-/** The name in an id. A bare legacy name is accepted too. */
+/** Parses the name in an item id. Also accepts a legacy name without the czxid. */
 export function parseItemId(id: string): ItemName | undefined {
   return id.includes("/") ? undefined : parseItemName(id.replace(/@0x[\da-f]{1,16}$/, ""));
 }

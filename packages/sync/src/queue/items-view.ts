@@ -15,15 +15,16 @@ interface Waiter {
   reject(error: unknown): void;
 }
 
-/** With more events than this, a new listing costs less. */
+/** The size of the event buffer. Beyond it, listing the queue again is cheaper than applying the events. */
 const eventsKept = 8_192;
 
-/** A longer sleep would outlast the sample of the servers' clock. Milliseconds. */
+/** The sample of the server clock would expire during a longer sleep. */
 const longestSleepMs = 20_000;
 
 /**
- * A consumer's view of a queue. It lists the queue once, and then watches the events of each item and each claim, so that an item costs no
- * listing. It lists again only if it may have missed events. All loops of one Queue share it, and it lives as long as one of them does.
+ * A consumer's view of a queue. It lists the queue once and then applies the watch events of items and claims, so
+ * taking an item needs no listing. It lists the queue again only if it may have missed events. All `consume()` loops of
+ * one Queue share the view, which stays open while any of them runs.
  */
 export class ItemsView {
   readonly #client: Client;
@@ -193,8 +194,8 @@ export class ItemsView {
   }
 
   /**
-   * Reads both lists, in one write. Events that arrive meanwhile are applied after the lists. Some may be older than the lists, but the last event
-   * for each name never is.
+   * Lists the items and the claims with one socket write. Events that arrive meanwhile are applied after the lists.
+   * Some may be older than the lists, but the last event for each name never is.
    */
   async #list(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;

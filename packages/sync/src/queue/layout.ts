@@ -2,20 +2,20 @@ import { type Acl, NodeExistsError, type Session, type Stat, UnsupportedError } 
 import { catchNoAuth, joinPath } from "@quorate/core/internal";
 import { retryOnConnectionLoss } from "@quorate/core/recipe";
 
-/** The places of a queue's data. */
+/** The paths of a queue's znodes. */
 export class Layout {
   readonly root: string;
   /** The directory of the items, one znode each. */
   readonly items: string;
   /** The directory of the claims: one ephemeral znode for each item that a consumer holds, under the item's name. */
   readonly claims: string;
-  /** The directory of items that were set aside. */
+  /** The directory of dead-lettered items. */
   readonly failed: string;
-  /** The directory of producers that wait for room. */
+  /** The wait queue of producers that are blocked by `maxItems`. */
   readonly waiting: string;
   /** The directory of the markers of producers with `maxItems`. Its version counts their transactions. */
   readonly capacity: string;
-  /** The ACL of the items and the directories; undefined for the client's. */
+  /** The ACL of the items and the directories. Undefined means the client's default ACL. */
   readonly acl: readonly Acl[] | undefined;
 
   constructor(root: string, acl?: readonly Acl[]) {
@@ -28,7 +28,7 @@ export class Layout {
     this.capacity = joinPath(root, "capacity");
   }
 
-  /** Makes missing directories, as containers if the servers support containers. Existing ones stay as they are. */
+  /** Creates missing directories, as containers if the servers support them. Existing directories are not changed. */
   async make(session: Session, ...directories: readonly string[]): Promise<void> {
     await Promise.all(
       directories.map((directory) => retryOnConnectionLoss(() => makeDirectory(session, directory, this.acl))),

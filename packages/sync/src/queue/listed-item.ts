@@ -4,45 +4,49 @@ import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
 import { claimPath } from "./claim.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId, parseItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
+import type { QueueStats } from "./options.ts";
 
-/** An item as others see it without taking it. */
+/** An item that was read without being claimed. */
 export interface SeenItem<Value> {
   readonly id: string;
   readonly priority: number;
-  /** The number of times that it was handed out. */
+  /** The number of deliveries so far. */
   readonly attempts: number;
   /** Undefined if the data is invalid: see `isValid`. */
   readonly value: Value | undefined;
-  /** Whether the codec can read it and it fits the schema. */
+  /** Whether the codec can decode the data and the value passes the schema. */
   readonly isValid: boolean;
-  /** The data as it was put. */
+  /** The raw data. */
   readonly data: Uint8Array | null;
 }
 
-/** The consumer that has an item in hand. */
+/** The consumer that has claimed an item. */
 export interface ItemHolder {
-  /** The `id` option of its Queue. Undefined for consumers of earlier versions, which write none. */
+  /** The `id` option of the consumer's Queue. Undefined for consumers of earlier releases, which do not store it. */
   readonly id: string | undefined;
-  /** The session that its claim belongs to. */
+  /** The session that owns the claim. */
   readonly sessionId: bigint;
-  /** The time when it got the item, milliseconds since 1970 by the servers' clock: for people to read. */
+  /** The server time at which the item was claimed, in milliseconds since the epoch. For display only. */
   readonly since: number;
 }
 
 /** An item that is in the queue. */
 export interface ListedItem<Value> extends SeenItem<Value> {
-  /** The earliest delivery, milliseconds since 1970 by the servers' clock. Undefined: at once. */
+  /** The server time of the earliest delivery, in milliseconds since the epoch. Undefined if the item has no delay. */
   readonly dueMs: number | undefined;
-  /** The consumer that holds it; undefined if none does. */
+  /** The consumer that has claimed the item, if any. */
   readonly holder: ItemHolder | undefined;
 }
 
-/** The data of a claim's znode: a unique text, and the consumer's id. */
+/** The data of a claim's znode: a unique string and the consumer's id. */
 export function claimText(unique: string, id: string): string {
   return `${unique} ${id}`;
 }
 
-/** The consumer's id in the data of a claim's znode. Undefined for consumers of earlier versions, which write none. */
+/**
+ * Extracts the consumer's id from the data of a claim's znode. Undefined for consumers of earlier releases, which do
+ * not store it.
+ */
 export function claimantIn(data: Uint8Array | null): string | undefined {
   return /^\S+ (.*)$/s.exec(Buffer.from(data ?? []).toString())?.[1];
 }
@@ -90,7 +94,7 @@ export async function readItems<Value>(
   return seen;
 }
 
-/** The items, first those that consumers hold, then the others in the order of delivery. */
+/** Lists the claimed items first, then the others in delivery order. */
 export async function listedItems<Value>(
   client: Client,
   layout: Layout,
@@ -115,6 +119,22 @@ export async function listedItems<Value>(
     ),
   ]);
   return seen.flatMap((item, index) => (item ? { ...item, dueMs: first[index]?.dueMs, holder: holders[index] } : []));
+}
+
+export async function readStats(client: Client, layout: Layout, callOptions: CallOptions): Promise<QueueStats> {
+  const [names = [], claims = [], failed] = await Promise.all([
+    ignoreNoNode(client.children(layout.items, callOptions)),
+    ignoreNoNode(client.children(layout.claims, callOptions)),
+    client.exists(layout.failed, callOptions),
+  ]);
+  const claimed = new Set(claims);
+  const stats = { ready: 0, delayed: 0, claimed: 0, failed: failed?.numChildren ?? 0 };
+  for (const name of names) {
+    if (claimed.has(name)) stats.claimed++;
+    else if (parseItemName(name)?.dueMs === undefined) stats.ready++;
+    else stats.delayed++;
+  }
+  return stats;
 }
 
 async function holderOf(client: Client, claim: string, callOptions: CallOptions): Promise<ItemHolder | undefined> {

@@ -64,7 +64,10 @@ export class Marker {
     return this.#state === "open" && this.#inFlight === 0 && !this.session.signal.aborted;
   }
 
-  /** Creates the znode, once. This is a write of its own: if a transaction created it, a missing znode would prove nothing. */
+  /**
+   * Creates the znode, once. This is a separate write: if a transaction created it, a missing znode would prove
+   * nothing.
+   */
   async open(): Promise<void> {
     while (this.#state === "new") {
       try {
@@ -150,7 +153,7 @@ export class Marker {
   }
 }
 
-/** Tags have one size, because a hard quota rejects a write that changes a znode's size. */
+/** All tags have the same size, because a hard quota rejects a write that changes a znode's size. */
 function tagOf(transaction: number): Uint8Array {
   const tag = Buffer.alloc(4);
   tag.writeUInt32BE(transaction % 2 ** 32);

@@ -30,7 +30,7 @@ export interface PutItem {
   readonly data: Uint8Array;
 }
 
-/** Items that are put together or not at all. */
+/** Items that are put atomically. */
 export interface Unit {
   readonly items: readonly PutItem[];
   /** A znode that the same transaction deletes. Such a unit is put alone, and does not wait for capacity. */
@@ -53,13 +53,14 @@ const batchLimitMs = 600_000;
 const paddingChecks = 12;
 
 /**
- * Puts items, one transaction at a time. Items that arrive meanwhile go with the next transaction, so that many puts cost few transactions. Items
- * that were not applied are put in the next session. If the session ended before the outcome was known, the put fails.
+ * Puts items, one transaction at a time. Items that arrive meanwhile are batched into the next transaction. If a
+ * session ends, items that were not applied are put in the next session. If it ends before the outcome is known, the
+ * put fails.
  */
 export class Producer {
   readonly #parts: ProducerParts;
   readonly #markers: MarkerPool;
-  /** The units whose callers wait, in order, with the functions that settle their puts. */
+  /** The pending units, in order, with the functions that settle their puts. */
   readonly #pending = new Map<Unit, (error?: Error) => void>();
   /** Aborts the current step's waits when the first unit's caller gives up; undefined while there is nothing to put. */
   #step: { readonly first: Unit; readonly controller: AbortController } | undefined;
@@ -121,7 +122,7 @@ export class Producer {
       }
       batch = this.#nextBatch(vacancy.free);
       if (batch.some(({ items }) => items.some(({ delayMs }) => delayMs > 0))) await clock.read(session);
-      // Callers that gave up meanwhile were told that nothing was put.
+      // Callers that gave up meanwhile have already received an error with `outcome: "not-applied"`.
       batch = batch.filter((unit) => this.#pending.has(unit));
       if (batch.length === 0 || !(await this.#commit(marker, vacancy, batch))) return false;
       this.#settle(batch);

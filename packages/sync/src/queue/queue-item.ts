@@ -31,8 +31,9 @@ export interface Effects {
 
 export interface AckOptions extends CallOptions {
   /**
-   * Adds writes to the transaction that removes the item from the queue: either all are applied, or nothing is. If one of them fails, its
-   * ServerError has its `index` from 0, and the item is still held. Called again if the transaction must be made again.
+   * Adds writes that are applied atomically with the ack. If one of them fails, nothing is applied, the item is still
+   * held, and the ServerError has the write's zero-based `index`. The function is called again if the transaction is
+   * retried.
    */
   readonly with?: ((effects: Effects) => unknown) | undefined;
 }
@@ -41,41 +42,49 @@ const ackOptions: OptionNames<AckOptions> = defineCallOptions({ with: true, sign
 
 export interface ReleaseOptions {
   /**
-   * The delay before the next delivery, milliseconds by the servers' clock. With a delay, the item goes to the end of its priority. Default 0:
-   * at once, at its old place.
+   * The delay before the next delivery, in milliseconds on the server clock. A delayed item moves after the other items
+   * of its priority. Default 0: the item is available immediately, at its original position.
    */
   readonly delayMs?: number | undefined;
 }
 
 const releaseOptions: OptionNames<ReleaseOptions> = defineOptions({ delayMs: true });
 
-/** An item that a consumer holds: a lease on it. */
+/** A claimed item. It is a lease: no other consumer receives the item while it is held. */
 export interface QueueItem<Value> extends Lease {
   readonly value: Value;
-  /** Never repeats for another item. A redelivery keeps it; it changes when the item is released with a delay, or dead-lettered. */
+  /**
+   * Unique to this item. It stays the same on redelivery, and changes when the item is released with a delay or
+   * dead-lettered.
+   */
   readonly id: string;
   readonly priority: number;
-  /** The number of times that it was handed out, this time included. */
+  /** The number of deliveries, including this one. */
   readonly attempts: number;
   /**
-   * Removes the item from the queue for good. Goes on over connection loss, until a server has answered or the session has ended.
+   * Removes the item from the queue. Retries after connection loss, until a server responds or the session ends.
    *
-   * @throws LeaseLostError: it is not ours any more, and nothing was done; SessionExpiredError, ClosedError (`outcome: "unknown"`) if the
-   *   session ended before the response came, ConnectionLossError (`outcome: "unknown"`) if the queue was deleted meanwhile; the ServerError of an effect; TimeoutError, AbortedError
+   * @throws LeaseLostError if the item is no longer held, in which case nothing was applied; SessionExpiredError or
+   *   ClosedError (`outcome: "unknown"`) if the session ended before the response arrived; ConnectionLossError
+   *   (`outcome: "unknown"`) if the queue was deleted meanwhile; the ServerError of a write added by `with`;
+   *   TimeoutError, AbortedError
    */
   ack(options?: AckOptions): Promise<void>;
   /**
-   * Gives the item back, for any consumer to take; after `maxAttempts` it is set aside instead. Idempotent, and does nothing after `ack()`.
+   * Returns the item to the queue for any consumer to take, or dead-letters it if it has reached `maxAttempts`.
+   * Idempotent, and does nothing after `ack()`.
    *
-   * @throws the server's refusal, such as NoAuthError
+   * @throws a ServerError such as NoAuthError
    */
   release(options?: ReleaseOptions): Promise<void>;
   /**
-   * Sets the item aside, with those that failed too often: see `queue.failed`.
+   * Moves the item to the dead letters, `queue.failed`, without further attempts.
    *
-   * @throws as `ack()`
+   * @throws the errors of `ack()`
    */
-  setAside(callOptions?: CallOptions): Promise<void>;
+  deadLetter(options?: CallOptions): Promise<void>;
+  /** @deprecated Use `deadLetter()`. */
+  setAside(options?: CallOptions): Promise<void>;
 }
 
 export interface LeasedItemOptions<Value> {
@@ -163,9 +172,12 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     return this.#complete("ack", options, () => this.#options.claim.complete((transaction) => add?.(transaction)));
   }
 
-  setAside(callOptions: CallOptions = {}): Promise<void> {
-    checkOptions(callOptions, callOptionNames, { op: "setAside", path: this.#options.queue });
-    return this.#complete("setAside", callOptions, () => this.#move(this.#deadLetters));
+  deadLetter(options: CallOptions = {}): Promise<void> {
+    return this.#deadLetter("deadLetter", options);
+  }
+
+  setAside(options: CallOptions = {}): Promise<void> {
+    return this.#deadLetter("setAside", options);
   }
 
   async release(options: ReleaseOptions = {}): Promise<void> {
@@ -176,13 +188,18 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     await this.#lease.release();
   }
 
-  /** As `release()`, but a failure is logged instead of thrown: it must not hide an error of the callback. */
+  /** Like `release()`, but logs a failure instead of throwing it, so that it cannot hide the caller's own error. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#lease[Symbol.asyncDispose]();
   }
 
   get #deadLetters(): Destination {
     return { directory: "failed", attempts: this.attempts };
+  }
+
+  #deadLetter(op: string, options: CallOptions): Promise<void> {
+    checkOptions(options, callOptionNames, { op, path: this.#options.queue });
+    return this.#complete(op, options, () => this.#move(this.#deadLetters));
   }
 
   #complete(op: string, callOptions: CallOptions, write: () => Promise<Completion>): Promise<void> {
@@ -192,7 +209,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
         const completion = await write();
         if (completion.kind === "applied") return;
         const lost = this.#lease.fence.gone(completion.kind === "lost" ? completion.cause : undefined);
-        // The claim's znode may have outlived the item. It goes with the session if this fails.
+        // The claim's znode may have outlived the item. If this fails, it is deleted when the session ends.
         await claim.release().catch(() => {});
         throw completion.kind === "lost" ? lost : completion.cause;
       });
@@ -212,7 +229,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
         await claim.release();
       }
     } catch (error) {
-      // The session's end releases the item too, whichever side learns of it first.
+      // The end of the session also releases the item, whether the client or the server notices it first.
       if (!(error instanceof SessionExpiredError || read.session.signal.aborted)) throw error;
     } finally {
       onEnd(skipMs);

@@ -8,7 +8,9 @@ import {
   checkOptions,
   cleanupTimeoutMs,
   codecOf,
+  defaultContenderId,
   Format,
+  invalidArgument,
   requireCapability,
   stoppable,
   suspendedPolicy,
@@ -23,7 +25,7 @@ import { FailedItems } from "./failed-items.ts";
 import { ItemNamer } from "./item-name.ts";
 import { ItemsView } from "./items-view.ts";
 import { Layout } from "./layout.ts";
-import { type ListedItem, listedItems } from "./listed-item.ts";
+import { type ListedItem, listedItems, readStats } from "./listed-item.ts";
 import { MarkerPool } from "./marker.ts";
 import {
   type ConsumeOptions,
@@ -31,6 +33,7 @@ import {
   checkedDelay,
   checkedLimit,
   checkedPriority,
+  checkPriority,
   InvalidItemError,
   type ListOptions,
   listOptions,
@@ -47,14 +50,25 @@ import { RenewalObserver } from "./renewed-claim.ts";
 import { Requeuer } from "./requeuer.ts";
 
 /**
- * A queue of work for several processes. An item is handed out as a lease and leaves the queue only when it is acked. It comes back when its
- * consumer gives it back or loses its session. So every item is processed at least once, and acked exactly once.
+ * A distributed work queue. A consumer receives an item as a lease, and the item leaves the queue only when it is
+ * acked. The item is redelivered if the consumer releases it or loses its session. Every item is therefore processed at
+ * least once, and acked exactly once.
  *
- * For small amounts of valuable work: see `docs/recipes/queues.md` for when to use a message broker instead.
+ * The queue suits low volumes of valuable work. See `docs/recipes/queues.md` for when to use a message broker instead.
+ *
+ * @example
+ * ```ts
+ * const queue = new Queue<string>(client, "/queues/emails");
+ * await queue.put("ada@example.com");
+ * for await (const item of queue.consume()) {
+ *   console.log(item.value);
+ *   await item.ack();
+ * }
+ * ```
  */
 export class Queue<Value = unknown, Input = Value> {
   readonly path: string;
-  /** The items that were set aside. */
+  /** The dead-lettered items. */
   readonly failed: FailedItems<Value>;
   readonly #client: Client;
   readonly #layout: Layout;
@@ -64,9 +78,10 @@ export class Queue<Value = unknown, Input = Value> {
   readonly #consuming: ConsumerParts<Value>;
 
   /**
-   * Opens nothing.
+   * Sends no request.
    *
-   * @throws InvalidArgumentError on a bad path or option; UnsupportedError if the driver has no transactions, or the server is older than 3.6
+   * @throws InvalidArgumentError if the path or an option is invalid; UnsupportedError if the driver has no
+   *   transactions or the server is older than 3.6
    */
   constructor(client: Client, path: string, options: QueueOptions<Value, Input> = {}) {
     checkClient(client, { op: "new Queue", path });
@@ -74,8 +89,8 @@ export class Queue<Value = unknown, Input = Value> {
     validatePath(path, context.op);
     checkOptions(options, queueOptions, { op: "new Queue", path });
     const { maxItems = Number.POSITIVE_INFINITY, maxAttempts = 5 } = options;
-    const { id = `${pid}@${hostname()}` } = options;
-    if (typeof id !== "string" || id === "") throw new InvalidArgumentError("id is not a text", context);
+    const { id = defaultContenderId() } = options;
+    if (typeof id !== "string" || id === "") throw invalidArgument("id", "a non-empty string", id, context);
     checkedCount("maxItems", maxItems, context);
     checkedCount("maxAttempts", maxAttempts, context);
     const onSuspended = suspendedPolicy(options.onSuspended, context);
@@ -104,32 +119,34 @@ export class Queue<Value = unknown, Input = Value> {
   }
 
   /**
-   * Puts a value. Resolves when the servers have it. A lost answer neither loses nor doubles the value. Waits for a connection, and with
-   * `maxItems` for room.
+   * Adds a value to the queue, and resolves when the servers have stored it. A lost response neither drops nor
+   * duplicates the value. Waits for a connection, and blocks while the queue is at `maxItems`.
    *
-   * @throws InvalidItemError; InvalidArgumentError; TooLargeError; TimeoutError, AbortedError, with the `outcome`; SessionExpiredError or
-   *   ClosedError, `outcome: "unknown"`, if the session ended before the result was known, ConnectionLossError if the queue was deleted meanwhile;
-   *   ServerError such as NoAuthError
+   * @throws InvalidItemError; InvalidArgumentError; TooLargeError; TimeoutError or AbortedError, with an `outcome`;
+   *   SessionExpiredError or ClosedError (`outcome: "unknown"`) if the session ended before the outcome was known;
+   *   ConnectionLossError if the queue was deleted meanwhile; a ServerError such as NoAuthError
    */
   put(value: Input, options: PutOptions = {}): Promise<void> {
     return this.#put("put", [value], options);
   }
 
   /**
-   * Puts several values in one transaction: all or none, and right behind each other.
+   * Adds several values atomically, at consecutive positions.
    *
-   * @throws as `put()`
+   * @throws the errors of `put()`
    */
   async putMany(values: Iterable<Input>, options: PutOptions = {}): Promise<void> {
     await this.#put("putMany", [...values], options);
   }
 
   /**
-   * Hands out items, one at a time. If the loop asks for the next item, or is left, without an ack or a release, the item is given back. For
-   * several items at once, run several loops; those of one Queue share their view of it. Outlives sessions. Finishes when the client is closed,
-   * or when `signal` aborts: then the loop keeps the item that it holds until it asks for the next one.
+   * Yields items one at a time. An item that was neither acked nor released is released when the loop continues or
+   * exits. To process items concurrently, run several loops; the loops of one Queue share their watches.
    *
-   * @throws TimeoutError if no item comes in time; a refusal that will not pass, such as NoAuthError
+   * Survives session expiry. The iteration ends when the client is closed or `signal` aborts. After an abort, the loop
+   * keeps its current item until it asks for the next one.
+   *
+   * @throws TimeoutError if no item arrives within `timeoutMs`; a permanent error such as NoAuthError
    */
   consume(options: ConsumeOptions = {}): AsyncIterableIterator<QueueItem<Value>, void, undefined> {
     checkOptions(options, callOptionNames, { op: "consume", path: this.path });
@@ -147,32 +164,32 @@ export class Queue<Value = unknown, Input = Value> {
   }
 
   /**
-   * Waits for one item. The caller holds it until it is acked or given back, or its lease is lost.
+   * Waits for one item and claims it. The caller holds it until it is acked or released, or its lease is lost.
    *
-   * @throws TimeoutError, AbortedError; ClosedError; ServerError such as NoAuthError
+   * @throws TimeoutError, AbortedError; ClosedError; a ServerError such as NoAuthError
    */
-  async take(callOptions: CallOptions = {}): Promise<QueueItem<Value>> {
-    return LeasedItem.deliver(await this.#inTime("take", callOptions, (signal) => this.#take(signal)));
+  async take(options: CallOptions = {}): Promise<QueueItem<Value>> {
+    return LeasedItem.deliver(await this.#inTime("take", options, (signal) => this.#take(signal)));
   }
 
-  /** The number of items in the queue, including delayed ones and those that consumers hold. One request. */
-  async size(callOptions: CallOptions = {}): Promise<number> {
-    checkOptions(callOptions, callOptionNames, { op: "size", path: this.path });
-    return (await this.#client.exists(this.#layout.items, callOptions))?.numChildren ?? 0;
+  /** The number of items in the queue, including delayed and claimed ones. Costs one request. */
+  async size(options: CallOptions = {}): Promise<number> {
+    checkOptions(options, callOptionNames, { op: "size", path: this.path });
+    return (await this.#client.exists(this.#layout.items, options))?.numChildren ?? 0;
   }
 
   /** The number of items in each state. Lists the whole queue. */
-  stats(callOptions: CallOptions = {}): Promise<QueueStats> {
-    return withDeadline(callOptions, { op: "stats", path: this.path, options: callOptionNames }, (inner) =>
-      statsOf(this.#client, this.#layout, inner),
+  stats(options: CallOptions = {}): Promise<QueueStats> {
+    return withDeadline(options, { op: "stats", path: this.path, options: callOptionNames }, (inner) =>
+      readStats(this.#client, this.#layout, inner),
     );
   }
 
   /**
-   * The items in the queue, without taking any: first those that consumers hold, then the others in the order of delivery. Lists the whole
-   * queue, and reads the items that it returns.
+   * Returns items without claiming them: claimed items first, then the others in delivery order. Lists the whole queue,
+   * and reads the items that it returns.
    *
-   * @throws TimeoutError, AbortedError; ServerError such as NoAuthError
+   * @throws TimeoutError, AbortedError; a ServerError such as NoAuthError
    */
   async list(options: ListOptions = {}): Promise<ListedItem<Value>[]> {
     const context = { op: "list", path: this.path };
@@ -185,10 +202,13 @@ export class Queue<Value = unknown, Input = Value> {
   async #put(op: string, values: readonly Input[], options: PutOptions): Promise<void> {
     const context = { op, path: this.path };
     const { priority = 0, delayMs = 0 } = options;
-    checkedPriority(priority, context);
+    checkPriority(priority, context);
     checkedDelay(delayMs, context);
     if (values.length > this.#maxItems) {
-      throw new InvalidArgumentError(`${values.length} items never fit into maxItems ${this.#maxItems}`, context);
+      throw new InvalidArgumentError(
+        `cannot put ${values.length} items atomically into a queue with maxItems ${this.#maxItems}`,
+        context,
+      );
     }
     const unit = { items: [] as PutItem[], isSent: false };
     const outcome = (): "unknown" | "not-applied" => (unit.isSent ? "unknown" : "not-applied");
@@ -201,7 +221,7 @@ export class Queue<Value = unknown, Input = Value> {
   async #encoded(value: Input, context: { readonly op: string; readonly path: string }): Promise<Uint8Array> {
     const written = await this.#format.write(value);
     if (written.kind === "value") return written.data;
-    throw new InvalidItemError(`${context.op} ${context.path}: the value is refused`, { ...context, ...written });
+    throw new InvalidItemError(`${context.op} ${context.path}: the value is invalid`, { ...context, ...written });
   }
 
   async *#items(
@@ -227,7 +247,7 @@ export class Queue<Value = unknown, Input = Value> {
     }
   }
 
-  /** Gives an item back that comes after its caller has given up. */
+  /** Applies the caller's timeout and signal to `wait`. Releases an item that arrives too late. */
   #inTime(
     op: string,
     callOptions: CallOptions,

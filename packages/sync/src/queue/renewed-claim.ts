@@ -12,9 +12,10 @@ const renewEveryMs = 4_000;
 const observeMs = leaseMs + 1_000;
 
 /**
- * The claim at a hard quota, where the servers reject every new znode. It only makes writes that keep all sizes. Setting the item's data counts the
- * attempt and provides the fence, as usual. Instead of an ephemeral znode, the holder shows that it lives by setting the item's ACL to itself every
- * few seconds, which increments the aversion. Other consumers leave the item alone until the aversion stands still: see `RenewalObserver`.
+ * The claim that is used at a hard quota, where the servers reject every new znode. It makes only writes that change no
+ * size. Setting the item's data counts the attempt and provides the fence, as usual. Instead of an ephemeral znode, the
+ * holder sends a heartbeat: every few seconds it sets the item's ACL to its current value, which increments the
+ * aversion. Other consumers skip the item until the aversion stops changing: see `RenewalObserver`.
  */
 export class RenewedClaim implements Claim {
   readonly isCounted = true;
@@ -71,7 +72,7 @@ export class RenewedClaim implements Claim {
         return { kind: "applied" };
       } catch (error) {
         if (!(error instanceof ConnectionLossError)) return completionOf(error, [path]);
-        // Without a marker, a missing item does not prove who deleted it.
+        // Without a marker, a missing item does not prove which client deleted it.
         const znode = await determineOutcome(() => retryOnConnectionLoss(() => readNewest(session, path, {})));
         if (znode?.stat.czxid !== this.#stat.czxid) return { kind: "unknown", cause: error };
       }
@@ -137,12 +138,12 @@ interface Observation {
 
 const maxObservations = 10_000;
 
-/** Tells whether another consumer may have a renewed claim on an item. */
+/** Detects whether another consumer may have a renewed claim on an item. */
 export class RenewalObserver {
   /** By the item's path, the oldest first. */
   readonly #observations = new Map<string, Observation>();
 
-  /** How long to leave the item alone, milliseconds; 0 if it has no renewed claim. */
+  /** How long to skip the item, in milliseconds; 0 if it has no renewed claim. */
   async waitMs({ session, path, znode }: ReadItem): Promise<number> {
     if (znode.stat.version === 0 || znode.stat.aversion === 0) return 0;
     const askedAt = timers.performance.now();

@@ -21,7 +21,7 @@ export function isUnmovable(error: unknown): boolean {
   return isQuotaExceeded(error) || error instanceof TooLargeError;
 }
 
-/** Moves claimed items under a new name: to the end of the queue, or to the dead letters. */
+/** Moves a claimed item to a new znode: at the end of the queue, or among the dead letters. */
 export class Requeuer {
   readonly #layout: Layout;
   readonly #clock: QueueClock;
