@@ -110,7 +110,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     const queue = new Queue<string>(client, `${path}/mail`);
     await queue.put("hello");
     for await (const item of queue.consume()) {
-      await item.setAside();
+      await item.deadLetter();
       break;
     }
 

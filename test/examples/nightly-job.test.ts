@@ -1,5 +1,5 @@
 import { connect } from "@quorate/core";
-import { type Fire, Schedule } from "@quorate/schedule";
+import { Schedule, type ScheduledRun } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { openDatabase } from "../../examples/nightly-job/src/database.ts";
@@ -23,10 +23,10 @@ test("the database refuses whoever lost the fire without noticing", async () => 
   const database = await openDatabase(undefined);
   const stop = new AbortController();
   /** The first fire of a process; its body goes on until the end of the test. */
-  const fireOf = (client: typeof stale): Promise<Fire> =>
+  const fireOf = (client: typeof stale): Promise<ScheduledRun> =>
     new Promise((resolve, reject) => {
       const schedule = new Schedule(client, "/schedules/nightly-report", { every: "100ms" });
-      const body = (fire: Fire): Promise<void> => {
+      const body = (fire: ScheduledRun): Promise<void> => {
         resolve(fire);
         return new Promise((end) => stop.signal.addEventListener("abort", () => end()));
       };

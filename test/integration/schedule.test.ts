@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { type Client, connect } from "@quorate/core";
-import { type Fire, Schedule, type ScheduleOptions } from "@quorate/schedule";
+import { Schedule, type ScheduledRun, type ScheduleOptions } from "@quorate/schedule";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 
@@ -24,7 +24,7 @@ afterEach(async () => {
 });
 
 /** One more process, at a member of its own. */
-async function take(options: ScheduleOptions, body: (fire: Fire, id: string) => unknown): Promise<Client> {
+async function take(options: ScheduleOptions, body: (fire: ScheduledRun, id: string) => unknown): Promise<Client> {
   const id = `p${clients.length}`;
   const client = await connect(members[clients.length % members.length] as string);
   clients.push(client);

@@ -144,10 +144,10 @@ describe("a queue", () => {
     await two.sync(path, { quorum: true });
     const [failed] = await new Queue<string>(two, path).failed.list();
     expect(failed).toMatchObject({ value: "poison", attempts: 2 });
-    await queue.failed.putBack(failed?.id ?? "");
+    await queue.failed.retry(failed?.id ?? "");
     const again = await queue.take();
     expect(again.attempts).toBe(1);
-    await again.setAside();
+    await again.deadLetter();
     for (const { id } of await queue.failed.list()) await queue.failed.delete(id);
     expect([await countIn("items"), await countIn("failed")]).toEqual([0, 0]);
   });

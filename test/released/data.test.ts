@@ -48,7 +48,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     const jobs = new Queue<string>(client, "/queues/jobs", { maxAttempts: 3 });
     const [failed] = await jobs.failed.list();
     expect(failed).toMatchObject({ value: "poison", attempts: 1 });
-    await jobs.failed.putBack(failed?.id ?? "");
+    await jobs.failed.retry(failed?.id ?? "");
 
     const attempts = new Map<string, number>();
     for await (const item of jobs.consume()) {

@@ -32,7 +32,7 @@ await jobs.put("due", { delayMs: 10 });
 await jobs.put("in ten years", { delayMs: 3_650 * 86_400_000 });
 await (await jobs.take()).release();
 await jobs.put("poison", { priority: 9 });
-await (await jobs.take()).setAside();
+await (await jobs.take()).deadLetter();
 await pause(20);
 
 await new AtomicCounter(client, "/counters/int64").add(41);

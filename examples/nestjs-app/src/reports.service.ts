@@ -3,7 +3,7 @@ import { Injectable, Logger, type OnApplicationShutdown } from "@nestjs/common";
 import { Client } from "@quorate/core";
 import type { Term } from "@quorate/leader";
 import { RunAsLeader, RunOnSchedule } from "@quorate/nestjs";
-import type { Fire } from "@quorate/schedule";
+import type { ScheduledRun } from "@quorate/schedule";
 
 @Injectable()
 export class ReportsService implements OnApplicationShutdown {
@@ -19,7 +19,7 @@ export class ReportsService implements OnApplicationShutdown {
   }
 
   @RunOnSchedule("/schedules/report", { every: "1s" })
-  report(run: Fire): void {
+  report(run: ScheduledRun): void {
     this.logger.log(`report for ${run.at.toISOString()}`);
   }
 

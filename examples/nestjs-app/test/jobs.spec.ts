@@ -3,7 +3,7 @@ import { REQUEST } from "@nestjs/core";
 import { Client } from "@quorate/core";
 import type { Term } from "@quorate/leader";
 import { currentLease, RunAsLeader, RunOnSchedule, WithLock } from "@quorate/nestjs";
-import { type Fire, readSchedule } from "@quorate/schedule";
+import { readSchedule, type ScheduledRun } from "@quorate/schedule";
 import { contenders, eventually, gate, logged, observer, server, start } from "./support";
 
 @Injectable()
@@ -104,7 +104,7 @@ describe("@RunOnSchedule()", () => {
     class Report {
       @WithLock("/lock")
       @RunOnSchedule("/schedule", { every: "1s" })
-      async run({ at }: Fire) {
+      async run({ at }: ScheduledRun) {
         currentLease().assertHeld();
         if (times.push(at.getTime()) === 1) throw new Error("no database");
       }

@@ -1,4 +1,4 @@
-import type { Fire } from "@quorate/schedule";
+import type { ScheduledRun } from "@quorate/schedule";
 import type { Database } from "./database.ts";
 
 /** What one night's run came to. */
@@ -9,7 +9,7 @@ export type Outcome = "done" | "refused";
  * noticing from overwriting what its successor wrote.
  */
 export async function makeReport(
-  fire: Fire,
+  fire: ScheduledRun,
   database: Database,
   computeTotal: (signal: AbortSignal) => Promise<number>,
 ): Promise<Outcome> {

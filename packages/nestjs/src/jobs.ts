@@ -43,7 +43,7 @@ export function RunAsLeader(path: string, options: LeaderLatchOptions = {}): Met
 }
 
 /**
- * Calls the method, with the `Fire`, at each scheduled time in one of the processes that share `path`. If the method throws, the error is logged
+ * Calls the method, with the `ScheduledRun`, at each scheduled time in one of the processes that share `path`. If the method throws, the error is logged
  * and the run is recorded as `failed`. Shutdown waits for a run in progress.
  *
  * @throws InvalidArgumentError on an invalid path; an invalid option fails the application's start

@@ -1,5 +1,5 @@
 import { rangeOf, union } from "./started.ts";
-import type { ScheduleState, StoredFire } from "./state.ts";
+import type { ScheduleState, StoredRun } from "./state.ts";
 import { instant } from "./wall-clock.ts";
 
 // The claims of one node-cron task. node-cron takes scheduled times from the local clock, so they arrive in any order
@@ -17,8 +17,8 @@ export function isEarly(at: Date, now: number): boolean {
   return at.getTime() > now + maxAheadMs;
 }
 
-export function recordOf({ fires }: ScheduleState, at: Date): StoredFire | undefined {
-  return fires.find((fire) => fire.at.getTime() === at.getTime());
+export function recordOf({ fires }: ScheduleState, at: Date): StoredRun | undefined {
+  return fires.find((record) => record.at.getTime() === at.getTime());
 }
 
 export function isClaimed(state: ScheduleState, at: Date): boolean {
@@ -31,19 +31,19 @@ export function wasClaimedEarly(state: ScheduleState, at: Date): boolean {
 }
 
 /** Whether the clock of the process that claimed this run agreed with the server clock. */
-export function isOnTime({ at, startedAt }: StoredFire): boolean {
+export function isOnTime({ at, startedAt }: StoredRun): boolean {
   return !isEarly(at, (startedAt ?? at).getTime());
 }
 
 /** Moves back a `settledUntil` that a wrong clock left in the future, where it would reject every run. */
-export function rewound(state: ScheduleState, now: number): ScheduleState {
+export function rewind(state: ScheduleState, now: number): ScheduleState {
   // The margin allows for a leader with a slightly different clock.
   return isEarly(state.settledUntil, now + maxAheadMs) ? { ...state, settledUntil: instant(now - maxAheadMs) } : state;
 }
 
 /** Adds a claim. Claims that leave the history advance `settledUntil`, or go to `started` if they are still in the future. */
-export function withClaim(state: ScheduleState, fire: StoredFire, now: number): ScheduleState {
-  const fires = [...state.fires, fire];
+export function withClaim(state: ScheduleState, record: StoredRun, now: number): ScheduleState {
+  const fires = [...state.fires, record];
   let settledUntil = state.settledUntil.getTime();
   const ranges = [...(state.started ?? [])];
   for (const { at } of fires.splice(0, fires.length - historyLimit)) {

@@ -1,13 +1,14 @@
-export type { Fire } from "./fire.ts";
-export type { Rules } from "./next-step.ts";
+export * from "./deprecated.ts";
+export type { MisfirePolicy } from "./next-step.ts";
 export { type RunCoordinator, runCoordinator } from "./run-coordinator.ts";
 export { Schedule, type ScheduleOptions } from "./schedule.ts";
+export type { ScheduledRun } from "./scheduled-run.ts";
+export { nextRuns, type ScheduleSpec } from "./spec.ts";
 export {
-  type FireOutcome,
-  type FireRecord,
+  decodeSchedule,
+  type RunOutcome,
+  type RunRecord,
   readSchedule,
   ScheduleInvalidError,
   type StoredSchedule,
-  scheduleIn,
 } from "./state.ts";
-export { nextFires, type Timetable } from "./timetable.ts";

@@ -1,14 +1,14 @@
+import { type ScheduleSpec, type Times, tryTimesOf } from "./spec.ts";
 import { notStarted, withStart } from "./started.ts";
-import { isRunning, type ScheduleState, type StoredFire, unlessEnded } from "./state.ts";
-import { readableTimes, type Times, type Timetable } from "./timetable.ts";
+import { isRunning, markInterrupted, type ScheduleState, type StoredRun } from "./state.ts";
 import { instant } from "./wall-clock.ts";
 
 /** What a schedule does with runs that are late, overlap or are interrupted. */
-export interface Rules {
+export interface MisfirePolicy {
   /**
    * The policy for runs that could not start on time. Default `latest`.
    *
-   * - `none`: skips a run that is more than 60 seconds late, or was due before `run()` was called.
+   * - `none`: skips a run that is more than 60 seconds late, or was due before `runStep()` was called.
    * - `latest`: executes only the most recent missed run.
    * - `all`: executes all missed runs in sequence, oldest first.
    */
@@ -31,14 +31,14 @@ export interface Rules {
 }
 
 /** The schedule's settings in this process. */
-export interface Terms extends Rules {
-  readonly timetable: Timetable;
+export interface ScheduleSettings extends MisfirePolicy {
+  readonly timetable: ScheduleSpec;
   /** The number of runs that the history keeps. */
   readonly historyLimit: number;
 }
 
 /** The settings and the situation of the process that holds the schedule's lease. */
-export interface Turn extends Terms {
+export interface StepContext extends ScheduleSettings {
   /** The server time at which the process joined the schedule. */
   readonly since: number;
   /** The current server time. */
@@ -64,55 +64,65 @@ export type Step =
 const graceMs = 60_000;
 
 /** Decides the next step of the lease holder. The previous holder is gone by now. */
-export function nextStep(found: ScheduleState, turn: Turn): Step {
+export function nextStep(found: ScheduleState, context: StepContext): Step {
   const last = found.fires.findLast(({ outcome }) => outcome !== "skipped");
-  const state = { ...found, fires: found.fires.map(unlessEnded) };
-  if (last !== undefined && isRunning(last) && turn.onInterrupted === "rerun") return run(last.at, state, turn);
+  const state = { ...found, fires: found.fires.map(markInterrupted) };
+  if (last !== undefined && isRunning(last) && context.onInterrupted === "rerun")
+    return runStep(last.at, state, context);
 
   const settled = found.settledUntil.getTime();
-  const isOwn = JSON.stringify(found.timetable) === JSON.stringify(turn.timetable);
+  const isSameSpec = JSON.stringify(found.timetable) === JSON.stringify(context.timetable);
   // A different stored spec applies up to the time at which a process with the new spec joined.
-  const end = isOwn ? turn.now : Math.min(turn.now, turn.since);
+  const end = isSameSpec ? context.now : Math.min(context.now, context.since);
   const times = pendingTimes(found);
   const first = times?.after(settled);
   if (times === undefined || first === undefined || first > end) {
-    if (isOwn) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
+    if (isSameSpec) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
     const settledUntil = instant(Math.max(settled, end));
-    return { kind: "note", state: { ...state, timetable: turn.timetable, settledUntil } };
+    return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil } };
   }
 
-  const at = chosen({ times, first, end, fires: found.fires }, turn);
-  const missed = leftOut(times, { after: settled, before: at ?? end + 1 }, turn);
-  const next = { ...state, settledUntil: instant(at ?? end), fires: kept([...state.fires, ...missed], turn) };
+  const at = chooseRun({ times, first, end, fires: found.fires }, context);
+  const missed = skippedRuns(times, { after: settled, before: at ?? end + 1 }, context);
+  const next = { ...state, settledUntil: instant(at ?? end), fires: trimHistory([...state.fires, ...missed], context) };
   if (at === undefined) return { kind: "note", state: next };
-  return run(instant(at), { ...next, started: withStart(found.started ?? [], times.all, at) }, turn);
+  return runStep(instant(at), { ...next, started: withStart(found.started ?? [], times.all, at) }, context);
 }
 
-function run(at: Date, state: ScheduleState, turn: Turn): Step {
-  const fire: StoredFire = { at, by: turn.by, startedAt: instant(turn.now), outcome: "running", run: turn.run };
-  return { kind: "run", at, state: { ...state, fires: kept([...state.fires, fire], turn) } };
+function runStep(at: Date, state: ScheduleState, context: StepContext): Step {
+  const record: StoredRun = {
+    at,
+    by: context.by,
+    startedAt: instant(context.now),
+    outcome: "running",
+    run: context.run,
+  };
+  return { kind: "run", at, state: { ...state, fires: trimHistory([...state.fires, record], context) } };
 }
 
-function kept(fires: readonly StoredFire[], { historyLimit }: Turn): StoredFire[] {
+function trimHistory(fires: readonly StoredRun[], { historyLimit }: StepContext): StoredRun[] {
   return fires.slice(-historyLimit);
 }
 
 /** The times of the stored spec that have not started, and `all` its times. Undefined if there is no readable spec. */
 export function pendingTimes({ timetable, started = [] }: ScheduleState): (Times & { all: Times }) | undefined {
-  const all = timetable && readableTimes(timetable);
+  const all = timetable && tryTimesOf(timetable);
   return all && { ...notStarted(all, started), all };
 }
 
-interface Due {
+interface DueRuns {
   readonly times: Times;
   /** The oldest run that is due. */
   readonly first: number;
   readonly end: number;
-  readonly fires: readonly StoredFire[];
+  readonly fires: readonly StoredRun[];
 }
 
 /** Picks the due run that starts now, if any. */
-function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since, now }: Turn): number | undefined {
+function chooseRun(
+  { times, first, end, fires }: DueRuns,
+  { catchUp, onOverlap, since, now }: StepContext,
+): number | undefined {
   const endOfOther = (at: number): number | undefined =>
     fires
       .find(({ startedAt, endedAt }) => startedAt && endedAt && startedAt.getTime() < at && at <= endedAt.getTime())
@@ -133,11 +143,15 @@ function chosen({ times, first, end, fires }: Due, { catchUp, onOverlap, since, 
 }
 
 /** The records of the runs that are skipped between two times: the most recent ones, up to the history limit. */
-function leftOut(times: Times, between: { readonly after: number; readonly before: number }, turn: Turn): StoredFire[] {
-  const fires: StoredFire[] = [];
+function skippedRuns(
+  times: Times,
+  between: { readonly after: number; readonly before: number },
+  context: StepContext,
+): StoredRun[] {
+  const fires: StoredRun[] = [];
   for (let at = times.upTo(between.before - 1); at !== undefined && at > between.after; at = times.upTo(at - 1)) {
-    if (fires.length === turn.historyLimit) break;
-    fires.unshift({ at: instant(at), by: turn.by, outcome: "skipped" });
+    if (fires.length === context.historyLimit) break;
+    fires.unshift({ at: instant(at), by: context.by, outcome: "skipped" });
   }
   return fires;
 }

@@ -1,4 +1,4 @@
-import type { Client, Data, Session, Stat, TransactionResult } from "@quorate/core";
+import type { Client, Data, Session, Stat } from "@quorate/core";
 import {
   cleanupTimeoutMs,
   elapsedSince,
@@ -6,32 +6,32 @@ import {
   nodeName,
   pause,
   ServerClock,
+  statAt,
   timers,
 } from "@quorate/core/internal";
 import {
   acquireLease,
   type CallOptions,
-  isPermanentError,
   retryAcrossSessions,
   retryOnConnectionLoss,
   retryTransient,
   withDeadline,
 } from "@quorate/core/recipe";
-import { type CallbackResult, type Fire, invoke } from "./fire.ts";
-import { nextStep, type Terms } from "./next-step.ts";
+import { nextStep, type ScheduleSettings } from "./next-step.ts";
+import { type CallbackResult, invoke, type ScheduledRun } from "./scheduled-run.ts";
 import { marker, Seniority } from "./seniority.ts";
-import type { FireOutcome } from "./state.ts";
+import { timesOf } from "./spec.ts";
+import type { RunOutcome } from "./state.ts";
 import { StateStore } from "./state-store.ts";
-import { recheckMs, superviseTurn } from "./takeover.ts";
-import { timesOf } from "./timetable.ts";
+import { recheckMs, superviseHolder } from "./takeover.ts";
 import { instant } from "./wall-clock.ts";
 
 interface Job {
   readonly client: Client;
   readonly path: string;
   readonly id: string;
-  readonly terms: Terms;
-  readonly callback: (fire: Fire) => unknown;
+  readonly settings: ScheduleSettings;
+  readonly callback: (run: ScheduledRun) => unknown;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -47,28 +47,28 @@ export class Participant {
 
   constructor(job: Job) {
     this.#job = job;
-    this.#store = new StateStore(job.client, job.path, job.terms.timetable);
+    this.#store = new StateStore(job.client, job.path, job.settings.timetable);
   }
 
   /**
    * Acquires the lease, waits for the next scheduled time and runs the callback. Returns early if the caller's signal
    * aborts.
    */
-  async takeTurn(): Promise<void> {
+  async runNext(): Promise<void> {
     const { client, path, signal } = this.#job;
-    await using turn = await withDeadline(
+    await using lease = await withDeadline(
       { signal },
       { op: "run", path },
       (inner) => retryAcrossSessions(client, inner.signal, (session) => this.#acquire(session, inner.signal)),
       (late) => late[Symbol.asyncDispose](),
       cleanupTimeoutMs(client),
     );
-    const at = await this.#claim(turn);
-    if (at !== undefined) await this.#run(turn, at);
+    const at = await this.#claim(lease);
+    if (at !== undefined) await this.#run(lease, at);
   }
 
   async #acquire(session: Session, signal: AbortSignal | undefined): Promise<NodeLease | undefined> {
-    const { client, path, id, terms } = this.#job;
+    const { client, path, id, settings: terms } = this.#job;
     const { logger } = client;
     const waiting = new AbortController();
     try {
@@ -84,11 +84,11 @@ export class Participant {
           logger,
           signal,
           isLong: true,
-          onWait: (place) => {
-            if (place === undefined) return;
-            const times = timesOf(terms.timetable, { op: "run", path });
-            void superviseTurn(
-              place,
+          onWait: (contender) => {
+            if (contender === undefined) return;
+            const times = timesOf(settings.timetable, { op: "run", path });
+            void superviseHolder(
+              contender,
               { store: this.#store, times, logger, isNew: () => this.#seniority.isNew(session) },
               waiting.signal,
             );
@@ -104,40 +104,43 @@ export class Participant {
    * Waits for the next scheduled time and claims it. Returns undefined if the caller's signal aborts first, or if this
    * process yields to an older one.
    */
-  async #claim(turn: NodeLease): Promise<Date | undefined> {
-    const { client, path, id, terms, signal } = this.#job;
+  async #claim(lease: NodeLease): Promise<Date | undefined> {
+    const { client, path, id, settings: terms, signal } = this.#job;
     const clock = this.#clock;
     const acquiredAt = timers.performance.now();
-    const shouldPass = (): Promise<boolean> => this.#seniority.shouldPass(client.session, path);
-    if (await shouldPass()) return undefined;
+    const shouldYield = (): Promise<boolean> => this.#seniority.shouldYield(client.session, path);
+    if (await shouldYield()) return undefined;
     // The virtual machine may have been paused since the last sample, and no local clock would show that.
-    await retryOnConnectionLoss(() => clock.sample(() => this.#touch(turn)));
-    const run = nodeName(turn.path);
+    await retryOnConnectionLoss(() => clock.sample(() => this.#touch(lease)));
+    const run = nodeName(lease.path);
     while (signal?.aborted !== true) {
       const holder = {
         run,
         // The caller's signal must not cancel a claim: if the claim was applied but its response discarded, the run
         // would be lost.
-        signal: turn.signal,
+        signal: lease.signal,
         since: clock.latestMs - elapsedSince(acquiredAt),
         now: () => clock.earliestMs,
-        set: (data: Data, version: number, callOptions: CallOptions) =>
-          statOf(turn.transaction().set(this.#store.path, data, { version }).set(turn.path, id).commit(callOptions)),
+        set: async (data: Data, version: number, callOptions: CallOptions) =>
+          statAt(
+            await lease.transaction().set(this.#store.path, data, { version }).set(lease.path, id).commit(callOptions),
+            0,
+          ),
       };
       const step = await this.#store.update(holder, (state) => {
         const now = clock.earliestMs;
-        return nextStep(state, { ...terms, since: Math.floor(now - this.#seniority.ageMs), now, by: id, run });
+        return nextStep(state, { ...settings, since: Math.floor(now - this.#seniority.ageMs), now, by: id, run });
       });
       if (step?.kind === "run") return step.at;
-      if (step?.kind === "wait") await this.#waitUntil(step.until, turn);
-      turn.assertHeld();
-      if (step?.kind === "wait" && (await shouldPass())) break;
+      if (step?.kind === "wait") await this.#waitUntil(step.until, lease);
+      lease.assertHeld();
+      if (step?.kind === "wait" && (await shouldYield())) break;
     }
     return undefined;
   }
 
   /** Waits until this server time, but at most `recheckMs`, because the server clock may be corrected meanwhile. */
-  async #waitUntil(time: number, turn: NodeLease): Promise<void> {
+  async #waitUntil(time: number, lease: NodeLease): Promise<void> {
     const { client, path, signal } = this.#job;
     if (time === Number.POSITIVE_INFINITY && !this.#isExhausted) {
       this.#isExhausted = true;
@@ -147,43 +150,43 @@ export class Participant {
     for (;;) {
       const leftMs = Math.min(time - this.#clock.earliestMs, endsAt - timers.performance.now());
       if (leftMs <= 0) return;
-      await pause(Math.ceil(leftMs), signal, turn.signal);
-      if (signal?.aborted === true || turn.signal.aborted) return;
-      await retryOnConnectionLoss(() => this.#clock.refresh(() => this.#touch(turn)));
+      await pause(Math.ceil(leftMs), signal, lease.signal);
+      if (signal?.aborted === true || lease.signal.aborted) return;
+      await retryOnConnectionLoss(() => this.#clock.refresh(() => this.#touch(lease)));
     }
   }
 
-  #touch(turn: NodeLease): Promise<Stat> {
-    return statOf(turn.transaction().set(turn.path, this.#job.id).commit());
+  async #touch(lease: NodeLease): Promise<Stat> {
+    return statAt(await lease.transaction().set(lease.path, this.#job.id).commit(), 0);
   }
 
-  async #run(turn: NodeLease, at: Date): Promise<void> {
+  async #run(lease: NodeLease, at: Date): Promise<void> {
     const { client, path, callback, signal } = this.#job;
-    turn.assertHeld();
-    const result = await invoke(callback, turn, at);
-    const subject = `schedule ${path}: the run of ${at.toISOString()}`;
+    lease.assertHeld();
+    const result = await invoke(callback, lease, at);
+    const logPrefix = `schedule ${path}: the run of ${at.toISOString()}`;
     if (result.failure !== undefined) {
       // The shutdown of this process interrupted the callback. As after a crash, the next lease holder decides whether
       // to repeat the run.
       if (signal?.aborted === true) return;
-      client.logger.error(`${subject} failed`, result.failure);
+      client.logger.error(`${logPrefix} failed`, result.failure);
     }
     const outcome = this.#outcomeOf(result, at);
-    if (outcome === "interrupted") return turn.assertHeld();
+    if (outcome === "interrupted") return lease.assertHeld();
     if (result.loss !== undefined) {
-      client.logger.warn(`${subject} finished after its lease was lost; another run may have overlapped it`);
+      client.logger.warn(`${logPrefix} finished after its lease was lost; another run may have overlapped it`);
     }
     const now = (): number => this.#clock.earliestMs;
-    const end = { run: nodeName(turn.path), at, outcome, endedAt: instant(now()) };
+    const end = { run: nodeName(lease.path), at, outcome, endedAt: instant(now()) };
     await retryTransient(() => this.#store.recordEnd(end, now), {
       client,
       action: `record the end of a run of schedule ${path}`,
       // During a shutdown, the retries continue for as long as the lease is held.
-      shouldRetry: () => client.state !== "closed" && !(signal?.aborted === true && turn.signal.aborted),
+      shouldRetry: () => client.state !== "closed" && !(signal?.aborted === true && lease.signal.aborted),
     });
   }
 
-  #outcomeOf({ failure, loss }: CallbackResult, at: Date): FireOutcome {
+  #outcomeOf({ failure, loss }: CallbackResult, at: Date): RunOutcome {
     if (loss === undefined) return failure === undefined ? "done" : "failed";
     if (failure === undefined && !loss.isVisible) return "done";
     if (!loss.isBlocked || (failure !== undefined && loss.isVisible)) return "interrupted";
@@ -193,10 +196,4 @@ export class Participant {
     this.#blockedAt = at.getTime();
     return "interrupted";
   }
-}
-
-/** The stat of a transaction's first operation, a `set`. */
-async function statOf(commit: Promise<TransactionResult[]>): Promise<Stat> {
-  const [result] = await commit;
-  return (result as TransactionResult & { readonly op: "set" }).stat;
 }

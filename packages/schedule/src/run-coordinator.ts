@@ -1,18 +1,16 @@
-import { hostname } from "node:os";
-import { type Client, InvalidArgumentError, systemRandom } from "@quorate/core";
+import { type Client, systemRandom } from "@quorate/core";
 import {
   checkClient,
   defaultParticipantId,
-  describeValue,
   invalidArgument,
   joinPath,
   ServerClock,
   validatePath,
 } from "@quorate/core/internal";
 import { type EphemeralNode, ignoreNoNode, keepAlive, readNewest } from "@quorate/core/recipe";
-import { isClaimed, isEarly, isOnTime, noClaims, recordOf, rewound, wasClaimedEarly, withClaim } from "./claims.ts";
-import { isRunning, runWrite, type ScheduleState, type StateValue, type StoredFire, stateAt } from "./state.ts";
-import { instant, instantIn } from "./wall-clock.ts";
+import { isClaimed, isEarly, isOnTime, noClaims, recordOf, rewind, wasClaimedEarly, withClaim } from "./claims.ts";
+import { isRunning, runWrite, type ScheduleState, type StateValue, type StoredRun, stateAt } from "./state.ts";
+import { instant, parseInstant } from "./wall-clock.ts";
 
 /** The `RunCoordinator` interface of node-cron 4.6, which a `distributed` task consults before each run. */
 export interface RunCoordinator {
@@ -82,35 +80,35 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
   const claim = (state: StateValue, at: Date, run: string): Promise<boolean> =>
     state.change("shouldRun", {}, async (write, callOptions) => {
       const base = await readNewest(client, state.path, callOptions);
-      const reading = await state.read(base, "shouldRun");
+      const decoded = await state.read(base, "shouldRun");
       const now = clock.earliestMs;
-      const found = reading.kind === "value" ? reading.value : noClaims;
-      const value = rewound(found, now);
+      const found = decoded.kind === "value" ? decoded.value : noClaims;
+      const value = rewind(found, now);
       if (isClaimed(value, at)) return false;
-      const fire: StoredFire = { at, by, startedAt: instant(now), outcome: "running", run };
-      const { data } = await state.written(withClaim(value, fire, now), "shouldRun");
+      const record: StoredRun = { at, by, startedAt: instant(now), outcome: "running", run };
+      const { data } = await state.written(withClaim(value, record, now), "shouldRun");
       const transaction = runWrite(client, state, { base, run, callOptions }, (bytes, version, writing) =>
         client.set(state.path, bytes, { ...writing, version }),
       );
       if (!(await write(base, data, { transaction }))) return undefined;
-      if (reading.kind === "invalid") client.logger.warn(`replaced ${state.path}, which cannot be read`);
+      if (decoded.kind === "invalid") client.logger.warn(`replaced ${state.path}, which cannot be read`);
       if (value !== found) client.logger.warn(`${state.path} was ahead of the server time: a clock is or was wrong`);
       return true;
     });
 
   return {
     async shouldRun(key) {
-      const { name, at } = partsOf(key);
+      const { name, at } = parseKey(key);
       const directory = joinPath(path, name);
       const state = stateAt(client, directory);
       const task = tasks.get(name) ?? new Task();
       tasks.set(name, task);
-      const subject = `schedule ${directory}: the run of ${at.toISOString()}`;
+      const logPrefix = `schedule ${directory}: the run of ${at.toISOString()}`;
       // Most processes find the run already claimed, and need no write.
-      const reading = await state.read(await ignoreNoNode(client.get(state.path)), "shouldRun");
-      const seen = reading.kind === "value" ? reading.value : noClaims;
+      const decoded = await state.read(await ignoreNoNode(client.get(state.path)), "shouldRun");
+      const seen = decoded.kind === "value" ? decoded.value : noClaims;
       if (wasClaimedEarly(seen, at))
-        client.logger.warn(`${subject} has already started, early, on a machine with a wrong clock`);
+        client.logger.warn(`${logPrefix} has already started, early, on a machine with a wrong clock`);
       if (recordOf(seen, at) !== undefined) task.remember(at);
       if (task.isClaimed(at)) return false;
       const run = `run-${systemRandom.uuid()}`;
@@ -122,7 +120,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
         if (isEarly(at, clock.earliestMs)) {
           const aheadS = Math.round((at.getTime() - clock.earliestMs) / 1000);
           client.logger.warn(
-            `${subject} is ${aheadS} s ahead of the server time: the local clock or the server clock is wrong`,
+            `${logPrefix} is ${aheadS} s ahead of the server time: the local clock or the server clock is wrong`,
           );
           if (task.shouldYield(seen)) return false;
         }
@@ -151,21 +149,23 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
 
 /** Records the end of a run, if the state still has its record. */
 function recordEnd(client: Client, state: StateValue, run: string, endedAt: Date): Promise<boolean> {
-  const isOurs = (fire: StoredFire): boolean => fire.run === run && isRunning(fire);
+  const isOurs = (record: StoredRun): boolean => record.run === run && isRunning(record);
   return state.change("record", {}, async (write, callOptions) => {
     const base = await readNewest(client, state.path, callOptions);
-    const reading = await state.read(base, "record");
-    if (reading.kind !== "value" || !reading.value.fires.some(isOurs)) return false;
-    const fires = reading.value.fires.map((fire) => (isOurs(fire) ? { ...fire, outcome: "ended", endedAt } : fire));
-    const { data } = await state.written({ ...reading.value, fires }, "record");
+    const decoded = await state.read(base, "record");
+    if (decoded.kind !== "value" || !decoded.value.fires.some(isOurs)) return false;
+    const fires = decoded.value.fires.map((record) =>
+      isOurs(record) ? { ...record, outcome: "ended", endedAt } : record,
+    );
+    const { data } = await state.written({ ...decoded.value, fires }, "record");
     return (await write(base, data, { isIdempotent: true })) && true;
   });
 }
 
 /** @throws InvalidArgumentError */
-function partsOf(key: string): { readonly name: string; readonly at: Date } {
+function parseKey(key: string): { readonly name: string; readonly at: Date } {
   const [, name, time] = /^(.+):(\d{4}-\d\d-\d\dT[\d:.]+Z)$/s.exec(key) ?? [];
-  const at = instantIn(time);
+  const at = parseInstant(time);
   if (name !== undefined && at !== undefined) return { name: encodeURIComponent(name), at };
   throw invalidArgument("key", "of the form <task name>:<scheduled time>", key, { op: "shouldRun" });
 }

@@ -1,27 +1,24 @@
-import { hostname } from "node:os";
-import { type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
+import { type Client, ClosedError } from "@quorate/core";
 import {
   checkClient,
   checkInteger,
   checkOptions,
   defaultParticipantId,
   defineOptions,
-  describeValue,
   invalidArgument,
   type OptionNames,
-  pause,
   requireCapability,
   signalOptionNames,
   validatePath,
 } from "@quorate/core/internal";
-import { type CallOptions, isPermanentError, retryTransient } from "@quorate/core/recipe";
-import type { Fire } from "./fire.ts";
-import type { Rules, Terms } from "./next-step.ts";
-import { Participant, retryDelayMs } from "./participant.ts";
-import { type FireRecord, readSchedule, ScheduleInvalidError } from "./state.ts";
-import { checkedTimetable, nextFires, type Timetable } from "./timetable.ts";
+import { type CallOptions, retryTransient } from "@quorate/core/recipe";
+import type { MisfirePolicy, ScheduleSettings } from "./next-step.ts";
+import { Participant } from "./participant.ts";
+import type { ScheduledRun } from "./scheduled-run.ts";
+import { nextRuns, normalizeSpec, type ScheduleSpec } from "./spec.ts";
+import { type RunRecord, readSchedule, ScheduleInvalidError } from "./state.ts";
 
-export interface ScheduleOptions extends Timetable, Partial<Rules> {
+export interface ScheduleOptions extends ScheduleSpec, Partial<MisfirePolicy> {
   /** Identifies this process in the history. At most 100 characters. Default `<hostname>:<pid>`. */
   readonly id?: string | undefined;
   /**
@@ -61,7 +58,7 @@ export class Schedule {
   readonly path: string;
   readonly id: string;
   readonly #client: Client;
-  readonly #terms: Terms;
+  readonly #settings: ScheduleSettings;
 
   /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: ScheduleOptions) {
@@ -76,13 +73,17 @@ export class Schedule {
     this.path = path;
     this.id = id;
     this.#client = client;
-    this.#terms = { timetable: checkedTimetable(options, context), historyLimit, ...checkedRules(options, context) };
+    this.#settings = {
+      timetable: normalizeSpec(options, context),
+      historyLimit,
+      ...resolveMisfirePolicy(options, context),
+    };
     checkClient(client, context);
   }
 
   /** The next `count` scheduled times, starting from the local clock's current time. */
   next(count = 1): Date[] {
-    return nextFires(this.#terms.timetable, count);
+    return nextRuns(this.#settings.timetable, count);
   }
 
   /**
@@ -98,7 +99,7 @@ export class Schedule {
    *   NoAuthError; ClosedError if the client is closed
    */
   async run(
-    callback: (run: Fire) => unknown,
+    callback: (run: ScheduledRun) => unknown,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
     const { path, id } = this;
@@ -108,10 +109,10 @@ export class Schedule {
     if (typeof callback !== "function") throw invalidArgument("callback", "a function", callback, context);
     requireCapability(client, "transactions", context);
     const { signal } = options;
-    const participant = new Participant({ client, path, id, terms: this.#terms, callback, signal });
+    const participant = new Participant({ client, path, id, settings: this.#settings, callback, signal });
     const isAborted = (): boolean => signal?.aborted === true;
     const runUntilAborted = async (): Promise<void> => {
-      while (!isAborted()) await participant.takeTurn();
+      while (!isAborted()) await participant.runNext();
     };
     try {
       await retryTransient(runUntilAborted, {
@@ -128,7 +129,7 @@ export class Schedule {
   }
 
   /** The recent runs, newest first, including running and skipped ones. */
-  async history(options: CallOptions = {}): Promise<FireRecord[]> {
+  async history(options: CallOptions = {}): Promise<RunRecord[]> {
     return (await readSchedule(this.#client, this.path, options))?.history ?? [];
   }
 }
@@ -136,10 +137,10 @@ export class Schedule {
 const maxIdLength = 100;
 
 /** @throws InvalidArgumentError */
-function checkedRules(
-  { catchUp = "latest", onOverlap = "wait", onInterrupted = "skip" }: Partial<Rules>,
+function resolveMisfirePolicy(
+  { catchUp = "latest", onOverlap = "wait", onInterrupted = "skip" }: Partial<MisfirePolicy>,
   context: { readonly op: string; readonly path: string },
-): Rules {
+): MisfirePolicy {
   const check = (name: string, value: string, values: readonly string[]): void => {
     if (values.includes(value)) return;
     throw invalidArgument(name, `one of ${values.map((allowed) => `"${allowed}"`).join(", ")}`, value, context);

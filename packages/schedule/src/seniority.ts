@@ -31,7 +31,7 @@ export class Seniority {
   /**
    * Whether this process is new and an older one is waiting. The order is strict, so processes never yield in a cycle.
    */
-  async shouldPass(session: Session, directory: string): Promise<boolean> {
+  async shouldYield(session: Session, directory: string): Promise<boolean> {
     if (!this.isNew(session)) return false;
     const contenders = sortContenders(await retryOnConnectionLoss(() => session.children(directory)), marker);
     const thresholdMs = this.ageMs + marginMs;

@@ -1,4 +1,4 @@
-import type { Times } from "./timetable.ts";
+import type { Times } from "./spec.ts";
 
 /** An inclusive range of scheduled times, in milliseconds since the epoch. */
 export type TimeRange = readonly [from: number, to: number];
@@ -58,7 +58,7 @@ export function notStarted(times: Times, started: Started): Times {
 }
 
 /** Undefined unless the stored value is a list of ranges. */
-export function startedIn(value: unknown): Started | undefined {
+export function parseStarted(value: unknown): Started | undefined {
   const isRange = (range: unknown): range is TimeRange =>
     Array.isArray(range) && range.length === 2 && range.every(Number.isSafeInteger) && range[0] <= range[1];
   return Array.isArray(value) && value.every(isRange) ? union(value) : undefined;

@@ -1,16 +1,16 @@
 import type { Client, Stat, Znode } from "@quorate/core";
 import { readNewest } from "@quorate/core/recipe";
+import { type ScheduleSpec, tryTimesOf } from "./spec.ts";
 import { rangeOf, type Started, union } from "./started.ts";
 import {
+  markInterrupted,
   runWrite,
   type ScheduleState,
   type StateValue,
   type StateWrite,
-  type StoredFire,
+  type StoredRun,
   stateAt,
-  unlessEnded,
 } from "./state.ts";
-import { readableTimes, type Timetable } from "./timetable.ts";
 import { instant } from "./wall-clock.ts";
 
 /** A state that is further ahead of the server clock than this was written with a wrong clock. */
@@ -47,17 +47,17 @@ interface Recovered {
 export class StateStore {
   readonly #client: Client;
   readonly #path: string;
-  readonly #timetable: Timetable;
+  readonly #spec: ScheduleSpec;
   readonly #value: StateValue;
   #started: Started = [];
   #settledUntil: number | undefined;
   /** The scheduled time of the last run whose callback is known to have finished. */
   #finishedAt: number | undefined;
 
-  constructor(client: Client, path: string, timetable: Timetable) {
+  constructor(client: Client, path: string, timetable: ScheduleSpec) {
     this.#client = client;
     this.#path = path;
-    this.#timetable = timetable;
+    this.#spec = timetable;
     this.#value = stateAt(client, path);
   }
 
@@ -67,10 +67,10 @@ export class StateStore {
 
   /** Decodes and remembers a state. Undefined if it is missing or unreadable. */
   async observe(node: Znode | undefined): Promise<ScheduleState | undefined> {
-    const reading = await this.#value.read(node, "run");
-    if (reading.kind !== "value") return undefined;
-    this.#remember(reading.value);
-    return reading.value;
+    const decoded = await this.#value.read(node, "run");
+    if (decoded.kind !== "value") return undefined;
+    this.#remember(decoded.value);
+    return decoded.value;
   }
 
   /**
@@ -102,17 +102,17 @@ export class StateStore {
    * interrupted.
    */
   async recordEnd(
-    { run, at, outcome, endedAt }: Pick<StoredFire, "run" | "at" | "outcome" | "endedAt">,
+    { run, at, outcome, endedAt }: Pick<StoredRun, "run" | "at" | "outcome" | "endedAt">,
     now: () => number,
   ): Promise<void> {
-    const isOpen = (fire: StoredFire): boolean => fire.run === run && !isFinished(fire);
+    const isOpen = (record: StoredRun): boolean => record.run === run && !isFinished(record);
     try {
       await this.#value.change("record", {}, async (write, callOptions) => {
         const base = await readNewest(this.#client, this.path, callOptions);
         const recovered = await this.#recover(base, now(), now());
         const { state, isRepaired } = recovered;
         if (!isRepaired && !state.fires.some(isOpen)) return true;
-        const fires = state.fires.map((fire) => (isOpen(fire) ? { ...fire, outcome, endedAt } : fire));
+        const fires = state.fires.map((record) => (isOpen(record) ? { ...record, outcome, endedAt } : record));
         const next = { ...state, fires };
         if (!(await write(base, await this.#encode(next, base), { isIdempotent: true }))) return undefined;
         this.#wrote(next, recovered);
@@ -132,7 +132,7 @@ export class StateStore {
     if (node === undefined || found === undefined) {
       if (node !== undefined) warnings.push("replaced a state that cannot be read; runs that were due are skipped");
       else if (known !== undefined) warnings.push("the state was deleted; continuing with the next run");
-      state = { timetable: this.#timetable, settledUntil: instant(undecidedFrom), fires: [] };
+      state = { timetable: this.#spec, settledUntil: instant(undecidedFrom), fires: [] };
     } else {
       state = found;
       // A restored copy does not show which runs started between the backup and the restore.
@@ -140,9 +140,9 @@ export class StateStore {
       if (isCopy || this.#isOutdated(found)) {
         warnings.push("the state was restored or edited; runs that may have started before that are skipped");
         const until = Math.max(known ?? 0, found.settledUntil.getTime(), isCopy ? Number(node.stat.mtime) : 0);
-        state = { ...state, settledUntil: instant(until), fires: state.fires.map(unlessEnded) };
+        state = { ...state, settledUntil: instant(until), fires: state.fires.map(markInterrupted) };
       }
-      if (found.timetable !== undefined && readableTimes(found.timetable) === undefined) {
+      if (found.timetable !== undefined && tryTimesOf(found.timetable) === undefined) {
         warnings.push("replaced a stored cron expression, interval or time zone that this runtime cannot read");
         state = { ...state, timetable: undefined };
       }
@@ -166,7 +166,9 @@ export class StateStore {
 
   /** An interrupted run is not repeated once another attempt for the same time has finished. */
   #withoutFinished(state: ScheduleState): ScheduleState {
-    const fires = state.fires.map((fire) => (fire.at.getTime() === this.#finishedAt ? unlessEnded(fire) : fire));
+    const fires = state.fires.map((record) =>
+      record.at.getTime() === this.#finishedAt ? markInterrupted(record) : record,
+    );
     return { ...state, fires };
   }
 
@@ -175,7 +177,7 @@ export class StateStore {
     if (this.#isOutdated(state)) return;
     this.#settledUntil = state.settledUntil.getTime();
     const last = state.fires.findLast(({ outcome }) => outcome !== "skipped")?.at.getTime();
-    if (state.fires.some((fire) => fire.at.getTime() === last && isFinished(fire))) this.#finishedAt = last;
+    if (state.fires.some((record) => record.at.getTime() === last && isFinished(record))) this.#finishedAt = last;
   }
 
   #wrote(state: ScheduleState, { warnings }: Recovered): void {
@@ -193,7 +195,7 @@ function revisionOf({ czxid, version }: Pick<Stat, "czxid" | "version">): string
   return `${czxid}/${version}`;
 }
 
-function isFinished({ outcome }: StoredFire): boolean {
+function isFinished({ outcome }: StoredRun): boolean {
   return outcome === "done" || outcome === "failed" || outcome === "ended";
 }
 

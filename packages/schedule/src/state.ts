@@ -19,9 +19,9 @@ import {
   TypedValue,
   withDeadline,
 } from "@quorate/core/recipe";
-import { type Started, startedIn } from "./started.ts";
-import type { Timetable } from "./timetable.ts";
-import { instantIn } from "./wall-clock.ts";
+import type { ScheduleSpec } from "./spec.ts";
+import { parseStarted, type Started } from "./started.ts";
+import { parseInstant } from "./wall-clock.ts";
 
 /**
  * The outcome of a run.
@@ -35,10 +35,10 @@ import { instantIn } from "./wall-clock.ts";
  *   its work, or none.
  * - `skipped`: the schedule's misfire policy skipped the run.
  */
-export type FireOutcome = "running" | "done" | "failed" | "ended" | "interrupted" | "skipped";
+export type RunOutcome = "running" | "done" | "failed" | "ended" | "interrupted" | "skipped";
 
 /** One run in a schedule's history. */
-export interface FireRecord {
+export interface RunRecord {
   /** The scheduled time. */
   readonly at: Date;
   /** The id of the process that executed or skipped the run. */
@@ -49,11 +49,11 @@ export interface FireRecord {
    * The server time at which the run ended. Undefined unless the callback finished and the process could record that.
    */
   readonly endedAt?: Date | undefined;
-  readonly outcome: FireOutcome;
+  readonly outcome: RunOutcome;
 }
 
 /** The stored form of a record. */
-export interface StoredFire extends FireRecord {
+export interface StoredRun extends RunRecord {
   /** The name of the ephemeral znode, under the schedule's path, that exists while the run may be in progress. */
   readonly run?: string | undefined;
 }
@@ -61,11 +61,11 @@ export interface StoredFire extends FireRecord {
 /** The JSON data of a schedule's `state` znode. The field names are part of the stored format. */
 export interface ScheduleState {
   /** Missing if another scheduler, such as node-cron, determines the times. */
-  readonly timetable?: Timetable | undefined;
+  readonly timetable?: ScheduleSpec | undefined;
   /** All runs up to this time have been started or skipped. */
   readonly settledUntil: Date;
   /** The recent runs, oldest first. */
-  readonly fires: readonly StoredFire[];
+  readonly fires: readonly StoredRun[];
   /** Missing in a state that an earlier release wrote. */
   readonly started?: Started | undefined;
   /**
@@ -74,7 +74,7 @@ export interface ScheduleState {
   readonly revision?: string | undefined;
 }
 
-const outcomes: ReadonlySet<unknown> = new Set<FireOutcome>([
+const outcomes: ReadonlySet<unknown> = new Set<RunOutcome>([
   "running",
   "done",
   "failed",
@@ -86,7 +86,7 @@ const outcomes: ReadonlySet<unknown> = new Set<FireOutcome>([
 const schema: Schema<ScheduleState> = {
   "~standard": {
     validate: (value) => {
-      const state = stateIn(value);
+      const state = parseState(value);
       return state === undefined ? { issues: [{ message: "is not a valid schedule state" }] } : { value: state };
     },
   },
@@ -95,23 +95,23 @@ const schema: Schema<ScheduleState> = {
 type Stored<T> = { readonly [Key in keyof T]?: unknown };
 
 /** With these limits a state fits into a znode. */
-const maxFires = 1000;
+const maxRecords = 1000;
 const maxNameLength = 300;
 
-function stateIn(value: unknown): ScheduleState | undefined {
+function parseState(value: unknown): ScheduleState | undefined {
   const stored = (value ?? {}) as Stored<ScheduleState>;
-  const settledUntil = instantIn(stored.settledUntil);
-  const timetable = timetableIn(stored.timetable);
+  const settledUntil = parseInstant(stored.settledUntil);
+  const timetable = parseSpec(stored.timetable);
   if (settledUntil === undefined || (stored.timetable !== undefined && timetable === undefined)) return undefined;
-  if (!Array.isArray(stored.fires) || stored.fires.length > maxFires) return undefined;
-  const fires = stored.fires.map(fireIn);
-  if (!fires.every((fire) => fire !== undefined)) return undefined;
+  if (!Array.isArray(stored.fires) || stored.fires.length > maxRecords) return undefined;
+  const fires = stored.fires.map(parseRecord);
+  if (!fires.every((record) => record !== undefined)) return undefined;
   const revision = typeof stored.revision === "string" ? stored.revision : undefined;
-  return { timetable, settledUntil, fires, started: startedIn(stored.started), revision };
+  return { timetable, settledUntil, fires, started: parseStarted(stored.started), revision };
 }
 
-function timetableIn(value: unknown): Timetable | undefined {
-  const { cron, timeZone, every } = (value ?? {}) as Stored<Timetable>;
+function parseSpec(value: unknown): ScheduleSpec | undefined {
+  const { cron, timeZone, every } = (value ?? {}) as Stored<ScheduleSpec>;
   if (cron === undefined) return typeof every === "string" ? { every } : undefined;
   return typeof cron === "string" && typeof timeZone === "string" ? { cron, timeZone } : undefined;
 }
@@ -120,13 +120,13 @@ function isName(value: unknown): value is string {
   return typeof value === "string" && value.length <= maxNameLength;
 }
 
-function fireIn(value: unknown): StoredFire | undefined {
-  const { at, by, startedAt, endedAt, outcome, run } = (value ?? {}) as Stored<StoredFire>;
-  const time = instantIn(at);
+function parseRecord(value: unknown): StoredRun | undefined {
+  const { at, by, startedAt, endedAt, outcome, run } = (value ?? {}) as Stored<StoredRun>;
+  const time = parseInstant(at);
   if (time === undefined || !isName(by) || !outcomes.has(outcome)) return undefined;
   if (run !== undefined && !isName(run)) return undefined;
-  const [start, end] = [startedAt, endedAt].map(instantIn);
-  return { at: time, by, startedAt: start, endedAt: end, outcome: outcome as FireOutcome, run };
+  const [start, end] = [startedAt, endedAt].map(parseInstant);
+  return { at: time, by, startedAt: start, endedAt: end, outcome: outcome as RunOutcome, run };
 }
 
 /** A schedule's `state` znode does not hold a valid schedule state. */
@@ -164,16 +164,16 @@ async function readState(client: Client, path: string, callOptions: CallOptions)
   const gone = new Set(state.fires.filter(({ run = "" }) => !present.has(run)).map(({ run }) => run));
   // A run that ended meanwhile was recorded before its znode was deleted, so this second read sees the outcome.
   const now = await read();
-  return now && { ...now, fires: now.fires.map((fire) => (gone.has(fire.run) ? unlessEnded(fire) : fire)) };
+  return now && { ...now, fires: now.fires.map((record) => (gone.has(record.run) ? markInterrupted(record) : record)) };
 }
 
-export function isRunning({ outcome }: FireRecord): boolean {
+export function isRunning({ outcome }: RunRecord): boolean {
   return outcome === "running";
 }
 
 /** Marks a run as interrupted unless it has ended. Call it when the run's process is gone. */
-export function unlessEnded(fire: StoredFire): StoredFire {
-  return isRunning(fire) ? { ...fire, outcome: "interrupted" } : fire;
+export function markInterrupted(record: StoredRun): StoredRun {
+  return isRunning(record) ? { ...record, outcome: "interrupted" } : record;
 }
 
 /** Overwrites the znode only if it has this version. */
@@ -202,8 +202,8 @@ export function runWrite(
     },
     fate: async () => {
       const node = await ignoreNoNode(client.get(path, callOptions));
-      const reading = await state.read(node, "run");
-      const isWritten = reading.kind === "value" && reading.value.fires.some((fire) => fire.run === run);
+      const decoded = await state.read(node, "run");
+      const isWritten = decoded.kind === "value" && decoded.value.fires.some((record) => record.run === run);
       if (node !== undefined && isWritten) return { kind: "written", stat: node.stat };
       const isUnchanged = isSameWrite(node?.stat, base?.stat);
       return { kind: isUnchanged ? "not-applied" : "overtaken" };
@@ -217,15 +217,15 @@ export function runWrite(
  *
  * @param names the children of the schedule's path, which show whether a run is still in progress
  */
-export function scheduleIn(data: Uint8Array | null, names: readonly string[]): StoredSchedule | undefined {
-  const state = stateIn(parsed(data));
+export function decodeSchedule(data: Uint8Array | null, names: readonly string[]): StoredSchedule | undefined {
+  const state = parseState(tryParseJson(data));
   if (state === undefined) return undefined;
   const present = new Set(names);
-  const fires = state.fires.map((fire) => (present.has(fire.run ?? "") ? fire : unlessEnded(fire)));
+  const fires = state.fires.map((record) => (present.has(record.run ?? "") ? record : markInterrupted(record)));
   return { timetable: state.timetable, history: fires.map(publicRecord).toReversed() };
 }
 
-function parsed(data: Uint8Array | null): unknown {
+function tryParseJson(data: Uint8Array | null): unknown {
   try {
     return parseJson(Buffer.from(data ?? []).toString());
   } catch {
@@ -233,16 +233,16 @@ function parsed(data: Uint8Array | null): unknown {
   }
 }
 
-function publicRecord({ at, by, startedAt, endedAt, outcome }: StoredFire): FireRecord {
+function publicRecord({ at, by, startedAt, endedAt, outcome }: StoredRun): RunRecord {
   return { at, by, startedAt, endedAt, outcome };
 }
 
 /** A schedule as it is stored on the servers. */
 export interface StoredSchedule {
   /** Undefined if another scheduler, such as node-cron, determines the times. */
-  readonly timetable: Timetable | undefined;
+  readonly timetable: ScheduleSpec | undefined;
   /** The recent runs, newest first. */
-  readonly history: FireRecord[];
+  readonly history: RunRecord[];
 }
 
 /**

@@ -3,9 +3,9 @@ import { type ContenderNode, elapsedSince, joinPath, pause, ServerClock, timers 
 import { ignoreNoNode, isConflict, retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
 import { pendingTimes } from "./next-step.ts";
 import { isOfNewProcess } from "./seniority.ts";
+import type { Times } from "./spec.ts";
 import { isRunning } from "./state.ts";
 import { isInFuture, type StateStore } from "./state-store.ts";
-import type { Times } from "./timetable.ts";
 
 /** How long the lease holder has to claim a due run, both before and after a waiter's check. */
 const claimMs = 250;
@@ -32,8 +32,8 @@ export interface Waiter {
  * as they expire, and each of them would hold the lease for a while. A waiter therefore evicts predecessors that leave
  * a run unclaimed. This is safe, because a claim is fenced by the lease's znode.
  */
-export async function superviseTurn(place: ContenderNode, waiter: Waiter, signal: AbortSignal): Promise<void> {
-  const { session, path } = place;
+export async function superviseHolder(own: ContenderNode, waiter: Waiter, signal: AbortSignal): Promise<void> {
+  const { session, path } = own;
   // A write would count as a sign of life. The znode's creation time gives a lower bound, which is enough here.
   const clock = new ServerClock();
   try {
@@ -46,7 +46,7 @@ export async function superviseTurn(place: ContenderNode, waiter: Waiter, signal
     if (signal.aborted) return;
     try {
       const checkedAt = clock.earliestMs;
-      await evictIdle(place, waiter, checkedAt, signal);
+      await evictIdle(own, waiter, checkedAt, signal);
       const nextAt = waiter.times.after(checkedAt - claimMs) ?? Number.POSITIVE_INFINITY;
       delayMs = Math.max(nextAt + claimMs - clock.earliestMs, claimMs);
     } catch (error) {
@@ -59,12 +59,12 @@ export async function superviseTurn(place: ContenderNode, waiter: Waiter, signal
 }
 
 async function evictIdle(
-  place: ContenderNode,
+  own: ContenderNode,
   { store, logger, isNew }: Waiter,
   now: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const { session, line, name } = place;
+  const { session, line, name } = own;
   const startedAt = timers.performance.now();
   const node = await ignoreNoNode(session.get(store.path));
   const state = await store.observe(node);
@@ -85,7 +85,7 @@ async function evictIdle(
   if (signal.aborted) return;
   // In a fast crash loop a predecessor expires during every pause.
   const present = new Set(await session.children(line.directory));
-  const eviction = session.transaction().check(place.path).check(store.path, node.stat.version);
+  const eviction = session.transaction().check(own.path).check(store.path, node.stat.version);
   if (present.has(holder)) eviction.delete(holderPath, { version: stat.version });
   // A new process must not overtake older ones, which may be alive.
   const idle = others.filter((other) => present.has(other) && (!isNew() || isOfNewProcess(other)));

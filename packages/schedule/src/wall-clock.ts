@@ -6,7 +6,7 @@ export function instant(epochMs: number): Date {
 }
 
 /** Parses a string in the format of `toISOString()`. Returns undefined for anything else. */
-export function instantIn(text: unknown): Date | undefined {
+export function parseInstant(text: unknown): Date | undefined {
   if (typeof text !== "string" || !/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/.test(text)) return undefined;
   const time = new Date(text);
   return Number.isNaN(time.getTime()) ? undefined : time;

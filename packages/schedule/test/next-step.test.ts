@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { nextStep, type Step, type Turn } from "../src/next-step.ts";
-import type { FireOutcome, ScheduleState, StoredFire } from "../src/state.ts";
+import { nextStep, type Step, type StepContext } from "../src/next-step.ts";
+import type { RunOutcome, ScheduleState, StoredRun } from "../src/state.ts";
 
 /** Of one day. */
 function time(text: string): Date {
   return new Date(`2026-01-01T${text}:00.000Z`);
 }
 
-function turnAt(now: string, turn: Partial<Turn> & { readonly there?: string } = {}): Turn {
+function turnAt(now: string, turn: Partial<StepContext> & { readonly there?: string } = {}): StepContext {
   const { there = "00:00", ...others } = turn;
   return {
     timetable: { every: "1h" },
@@ -23,12 +23,12 @@ function turnAt(now: string, turn: Partial<Turn> & { readonly there?: string } =
   };
 }
 
-function ran(at: string, startedAt: string, endedAt: string | undefined, outcome: FireOutcome = "done"): StoredFire {
+function ran(at: string, startedAt: string, endedAt: string | undefined, outcome: RunOutcome = "done"): StoredRun {
   const end = endedAt === undefined ? {} : { endedAt: time(endedAt) };
   return { at: time(at), by: "a", run: "turn-1", startedAt: time(startedAt), ...end, outcome };
 }
 
-function stateOf(settledUntil: string, ...fires: StoredFire[]): ScheduleState {
+function stateOf(settledUntil: string, ...fires: StoredRun[]): ScheduleState {
   return { timetable: { every: "1h" }, settledUntil: time(settledUntil), fires };
 }
 

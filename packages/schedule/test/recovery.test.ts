@@ -1,7 +1,7 @@
 import { type Client, connect } from "@quorate/core";
 import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, it } from "vitest";
-import { type Fire, readSchedule, runCoordinator, Schedule, type ScheduleOptions } from "../src/index.ts";
+import { readSchedule, runCoordinator, Schedule, type ScheduledRun, type ScheduleOptions } from "../src/index.ts";
 
 const path = "/schedules/report";
 const statePath = `${path}/state`;
@@ -35,7 +35,7 @@ class Cluster {
     return connect(this.zookeeper.connectString, { logger, sessionTimeoutMs: 20_000 });
   }
 
-  start(name: string, options: ScheduleOptions, work: (fire: Fire) => unknown = () => {}): SimulatedProcess {
+  start(name: string, options: ScheduleOptions, work: (fire: ScheduledRun) => unknown = () => {}): SimulatedProcess {
     return this.world.process(name, async () => {
       await new Schedule(await this.connect(), path, options).run((fire) => {
         const atMs = fire.at.getTime() - this.#epoch;
@@ -208,7 +208,7 @@ scenario("run() warns and waits if the cron expression's year has passed", async
 describe("a callback that blocks past the session timeout and returns", () => {
   const options = { every: "10m", onInterrupted: "rerun" } as const;
   /** The process stands still in the middle of each callback. */
-  function startBlocking(cluster: Cluster, name: string, more: object, use: (fire: Fire) => unknown): void {
+  function startBlocking(cluster: Cluster, name: string, more: object, use: (fire: ScheduledRun) => unknown): void {
     const { world } = cluster;
     const process: SimulatedProcess = cluster.start(name, { ...options, ...more }, async (fire) => {
       use(fire);

@@ -2,12 +2,12 @@ import { type Client, connect } from "@quorate/core";
 import { type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
 import { describe, expect, expectTypeOf, it, test } from "vitest";
 import { failureOf } from "../../../test/support/failures.ts";
-import { type Fire, type FireRecord, readSchedule, Schedule, type ScheduleOptions } from "../src/index.ts";
+import { type RunRecord, readSchedule, Schedule, type ScheduledRun, type ScheduleOptions } from "../src/index.ts";
 
 const path = "/schedules/report";
 const minuteMs = 60_000;
 
-type Work = (fire: Fire) => unknown;
+type Work = (fire: ScheduledRun) => unknown;
 
 /** Several processes and their servers, in virtual time: a world begins with the year 2026. */
 class Fleet {
@@ -84,7 +84,7 @@ describe("several processes", () => {
 
   inFleet("with clocks that are minutes off run each fire once, and on time", async (fleet) => {
     const lateMs: number[] = [];
-    const work = ({ at }: Fire): void => void lateMs.push(fleet.now - at.getTime());
+    const work = ({ at }: ScheduledRun): void => void lateMs.push(fleet.now - at.getTime());
     fleet.process("a", { every: "1m" }, work);
     fleet.process("b", { every: "1m" }, work, 5 * minuteMs);
     fleet.process("c", { every: "1m" }, work, 12 * minuteMs);
@@ -158,7 +158,7 @@ describe("a fire that comes while another one runs", () => {
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       let running = 0;
-      const work = async ({ at }: Fire): Promise<void> => {
+      const work = async ({ at }: ScheduledRun): Promise<void> => {
         expect(++running).toBe(1);
         if (timeOf(at) === "00:01") await sleep(2.5 * minuteMs);
         running--;
@@ -234,7 +234,7 @@ describe("run()", () => {
     const stop = new AbortController();
     const schedule = new Schedule(client, path, { every: "1m", id: "a" });
     let isDone = false;
-    const work = async ({ signal }: Fire): Promise<void> => {
+    const work = async ({ signal }: ScheduledRun): Promise<void> => {
       stop.abort();
       await sleep(5_000);
       isDone = !signal.aborted;
@@ -289,7 +289,7 @@ describe("run()", () => {
   withClient("begins anew when somebody has deleted the schedule, and runs nothing again", async (client) => {
     const stop = new AbortController();
     const ran: string[] = [];
-    const work = ({ at }: Fire): void => {
+    const work = ({ at }: ScheduledRun): void => {
       if (ran.push(timeOf(at)) === 2) stop.abort();
     };
     const schedule = new Schedule(client, path, { every: "1m" });
@@ -331,11 +331,11 @@ describe("a schedule", () => {
 });
 
 test("its types", () => {
-  expectTypeOf<Fire["at"]>().toEqualTypeOf<Date>();
-  expectTypeOf<Fire["fencingToken"]>().toEqualTypeOf<bigint>();
-  expectTypeOf<Fire["signal"]>().toEqualTypeOf<AbortSignal>();
-  expectTypeOf<Schedule["history"]>().returns.resolves.toEqualTypeOf<FireRecord[]>();
-  expectTypeOf<FireRecord["outcome"]>().extract<"done">().toEqualTypeOf<"done">();
+  expectTypeOf<ScheduledRun["at"]>().toEqualTypeOf<Date>();
+  expectTypeOf<ScheduledRun["fencingToken"]>().toEqualTypeOf<bigint>();
+  expectTypeOf<ScheduledRun["signal"]>().toEqualTypeOf<AbortSignal>();
+  expectTypeOf<Schedule["history"]>().returns.resolves.toEqualTypeOf<RunRecord[]>();
+  expectTypeOf<RunRecord["outcome"]>().extract<"done">().toEqualTypeOf<"done">();
   // @ts-expect-error -- no such way to catch up
   const wrong: ScheduleOptions = { every: "1h", catchUp: "some" };
   expect(wrong).toBeDefined();

@@ -1,7 +1,7 @@
-import type { Introduction, Member, Plan } from "./plan.ts";
+import type { Member, MemberInfo, Plan } from "./plan.ts";
 
 /** A member's znode, as the planner last read it. */
-export interface Candidate extends Introduction, Member {
+export interface Candidate extends MemberInfo, Member {
   readonly czxid: bigint;
   readonly mzxid: bigint;
   readonly session: bigint;
@@ -24,7 +24,7 @@ export interface Admission {
  *
  * @param candidates oldest first
  */
-export function admit(candidates: readonly Candidate[], before: Plan | undefined): Admission {
+export function admit(candidates: readonly Candidate[], previous: Plan | undefined): Admission {
   const staying = candidates.filter(({ isLeaving }) => !isLeaving);
   const newestById = new Map(staying.filter(({ host }) => host === undefined).map((member) => [member.id, member]));
   /** For each host: the last write of the member that has been silent the longest, and the newest waiting member. */
@@ -33,7 +33,7 @@ export function admit(candidates: readonly Candidate[], before: Plan | undefined
     if (member.host === undefined) return newestById.get(member.id) === member;
     const host = hosts.get(member.host) ?? { silentSince: member.mzxid };
     hosts.set(member.host, host);
-    const isAdmitted = host.silentSince >= member.czxid || before?.shards.has(member.key) === true;
+    const isAdmitted = host.silentSince >= member.czxid || previous?.shards.has(member.key) === true;
     if (!isAdmitted) host.waiting = member.czxid;
     if (member.mzxid < host.silentSince) host.silentSince = member.mzxid;
     return isAdmitted;

@@ -1,7 +1,7 @@
 import type { Session, Stat } from "@quorate/core";
 import { catchNoAuth, joinPath } from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
-import { lineOf } from "./shard.ts";
+import { shardQueue } from "./shard.ts";
 
 /** The znode of a member that holds a shard, or waits for it. */
 export interface Holder {
@@ -24,7 +24,7 @@ export async function readHolders(session: Session, path: string, count: number)
       ? Array.from({ length: count }, (_, shard) => String(shard))
       : (names ?? []).filter((name) => /^\d+$/.test(name));
   const readShard = async (shard: string): Promise<Holder[]> => {
-    const { directory, marker } = lineOf(path, shard);
+    const { directory, marker } = shardQueue(path, shard);
     const paths = sortContenders((await list(directory)) ?? [], marker).map(({ name }) => joinPath(directory, name));
     const stats = await Promise.all(
       paths.map((holder) => catchNoAuth(retryOnConnectionLoss(() => session.exists(holder)))),

@@ -12,12 +12,12 @@ import {
   watchOnce,
 } from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss, retryTransient } from "@quorate/core/recipe";
-import { decodePlan, encodeMember, type Introduction } from "./plan.ts";
-import { keepPlanning, membersOf } from "./planner.ts";
-import { aborted, type Job, keepShard, type LastingJob, toEnd } from "./shard.ts";
+import { decodePlan, encodeMember, type MemberInfo } from "./plan.ts";
+import { memberQueue, runPlanner } from "./planner.ts";
+import { aborted, type BaseJob, type Job, runShard, stopReason } from "./shard.ts";
 
 /** The end of a membership after which the member does not join again. */
-export interface Ending {
+export interface MembershipEnd {
   /** The error of a callback, or a permanent server error. */
   readonly failure?: { readonly error: unknown };
 }
@@ -29,45 +29,45 @@ export interface Ending {
  * @returns undefined if the member must rejoin, because its session ended or its znode was deleted
  * @throws the session's error or the server's error, if the member could not join
  */
-export async function takePart(
-  job: LastingJob,
-  introduction: Introduction,
+export async function runMembership(
+  job: BaseJob,
+  info: MemberInfo,
   session: Session,
   signal: AbortSignal | undefined,
-): Promise<Ending | undefined> {
-  const place = await enqueue(session, membersOf(job.path), { data: encodeMember(introduction) });
-  return new Membership(job, introduction, place).last(signal);
+): Promise<MembershipEnd | undefined> {
+  const node = await enqueue(session, memberQueue(job.path), { data: encodeMember(info) });
+  return new Membership(job, info, node).run(signal);
 }
 
 class Membership {
   readonly #job: Job;
-  readonly #introduction: Introduction;
-  readonly #place: ListedContenderNode;
+  readonly #info: MemberInfo;
+  readonly #node: ListedContenderNode;
   readonly #lease: NodeLease;
   /** The running callbacks, by shard id. */
   readonly #runs = new Map<number, { readonly stop: AbortController; readonly ended: Promise<void> }>();
   /** The shards that the latest plan assigns to this member. */
-  #wanted: ReadonlySet<number> = new Set();
-  #failure: Ending["failure"];
+  #assigned: ReadonlySet<number> = new Set();
+  #failure: MembershipEnd["failure"];
   /** Aborts when this member must leave. */
-  readonly #over = new AbortController();
+  readonly #leaving = new AbortController();
   /** Notified when the plan may be out of date. */
-  readonly #planning = new Notifier();
+  readonly #replan = new Notifier();
   /** The membership check that is about to be sent. */
   #confirming: Promise<boolean> | undefined;
   /** The last probe to which this member has responded. */
   #probe: string | undefined;
 
-  constructor(job: LastingJob, introduction: Introduction, place: ListedContenderNode) {
-    const { session, path, czxid: fencingToken } = place;
+  constructor(job: BaseJob, info: MemberInfo, node: ListedContenderNode) {
+    const { session, path, czxid: fencingToken } = node;
     this.#job = {
       ...job,
       onFailure: (error) => this.#fail(error),
       confirmMember: () => this.#confirm(),
       unqueued: new Set(),
     };
-    this.#introduction = introduction;
-    this.#place = place;
+    this.#info = info;
+    this.#node = node;
     this.#lease = new NodeLease({
       session,
       path,
@@ -76,28 +76,32 @@ class Membership {
       subject: `membership of shards ${job.path}`,
       onSuspended: "hold-until-deadline",
       logger: job.client.logger,
-      watch: new DeletionWatch(session, place, () => {}),
+      watch: new DeletionWatch(session, node, () => {}),
     });
   }
 
-  async last(signal: AbortSignal | undefined): Promise<Ending | undefined> {
-    const unfollow = [signal, this.#lease.signal].map((ending) => onceAborted(ending, () => this.#over.abort()));
+  async run(signal: AbortSignal | undefined): Promise<MembershipEnd | undefined> {
+    const unsubscribers = [signal, this.#lease.signal].map((ending) =>
+      onceAborted(ending, () => this.#leaving.abort()),
+    );
     // Planning continues while this member leaves, because only the first member in the wait queue plans.
     const gone = new AbortController();
     onceAborted(this.#lease.signal, () => gone.abort());
     const tasks = [
-      this.#followPlan(this.#over.signal).catch((error: unknown) => this.#over.signal.aborted || this.#fail(error)),
-      keepPlanning(this.#job, this.#place, this.#planning, gone.signal).catch(
+      this.#watchPlan(this.#leaving.signal).catch(
+        (error: unknown) => this.#leaving.signal.aborted || this.#fail(error),
+      ),
+      runPlanner(this.#job, this.#node, this.#replan, gone.signal).catch(
         (error: unknown) => gone.signal.aborted || this.#fail(error),
       ),
     ];
     const stopReporting = this.#reportUnqueued();
-    await aborted(this.#over.signal);
+    await aborted(this.#leaving.signal);
     stopReporting();
     await this.#leave();
     gone.abort();
     await Promise.all(tasks);
-    for (const stop of unfollow) stop();
+    for (const stop of unsubscribers) stop();
     await this.#lease[Symbol.asyncDispose]();
     if (this.#failure !== undefined) return { failure: this.#failure };
     return signal?.aborted === true ? {} : undefined;
@@ -110,7 +114,7 @@ class Membership {
   #reportUnqueued(): () => void {
     const { client, path, unqueued } = this.#job;
     let before = new Set<number>();
-    return pollWhileWaiting(this.#place.session, () => {
+    return pollWhileWaiting(this.#node.session, () => {
       const stalled = [...unqueued].filter((id) => before.has(id)).length;
       before = new Set(unqueued);
       if (stalled === 0) return;
@@ -121,84 +125,87 @@ class Membership {
   }
 
   /** Watches only the plan's data, so a member that joins or leaves wakes only the planner. */
-  async #followPlan(over: AbortSignal): Promise<void> {
-    const { session, line } = this.#place;
+  async #watchPlan(leaving: AbortSignal): Promise<void> {
+    const { session, line } = this.#node;
     const { client, path } = this.#job;
-    const news = new Notifier();
-    const ring = (): void => news.notify();
-    onAbort(over, ring);
-    const stopLooking = pollWhileWaiting(session, ring);
+    const changed = new Notifier();
+    const notify = (): void => changed.notify();
+    onAbort(leaving, notify);
+    const stopPolling = pollWhileWaiting(session, notify);
     let cancel = (): void => {};
     const read = async (): Promise<Uint8Array | null> => {
-      await session.whenConnected({ signal: over });
-      const shot = watchOnce(session, { kind: "data", path: line.directory }, ring);
+      await session.whenConnected({ signal: leaving });
+      const watch = watchOnce(session, { kind: "data", path: line.directory }, notify);
       cancel();
-      cancel = shot.cancel;
-      return (await shot.reply).data;
+      cancel = watch.cancel;
+      return (await watch.reply).data;
     };
-    const attempts = { client, session, signal: over, action: `read the shard assignment of ${path}` };
+    const retryOptions = { client, session, signal: leaving, action: `read the shard assignment of ${path}` };
     try {
-      for (; !over.aborted; await news.wait()) {
-        const plan = decodePlan(await retryTransient(() => retryOnConnectionLoss(read), attempts));
+      for (; !leaving.aborted; await changed.wait()) {
+        const plan = decodePlan(await retryTransient(() => retryOnConnectionLoss(read), retryOptions));
         // Without a plan, all shards stay in place until there is one.
-        if (plan !== undefined && !over.aborted) this.#want(new Set(plan.shards.get(String(this.#place.czxid))));
-        const probe = plan?.probes?.get(String(this.#place.czxid));
+        if (plan !== undefined && !leaving.aborted) this.#assign(new Set(plan.shards.get(String(this.#node.czxid))));
+        const probe = plan?.probes?.get(String(this.#node.czxid));
         if (probe !== undefined && probe !== this.#probe) {
-          await retryTransient(() => this.#announce(), { ...attempts, action: `respond to the planner of ${path}` });
+          await retryTransient(() => this.#announce(), {
+            ...retryOptions,
+            action: `respond to the planner of ${path}`,
+          });
           this.#probe = probe;
         }
-        this.#planning.notify();
+        this.#replan.notify();
       }
     } finally {
-      stopLooking();
+      stopPolling();
       cancel();
     }
   }
 
   /** Writes the member's znode, with `leaving` set if the membership is ending. */
   async #announce(): Promise<void> {
-    const { session, path } = this.#place;
-    const data = (): string => encodeMember({ ...this.#introduction, isLeaving: this.#over.signal.aborted });
+    const { session, path } = this.#node;
+    const data = (): string => encodeMember({ ...this.#info, isLeaving: this.#leaving.signal.aborted });
     await ignoreNoNode(retryOnConnectionLoss(() => session.set(path, data())));
   }
 
   /** Shards that are acquired together share one request. */
   #confirm(): Promise<boolean> {
-    const { session, path } = this.#place;
+    const { session, path } = this.#node;
     this.#confirming ??= Promise.resolve().then(async () => {
       this.#confirming = undefined;
       const isMember = (await catchNoAuth(retryOnConnectionLoss(() => session.exists(path)))) !== undefined;
-      if (!isMember) this.#over.abort();
+      if (!isMember) this.#leaving.abort();
       return isMember;
     });
     return this.#confirming;
   }
 
-  #want(ids: ReadonlySet<number>): void {
-    this.#wanted = ids;
+  #assign(ids: ReadonlySet<number>): void {
+    this.#assigned = ids;
     for (const [id, { stop }] of this.#runs) {
-      if (!ids.has(id)) stop.abort(toEnd(this.#job.path, `shard ${id} is moving to another member`));
+      if (!ids.has(id)) stop.abort(stopReason(this.#job.path, `shard ${id} is moving to another member`));
     }
-    for (const id of ids) if (!this.#runs.has(id)) this.#begin(id);
+    for (const id of ids) if (!this.#runs.has(id)) this.#start(id);
   }
 
-  #begin(id: number): void {
+  #start(id: number): void {
     const stop = new AbortController();
-    const ended = keepShard(this.#job, this.#place.session, id, stop.signal)
+    const ended = runShard(this.#job, this.#node.session, id, stop.signal)
       .catch((error: unknown) => this.#fail(error))
       .then(() => {
         this.#runs.delete(id);
         // The shard may have been reassigned to this member while its callback was stopping.
-        if (this.#wanted.has(id) && stop.signal.aborted) this.#begin(id);
+        if (this.#assigned.has(id) && stop.signal.aborted) this.#start(id);
       });
     this.#runs.set(id, { stop, ended });
   }
 
   /** Announces the departure first, so that the next owner of each shard is already waiting when it is released. */
   async #leave(): Promise<void> {
-    this.#wanted = new Set();
+    this.#assigned = new Set();
     const runs = [...this.#runs.values()];
-    for (const { stop } of runs) stop.abort(toEnd(this.#job.path, "this member is leaving"));
+    for (const { stop } of runs) stop.abort(stopReason(this.#job.path, "this member is leaving"));
     if (runs.length > 0 && !this.#lease.signal.aborted) {
       // If this write fails, the other members find out slightly later, when the znode is deleted.
       await this.#announce().catch(() => {});
@@ -208,6 +215,6 @@ class Membership {
 
   #fail(error: unknown): void {
     this.#failure ??= { error };
-    this.#over.abort();
+    this.#leaving.abort();
   }
 }

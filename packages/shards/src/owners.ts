@@ -12,8 +12,8 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, sortContenders, withDeadline } from "@quorate/core/recipe";
 import { decodePlan } from "./plan.ts";
-import { membersOf } from "./planner.ts";
-import { lineOf } from "./shard.ts";
+import { memberQueue } from "./planner.ts";
+import { shardQueue } from "./shard.ts";
 
 /** The member that holds the lease of a shard. */
 export interface ShardOwner {
@@ -64,24 +64,28 @@ export function watchOwnership(
   checkClient(client, { op: "watch", path });
   validatePath(path, "watch");
   checkOptions(options, signalOptionNames, { op: "watch", path });
-  return stoppable(options.signal, (signal) => follow(client, path, signal));
+  return stoppable(options.signal, (signal) => ownershipChanges(client, path, signal));
 }
 
-async function* follow(client: Client, path: string, signal: AbortSignal): AsyncGenerator<Ownership, void, undefined> {
+async function* ownershipChanges(
+  client: Client,
+  path: string,
+  signal: AbortSignal,
+): AsyncGenerator<Ownership, void, undefined> {
   await using cache = await open(client, path, signal);
-  const bell = new Notifier();
-  const unfollow = onAbort(signal, () => bell.notify());
-  let isOver = false;
+  const changed = new Notifier();
+  const unsubscribe = onAbort(signal, () => changed.notify());
+  let hasEnded = false;
   const listen = async (): Promise<void> => {
-    for await (const _ of cache.changes({ signal })) bell.notify();
+    for await (const _ of cache.changes({ signal })) changed.notify();
   };
   const listening = listen().finally(() => {
-    isOver = true;
-    bell.notify();
+    hasEnded = true;
+    changed.notify();
   });
   listening.catch(() => {});
   try {
-    for (let last: Ownership | undefined; !isOver; await bell.wait()) {
+    for (let last: Ownership | undefined; !hasEnded; await changed.wait()) {
       await cache.settled();
       const now = ownershipIn(cache, path);
       if (last === undefined || !isSame(last, now)) yield now;
@@ -89,7 +93,7 @@ async function* follow(client: Client, path: string, signal: AbortSignal): Async
     }
     await listening;
   } finally {
-    unfollow();
+    unsubscribe();
   }
 }
 
@@ -105,14 +109,14 @@ function ownershipIn(cache: TreeCache, path: string): Ownership {
     .map(Number)
     .sort((a, b) => a - b);
   const owners = shards.flatMap((shard): ShardOwner[] => {
-    const { directory, marker } = lineOf(path, shard);
+    const { directory, marker } = shardQueue(path, shard);
     const [first] = sortContenders(cache.children(directory), marker);
     const node = first && cache.get(joinPath(directory, first.name));
     if (node === undefined) return [];
     if (node.unreadable === true) return [{ shard, id: first?.name ?? "", fencingToken: -1n }];
     return [{ shard, id: Buffer.from(node.data ?? []).toString("utf8"), fencingToken: node.stat.czxid }];
   });
-  return { count: decodePlan(cache.get(membersOf(path).directory)?.data ?? null)?.count, owners };
+  return { count: decodePlan(cache.get(memberQueue(path).directory)?.data ?? null)?.count, owners };
 }
 
 function isSame(one: Ownership, other: Ownership): boolean {

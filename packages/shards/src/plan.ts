@@ -30,22 +30,22 @@ export interface Plan {
  *
  * @param members oldest first
  */
-export function nextPlan(before: Plan | undefined, members: readonly Member[]): Plan {
-  const count = countOf(before?.count, members);
-  const isInUse = count === before?.count;
+export function nextPlan(previous: Plan | undefined, members: readonly Member[]): Plan {
+  const count = countOf(previous?.count, members);
+  const isInUse = count === previous?.count;
   const staying = members.filter((member) => member.count === count && !member.isLeaving);
-  const had = (member: Member): readonly number[] => (isInUse && before?.shards.get(member.key)) || [];
-  const sizes = sizesOf(count, staying, (member) => had(member).length);
+  const previousShards = (member: Member): readonly number[] => (isInUse && previous?.shards.get(member.key)) || [];
+  const sizes = sizesOf(count, staying, (member) => previousShards(member).length);
 
   const free = new Set(Array.from({ length: count }, (_, shard) => shard));
   const kept = staying.map((member, index) => {
-    const own = had(member).filter((shard) => free.has(shard));
+    const own = previousShards(member).filter((shard) => free.has(shard));
     return own.slice(0, sizes[index]).filter((shard) => free.delete(shard));
   });
-  const left = [...free];
+  const remaining = [...free];
   const shards = staying.map((member, index): [string, readonly number[]] => {
     const own = kept[index] as readonly number[];
-    return [member.key, [...own, ...left.splice(0, (sizes[index] as number) - own.length)].sort((a, b) => a - b)];
+    return [member.key, [...own, ...remaining.splice(0, (sizes[index] as number) - own.length)].sort((a, b) => a - b)];
   });
   return { count, shards: new Map(shards) };
 }
@@ -62,7 +62,7 @@ export function countOf(previous: number | undefined, members: readonly Member[]
 function sizesOf(count: number, members: readonly Member[], sizeBefore: (member: Member) => number): number[] {
   const total = members.reduce((sum, { weight }) => sum + weight, 0);
   const sizes = members.map(({ weight }) => Math.floor((count * weight) / total));
-  const left = count - sizes.reduce((sum, size) => sum + size, 0);
+  const remaining = count - sizes.reduce((sum, size) => sum + size, 0);
   const rounded = members
     .map((member, index) => ({
       index,
@@ -71,48 +71,48 @@ function sizesOf(count: number, members: readonly Member[], sizeBefore: (member:
     }))
     .filter(({ remainder }) => remainder > 0)
     .sort((a, b) => Number(b.hasMore) - Number(a.hasMore) || b.remainder - a.remainder);
-  for (const { index } of rounded.slice(0, left)) sizes[index] = (sizes[index] as number) + 1;
+  for (const { index } of rounded.slice(0, remaining)) sizes[index] = (sizes[index] as number) + 1;
   return sizes;
 }
 
 export function encodePlan({ count, shards, probes = new Map() }: Plan): string {
-  const asked = probes.size > 0 && { probes: Object.fromEntries(probes) };
-  return JSON.stringify({ count, shards: Object.fromEntries(shards), ...asked });
+  const pendingProbes = probes.size > 0 && { probes: Object.fromEntries(probes) };
+  return JSON.stringify({ count, shards: Object.fromEntries(shards), ...pendingProbes });
 }
 
 /** @returns undefined if the data is not a plan */
 export function decodePlan(data: Uint8Array | null): Plan | undefined {
-  const { count, shards, probes } = parsed(data);
+  const { count, shards, probes } = tryParseJson(data);
   if (!isCount(count) || typeof shards !== "object" || shards === null) return undefined;
   const entries = Object.entries(shards as Record<string, unknown>);
   const isPlan = entries.every(
     ([, own]) => Array.isArray(own) && own.every((shard) => Number.isInteger(shard) && shard >= 0 && shard < count),
   );
   if (!isPlan) return undefined;
-  const asked = Object.entries(typeof probes === "object" ? (probes ?? {}) : {}).filter(
+  const pendingProbes = Object.entries(typeof probes === "object" ? (probes ?? {}) : {}).filter(
     (probe): probe is [string, string] => typeof probe[1] === "string",
   );
   return {
     count,
     shards: new Map(entries as [string, number[]][]),
-    ...(asked.length > 0 && { probes: new Map(asked) }),
+    ...(pendingProbes.length > 0 && { probes: new Map(pendingProbes) }),
   };
 }
 
 /** The data of a member's znode. */
-export interface Introduction extends Omit<Member, "key"> {
+export interface MemberInfo extends Omit<Member, "key"> {
   readonly id: string;
   /** The host name, if the id is the default one. Such a member responds to probes. */
   readonly host?: string | undefined;
 }
 
-export function encodeMember({ id, host, count, weight, isLeaving }: Introduction): string {
+export function encodeMember({ id, host, count, weight, isLeaving }: MemberInfo): string {
   return JSON.stringify({ id, host, count, weight, ...(isLeaving && { leaving: true }) });
 }
 
 /** Decodes the data of a member's znode. Returns undefined if the data does not describe a member. */
-export function decodeMember(data: Uint8Array | null): Introduction | undefined {
-  const { id, host, count, weight, leaving } = parsed(data);
+export function decodeMember(data: Uint8Array | null): MemberInfo | undefined {
+  const { id, host, count, weight, leaving } = tryParseJson(data);
   if (typeof id !== "string" || !isCount(count) || !isWeight(weight)) return undefined;
   return { id, count, weight, isLeaving: leaving === true, ...(typeof host === "string" && { host }) };
 }
@@ -129,7 +129,7 @@ export function isWeight(weight: unknown): weight is number {
   return Number.isInteger(weight) && (weight as number) >= 1 && (weight as number) <= maxWeight;
 }
 
-function parsed(data: Uint8Array | null): Readonly<Record<string, unknown>> {
+function tryParseJson(data: Uint8Array | null): Readonly<Record<string, unknown>> {
   try {
     return (parseJson(Buffer.from(data ?? []).toString("utf8")) as Record<string, unknown> | null) ?? {};
   } catch {

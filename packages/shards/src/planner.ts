@@ -16,7 +16,7 @@ import { countOf, decodeMember, decodePlan, encodePlan, nextPlan, type Plan } fr
 import type { Job } from "./shard.ts";
 
 /** The wait queue of the members. The first member is the planner, and the plan is stored as the directory's data. */
-export function membersOf(path: string): WaitQueue {
+export function memberQueue(path: string): WaitQueue {
   return { directory: joinPath(path, "members"), marker: "member-" };
 }
 
@@ -24,8 +24,8 @@ export function membersOf(path: string): WaitQueue {
  * How long the planner waits for further changes before it rebalances. Members often join and leave together, and every
  * member reads every plan.
  */
-const gatherMs = 100;
-const gatherMsPerMember = 2;
+const debounceMs = 100;
+const debounceMsPerMember = 2;
 
 /**
  * Waits until this member is first in the wait queue, then keeps the plan up to date. The plan only says which member
@@ -34,42 +34,42 @@ const gatherMsPerMember = 2;
  * @param replan notified when the plan may have changed
  * @throws the session's error, the signal's reason, or a permanent error
  */
-export async function keepPlanning(
+export async function runPlanner(
   { client, path }: Pick<Job, "client" | "path">,
-  place: ContenderNode,
-  bell: Notifier,
+  own: ContenderNode,
+  replan: Notifier,
   signal: AbortSignal,
 ): Promise<void> {
-  const turn = await waitUntilFirst(place, signal);
-  if (turn.kind === "evicted") return;
-  turn.watch?.stop();
-  const { session, line } = place;
-  const attempts = { client, session, signal, action: `plan the shards of ${path}` };
+  const result = await waitUntilFirst(own, signal);
+  if (result.kind === "evicted") return;
+  result.watch?.stop();
+  const { session, line } = own;
+  const retryOptions = { client, session, signal, action: `plan the shards of ${path}` };
   const open = (): Promise<ChildrenCache> =>
     client.cache(line.directory, { mode: "children", unreadable: true, signal });
-  await using members = await retryTransient(open, attempts);
-  let refusal: { readonly error: unknown } | undefined;
+  await using members = await retryTransient(open, retryOptions);
+  let failure: { readonly error: unknown } | undefined;
   const listen = async (): Promise<void> => {
-    for await (const _ of members.changes()) bell.notify();
+    for await (const _ of members.changes()) replan.notify();
   };
   listen().catch((error: unknown) => {
-    refusal = { error };
-    bell.notify();
+    failure = { error };
+    replan.notify();
   });
-  onAbort(signal, () => bell.notify());
-  const planner = new Planner(client, path, place);
+  onAbort(signal, () => replan.notify());
+  const planner = new Planner(client, path, own);
   let watch: DeletionWatch | undefined;
-  const gather = async (): Promise<Candidate[]> => {
-    await pause(gatherMs + gatherMsPerMember * members.size, signal);
+  const readMembers = async (): Promise<Candidate[]> => {
+    await pause(debounceMs + debounceMsPerMember * members.size, signal);
     await members.settled();
-    if (refusal !== undefined) throw refusal.error;
+    if (failure !== undefined) throw failure.error;
     return membersIn(members, line);
   };
   try {
-    for (; !signal.aborted; await bell.wait()) {
-      const blocker = await retryTransient(() => planner.plan(gather), attempts);
+    for (; !signal.aborted; await replan.wait()) {
+      const blocker = await retryTransient(() => planner.plan(readMembers), retryOptions);
       watch?.stop();
-      watch = blocker && new DeletionWatch(session, blocker.path, () => bell.notify());
+      watch = blocker && new DeletionWatch(session, blocker.path, () => replan.notify());
     }
   } finally {
     watch?.stop();
@@ -77,7 +77,7 @@ export async function keepPlanning(
 }
 
 /** The plan as it was read, and the version that the next write expects. */
-interface Stored {
+interface StoredPlan {
   readonly plan: Plan | undefined;
   readonly text: string;
   readonly version: number;
@@ -86,20 +86,20 @@ interface Stored {
 class Planner {
   readonly #client: Client;
   readonly #path: string;
-  readonly #place: ContenderNode;
+  readonly #own: ContenderNode;
   /** The keys of the members that were already reported as replaced by a newer member with the same id. */
   #replaced: ReadonlySet<string> = new Set();
   #isBlocked = false;
 
-  constructor(client: Client, path: string, place: ContenderNode) {
+  constructor(client: Client, path: string, own: ContenderNode) {
     this.#client = client;
     this.#path = path;
-    this.#place = place;
+    this.#own = own;
   }
 
   /** @returns a shard's znode that must be deleted before a new plan is possible */
-  async plan(gather: () => Promise<Candidate[]>): Promise<Holder | undefined> {
-    let members = await gather();
+  async plan(readMembers: () => Promise<Candidate[]>): Promise<Holder | undefined> {
+    let members = await readMembers();
     let stored = await this.#read();
     const count = await this.#countFor(stored.plan, members);
     if (typeof count === "object" && !this.#isBlocked) {
@@ -117,7 +117,7 @@ class Planner {
     if ([...probes].some(([key, probe]) => stored.plan?.probes?.get(key) !== probe)) {
       // Members that start together get their shards in one plan.
       await this.#write(stored, { count, shards, probes });
-      members = await gather();
+      members = await readMembers();
       stored = await this.#read();
     }
     const admission = admit(eligible(), stored.plan);
@@ -132,12 +132,12 @@ class Planner {
    *
    * @returns a holder that may use a different count, if there is one; undefined if no member can be read
    */
-  async #countFor(before: Plan | undefined, members: readonly Candidate[]): Promise<number | Holder | undefined> {
+  async #countFor(previous: Plan | undefined, members: readonly Candidate[]): Promise<number | Holder | undefined> {
     if (members.length === 0) return undefined;
-    const count = countOf(before?.count, members);
-    if (count === before?.count) return count;
-    const holders = await readHolders(this.#place.session, this.#path, before?.count ?? count);
-    if (before !== undefined || holders.length === 0) return holders.at(-1) ?? count;
+    const count = countOf(previous?.count, members);
+    if (count === previous?.count) return count;
+    const holders = await readHolders(this.#own.session, this.#path, previous?.count ?? count);
+    if (previous !== undefined || holders.length === 0) return holders.at(-1) ?? count;
     // The plan was lost. Recover its count from the holders that are still members.
     const bySession = new Map(members.toReversed().map((member) => [member.session, member]));
     const counts = holders.map(({ stat }) => {
@@ -147,8 +147,8 @@ class Planner {
     return holders.findLast((_, index) => counts[index] === undefined || counts[index] !== counts[0]) ?? counts[0];
   }
 
-  async #read(): Promise<Stored> {
-    const { session, line } = this.#place;
+  async #read(): Promise<StoredPlan> {
+    const { session, line } = this.#own;
     const { data, stat } = await retryOnConnectionLoss(() => session.get(line.directory));
     return { plan: decodePlan(data), text: Buffer.from(data ?? []).toString("utf8"), version: stat.version };
   }
@@ -157,8 +157,8 @@ class Planner {
    * Overwrites the version that was read, and only while the planner's znode exists, because a recreated directory
    * repeats the same versions.
    */
-  async #write({ text, version }: Stored, plan: Plan): Promise<void> {
-    const { session, line, path } = this.#place;
+  async #write({ text, version }: StoredPlan, plan: Plan): Promise<void> {
+    const { session, line, path } = this.#own;
     // Every member reads the plan, so its size must not grow with members that have no shard.
     const next = encodePlan({ ...plan, shards: new Map([...plan.shards].filter(([, own]) => own.length > 0)) });
     if (next === text) return;

@@ -21,7 +21,7 @@ export interface Job {
   readonly id: string;
   readonly drainTimeoutMs: number;
   readonly onSuspended: SuspendedPolicy;
-  readonly body: (shard: Shard) => unknown;
+  readonly callback: (shard: Shard) => unknown;
   /** The shards whose leases this member holds. */
   readonly held: Set<HeldShard>;
   /** Called immediately if a callback throws before it was asked to stop. */
@@ -33,10 +33,10 @@ export interface Job {
 }
 
 /** The part of a job that stays the same across memberships. */
-export type LastingJob = Omit<Job, "onFailure" | "confirmMember" | "unqueued">;
+export type BaseJob = Omit<Job, "onFailure" | "confirmMember" | "unqueued">;
 
 /** The wait queue of a shard. Its first member owns the shard. */
-export function lineOf(path: string, shard: number | string): WaitQueue {
+export function shardQueue(path: string, shard: number | string): WaitQueue {
   return { directory: joinPath(path, String(shard)), marker: "shard-" };
 }
 
@@ -46,14 +46,14 @@ export function lineOf(path: string, shard: number | string): WaitQueue {
  *
  * @throws a permanent error, such as NoAuthError
  */
-export async function keepShard(job: Job, session: Session, id: number, stop: AbortSignal): Promise<void> {
+export async function runShard(job: Job, session: Session, id: number, stop: AbortSignal): Promise<void> {
   while (!stop.aborted && !session.signal.aborted) {
-    const lease = await take(job, session, id, stop);
+    const lease = await acquireShard(job, session, id, stop);
     if (lease === undefined) continue;
     const shard = new HeldShard(id, lease, stop);
     job.held.add(shard);
     try {
-      if (!shard.signal.aborted) await work(job, shard);
+      if (!shard.signal.aborted) await runCallback(job, shard);
     } finally {
       job.held.delete(shard);
       shard.close();
@@ -66,13 +66,13 @@ export async function keepShard(job: Job, session: Session, id: number, stop: Ab
  * @returns undefined if this member should no longer have the shard, or must enqueue again because its znode was
  *   deleted
  */
-async function take(job: Job, session: Session, id: number, stop: AbortSignal): Promise<NodeLease | undefined> {
+async function acquireShard(job: Job, session: Session, id: number, stop: AbortSignal): Promise<NodeLease | undefined> {
   const { client, path, onSuspended } = job;
   const subject = `shard ${id} of ${path}`;
   const logger = client.logger;
   const contend = async (): Promise<NodeLease | undefined> => {
     job.unqueued.add(id);
-    const lease = await acquireLease(session, lineOf(path, id), {
+    const lease = await acquireLease(session, shardQueue(path, id), {
       data: job.id,
       subject,
       resource: { kind: "shard", path },
@@ -101,11 +101,14 @@ async function take(job: Job, session: Session, id: number, stop: AbortSignal): 
 }
 
 /** Runs the callback, and resolves when the lease must be released. */
-async function work({ client, path, body, drainTimeoutMs, onFailure }: Job, shard: HeldShard): Promise<void> {
+async function runCallback(
+  { client, path, callback, drainTimeoutMs, onFailure }: Job,
+  shard: HeldShard,
+): Promise<void> {
   const ended = new AbortController();
   const run = async (): Promise<void> => {
     try {
-      await body(shard);
+      await callback(shard);
     } catch (error) {
       if (shard.isHeld && !shard.signal.aborted) onFailure(error);
       else
@@ -135,14 +138,14 @@ export class HeldShard implements Shard {
   readonly id: number;
   readonly #lease: NodeLease;
   readonly #controller = new AbortController();
-  readonly #unfollow: readonly (() => void)[];
+  readonly #unsubscribers: readonly (() => void)[];
 
   constructor(id: number, lease: NodeLease, stop: AbortSignal) {
     this.id = id;
     this.#lease = lease;
-    const follow = (signal: AbortSignal): (() => void) =>
+    const forwardAbort = (signal: AbortSignal): (() => void) =>
       onceAborted(signal, () => this.#controller.abort(signal.reason));
-    this.#unfollow = [follow(lease.signal), follow(stop)];
+    this.#unsubscribers = [forwardAbort(lease.signal), forwardAbort(stop)];
   }
 
   get fencingToken(): bigint {
@@ -176,11 +179,11 @@ export class HeldShard implements Shard {
   }
 
   close(): void {
-    for (const unfollow of this.#unfollow) unfollow();
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
   }
 }
 
 /** The abort reason that asks a callback to stop while its lease is still held. */
-export function toEnd(path: string, why: string): AbortedError {
+export function stopReason(path: string, why: string): AbortedError {
   return new AbortedError(`shards ${path}: ${why}`, { op: "run", path });
 }

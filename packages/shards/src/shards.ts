@@ -7,7 +7,6 @@ import {
   checkOptions,
   defaultParticipantId,
   defineOptions,
-  describeValue,
   invalidArgument,
   type OptionNames,
   type SuspendedPolicy,
@@ -17,9 +16,9 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
-import { type Ending, takePart } from "./membership.ts";
+import { type MembershipEnd, runMembership } from "./membership.ts";
 import { readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";
-import { type Introduction, isCount, isWeight, maxCount, maxWeight } from "./plan.ts";
+import { type MemberInfo, maxCount, maxWeight } from "./plan.ts";
 import type { HeldShard, Shard } from "./shard.ts";
 
 export interface ShardsOptions {
@@ -126,12 +125,12 @@ export class Shards {
    *   error such as NoAuthError; ClosedError; InvalidArgumentError if this instance is already running
    */
   async run(
-    body: (shard: Shard) => unknown,
+    callback: (shard: Shard) => unknown,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
     const context = { op: "run", path: this.path };
     checkOptions(options, signalOptionNames, context);
-    if (typeof body !== "function") throw invalidArgument("callback", "a function", body, context);
+    if (typeof callback !== "function") throw invalidArgument("callback", "a function", callback, context);
     if (this.#isRunning) {
       throw new InvalidArgumentError(
         `shards ${this.path}: run() is already in progress; create another Shards instance for a second member`,
@@ -140,7 +139,7 @@ export class Shards {
     }
     this.#isRunning = true;
     try {
-      await this.#run(body, options.signal);
+      await this.#run(callback, options.signal);
     } finally {
       this.#isRunning = false;
     }
@@ -173,17 +172,17 @@ export class Shards {
     for await (const { owners } of watchOwnership(this.#client, this.path, { signal })) yield owners;
   }
 
-  async #run(body: (shard: Shard) => unknown, signal: AbortSignal | undefined): Promise<void> {
+  async #run(callback: (shard: Shard) => unknown, signal: AbortSignal | undefined): Promise<void> {
     const { path, id, count } = this;
     const client = this.#client;
     const host = /^(.*):\d+$/.exec(id)?.[1] === hostname() ? hostname() : undefined;
-    const introduction: Introduction = { id, host, count, weight: this.#weight, isLeaving: false };
+    const info: MemberInfo = { id, host, count, weight: this.#weight, isLeaving: false };
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
-    const job = { client, path, id, drainTimeoutMs, onSuspended, body, held };
+    const job = { client, path, id, drainTimeoutMs, onSuspended, callback, held };
     const action = `join the shard group ${path}`;
     const { failure } = await retryAcrossSessions(client, signal, (session) =>
-      retryTransient(() => takePart(job, introduction, session, signal), { client, session, signal, action }),
-    ).catch((error: unknown): Ending => {
+      retryTransient(() => runMembership(job, info, session, signal), { client, session, signal, action }),
+    ).catch((error: unknown): MembershipEnd => {
       if (signal?.aborted === true) return {};
       throw error;
     });

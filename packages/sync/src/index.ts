@@ -14,6 +14,7 @@ export {
   type CountDownOptions,
 } from "./count-down-latch.ts";
 export { CountMismatchError } from "./counts.ts";
+export * from "./deprecated.ts";
 export {
   type BarrierRound,
   type BarrierStay,
@@ -22,7 +23,7 @@ export {
 } from "./double-barrier/double-barrier.ts";
 export type { FailedItem, FailedItems } from "./queue/failed-items.ts";
 export { type ItemName, parseItemName } from "./queue/item-name.ts";
-export { claimantIn, type ItemHolder, type ListedItem, type SeenItem } from "./queue/listed-item.ts";
+export { decodeConsumerId, type ItemHolder, type ListedItem, type SeenItem } from "./queue/listed-item.ts";
 export type { ConsumeOptions, ListOptions, PutOptions, QueueOptions, QueueStats } from "./queue/options.ts";
 export { InvalidItemError } from "./queue/options.ts";
 export { Queue } from "./queue/queue.ts";

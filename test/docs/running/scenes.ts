@@ -182,7 +182,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     before: async ({ client }) => {
       const queue = new Queue(client, "/queues/invoices");
       await queue.put({ id: "2026-1" });
-      await (await queue.take()).setAside();
+      await (await queue.take()).deadLetter();
     },
     shows: /^q0-a1-g\w+-\w+-0000000000 1 \{ id: '2026-1' \}\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
   },

@@ -231,11 +231,11 @@ export const scenarios: readonly Scenario[] = [
       const queue = new Queue(client, `${path}/q`);
       await (await queue.take()).release();
       await (await queue.take()).release({ delayMs: 1 });
-      await (await queue.take()).setAside();
+      await (await queue.take()).deadLetter();
       await other.sync(path);
       const [failed] = await new Queue(other, `${path}/q`).failed.list();
       expect(failed?.value).toBe("a");
-      await queue.failed.putBack(failed?.id ?? "");
+      await queue.failed.retry(failed?.id ?? "");
       expect(await queue.stats()).toMatchObject({ ready: 1, delayed: 0, failed: 0 });
     },
   },

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Fire, type FireRecord, readSchedule, Schedule, type ScheduleOptions } from "@quorate/schedule";
+import { type RunRecord, readSchedule, Schedule, type ScheduledRun, type ScheduleOptions } from "@quorate/schedule";
 import type { World } from "@quorate/testing/simulation";
 import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
@@ -38,7 +38,7 @@ interface Played {
   readonly ended: readonly number[];
   readonly holds: Holds;
   /** Oldest first. */
-  readonly history: readonly FireRecord[];
+  readonly history: readonly RunRecord[];
 }
 
 /** Three processes share a schedule while everything around them fails. */
@@ -57,7 +57,7 @@ async function play(world: World, options: ScheduleOptions): Promise<Played> {
       const timer = setInterval(() => {
         if (isOver) stop.abort();
       }, 100);
-      const work = async (fire: Fire): Promise<void> => {
+      const work = async (fire: ScheduledRun): Promise<void> => {
         started.push(fire.at.getTime());
         await holds.act(name, fire);
         fire.assertHeld();
@@ -76,7 +76,7 @@ async function play(world: World, options: ScheduleOptions): Promise<Played> {
   });
   isOver = true;
   await leavesBehind(world, zookeeper, ["/schedule/state"]);
-  let history: readonly FireRecord[] = [];
+  let history: readonly RunRecord[] = [];
   world.process("reader", async () => {
     await using client = await connected(zookeeper);
     history = (await readSchedule(client, "/schedule"))?.history.toReversed() ?? [];
@@ -90,7 +90,7 @@ function doubles(times: readonly number[]): readonly number[] {
 }
 
 /** No time of the schedule is missing from the first to the last. */
-function assertGapless(history: readonly FireRecord[]): void {
+function assertGapless(history: readonly RunRecord[]): void {
   const times = [...new Set(history.map(({ at }) => at.getTime()))];
   const [first = 0] = times;
   assert.deepEqual(
@@ -102,7 +102,7 @@ function assertGapless(history: readonly FireRecord[]): void {
 }
 
 /** The history says of no fire what did not happen. */
-function assertTrue(history: readonly FireRecord[], { started, ended }: Pick<Played, "started" | "ended">): void {
+function assertTrue(history: readonly RunRecord[], { started, ended }: Pick<Played, "started" | "ended">): void {
   const told = new Set(history.map(({ at }) => at.getTime()));
   assert.deepEqual(
     started.filter((time) => !told.has(time)),

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import type { Fire, Rules, Timetable } from "@quorate/schedule";
+import type { MisfirePolicy, ScheduledRun, ScheduleSpec } from "@quorate/schedule";
 import { type Command, Option } from "commander";
 import { doingConnected, serverCommand } from "../shared/command.ts";
 import { shownDuration } from "../shared/duration.ts";
@@ -9,7 +9,7 @@ import { messageOf } from "../shared/output.ts";
 import type { Run } from "../shared/run.ts";
 import { safeLine } from "../shared/safe-text.ts";
 
-interface Options extends HoldingOptions, Rules, Pick<Timetable, "cron" | "every" | "timeZone"> {}
+interface Options extends HoldingOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
 
 type Connected = Run & { readonly client: Client };
 
@@ -66,7 +66,7 @@ async function runOnTime(run: Connected, path: string, line: readonly string[], 
   const job = new Schedule(client, path, terms);
   out.note(`${safeLine(path)} is due next at ${job.next()[0]?.toISOString()}`);
   const broken = new AbortController();
-  const work = async (fire: Fire): Promise<void> => {
+  const work = async (fire: ScheduledRun): Promise<void> => {
     const at = fire.at.toISOString();
     out.note(`running the fire of ${at}`);
     try {
@@ -87,11 +87,11 @@ async function runOnTime(run: Connected, path: string, line: readonly string[], 
 const cannotRun: ReadonlySet<number> = new Set([ExitStatus.notExecutable, ExitStatus.notFound]);
 
 async function show({ client, out, signal }: Connected, path: string): Promise<number | void> {
-  const { nextFires, readSchedule } = await import("@quorate/schedule");
+  const { nextRuns, readSchedule } = await import("@quorate/schedule");
   const stored = await readSchedule(client, path, { signal });
   if (stored === undefined) throw new CommandError(`there is no schedule at ${safeLine(path)}`, ExitStatus.noNode);
   const { timetable, history } = stored;
-  const next = timetable === undefined ? [] : nextFires(timetable, shownFires);
+  const next = timetable === undefined ? [] : nextRuns(timetable, shownFires);
   if (out.isJson) return out.result({ path, timetable, next, history }, () => {});
   const { cron, timeZone, every } = timetable ?? {};
   if (timetable !== undefined) out.line(cron === undefined ? `every ${every}` : `${safeLine(cron)}, ${timeZone}`);

@@ -127,7 +127,7 @@ test("discard deletes failed items, and no others", async () => {
   await using client = await connect(server.connectString);
   const queue = new Queue<number>(client, "/discard");
   await queue.put(1);
-  await (await queue.take()).setAside();
+  await (await queue.take()).deadLetter();
   await queue.put(2);
   expect(await call(["queue", "discard", "/discard", "--all"], server)).toMatchObject({ stdout: "1 item deleted\n" });
   expect((await listed("/discard")).stats).toMatchObject({ ready: 1, failed: 0 });
@@ -138,7 +138,7 @@ test.each(["retry", "discard"])("%s does nothing if an item is not there, and sa
   const path = `/mistyped-${command}`;
   const queue = new Queue<number>(client, path);
   await queue.put(1);
-  await (await queue.take()).setAside();
+  await (await queue.take()).deadLetter();
   const id = (await queue.failed.list())[0]?.id ?? "";
   const gone = id.replace(/\d$/, "9");
   const result = await call(["queue", command, path, id, gone], server);

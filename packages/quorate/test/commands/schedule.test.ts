@@ -52,7 +52,7 @@ test("a command that cannot be found ends it at its first fire", async () => {
 test.each([
   [["/none"], 3, "there is no schedule at /none"],
   [["/none", "--every", "1h"], 2, "there is no command to run"],
-  [["/none", "--", "true"], 2, "either cron or every"],
+  [["/none", "--", "true"], 2, 'either "cron" or "every"'],
   [["/none", "--cron", "0 25 * * *", "--", "true"], 2, "25"],
 ])("schedule %j ends with %i", async (args, status, message) => {
   const called = await call(["schedule", ...args], server);

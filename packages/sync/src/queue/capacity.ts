@@ -46,7 +46,7 @@ export class Capacity {
         Promise.all([session.exists(layout.capacity), session.exists(layout.items)]),
       );
       if (stat === undefined) {
-        await layout.make(session, layout.items);
+        await layout.ensure(session, layout.items);
         continue;
       }
       const guard = (transaction: Transaction): void => {
@@ -64,7 +64,7 @@ export class Capacity {
     signal.throwIfAborted();
     session.signal.throwIfAborted();
     const end = new AbortController();
-    const offs = [signal, session.signal].map((ending) => onAbort(ending, () => end.abort()));
+    const unsubscribers = [signal, session.signal].map((ending) => onAbort(ending, () => end.abort()));
     try {
       if (!(await this.#enqueue(session, signal))) return;
       const watch = this.#client.watch(this.#layout.items, { mode: "children", signal: end.signal, bufferSize: 1 });
@@ -80,7 +80,7 @@ export class Capacity {
       signal.throwIfAborted();
       session.signal.throwIfAborted();
     } finally {
-      for (const off of offs) off();
+      for (const off of unsubscribers) off();
     }
   }
 

@@ -8,12 +8,18 @@ import {
   type Transaction,
   type Znode,
 } from "@quorate/core";
-import { beforeClose, errorFromServer, isStoredIn, joinPath, type NodeLeaseOptions } from "@quorate/core/internal";
+import {
+  beforeClose,
+  errorFromServer,
+  isStoredIn,
+  joinPath,
+  type NodeLeaseOptions,
+  statAt,
+} from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
 import type { Marker, MarkerPool } from "./marker.ts";
-import { statAt } from "./results.ts";
 
 /** An item in the state in which a consumer read it. */
 export interface ReadItem {
@@ -215,7 +221,7 @@ export class EphemeralClaim implements Claim {
         return await this.#marker.commit(add, bytes);
       } catch (error) {
         if (!(error instanceof NoNodeError && error.path === this.#path && this.#czxid === undefined)) throw error;
-        await this.#layout.make(this.#read.session, this.#layout.claims);
+        await this.#layout.ensure(this.#read.session, this.#layout.claims);
       }
     }
   }

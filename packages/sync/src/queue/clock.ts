@@ -1,8 +1,8 @@
 import { NoNodeError, type Session, type Stat, systemRandom } from "@quorate/core";
-import { joinPath, ServerClock } from "@quorate/core/internal";
+import { joinPath, ServerClock, statAt } from "@quorate/core/internal";
 import { retryOnConnectionLoss } from "@quorate/core/recipe";
+import { isQuotaExceeded } from "./errors.ts";
 import type { Layout } from "./layout.ts";
-import { isQuotaExceeded, statAt } from "./results.ts";
 
 /** The server clock, sampled by writes under the queue's path. */
 export class QueueClock extends ServerClock {
@@ -21,7 +21,7 @@ export class QueueClock extends ServerClock {
       } catch (error) {
         // The queue is new, or it was deleted.
         if (!(error instanceof NoNodeError)) throw error;
-        await this.#layout.make(session, this.#layout.items);
+        await this.#layout.ensure(session, this.#layout.items);
       }
     }
   }

@@ -2,16 +2,16 @@ import { type Client, type Session, systemRandom, type Znode } from "@quorate/co
 import { type Format, joinPath, pause } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
+import { isQuotaExceeded } from "./errors.ts";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { Chooser, ItemsView } from "./items-view.ts";
 import type { Layout } from "./layout.ts";
-import { claimText } from "./listed-item.ts";
+import { encodeClaim } from "./listed-item.ts";
 import type { MarkerPool } from "./marker.ts";
 import type { QueueSettings } from "./options.ts";
 import { LeasedItem } from "./queue-item.ts";
 import { type RenewalObserver, RenewedClaim } from "./renewed-claim.ts";
 import { isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
-import { isQuotaExceeded } from "./results.ts";
 
 /** The objects that all consumers of one Queue share. */
 export interface ConsumerParts<Value> {
@@ -33,7 +33,7 @@ interface ReadAhead {
 }
 
 /** The maximum number of items at the head of the queue from which a consumer picks one at random. */
-const widestChoice = 32;
+const maxWindow = 32;
 
 /** Takes items, one at a time. */
 export class Consumer<Value> {
@@ -43,7 +43,7 @@ export class Consumer<Value> {
    * The number of items at the head of the queue to pick from. Without contention it is 1, which preserves the order.
    * It doubles after each claim that another consumer won, and decreases by one after each success.
    */
-  #choice = 1;
+  #window = 1;
 
   constructor(parts: ConsumerParts<Value>) {
     this.#parts = parts;
@@ -62,7 +62,7 @@ export class Consumer<Value> {
       let taken: LeasedItem<Value> | undefined;
       try {
         // Jitter spreads the claims of contending consumers over time.
-        if (this.#choice > 1) await pause(systemRandom.float() * this.#choice, signal);
+        if (this.#window > 1) await pause(systemRandom.float() * this.#window, signal);
         if (view.isUnclaimed(item.name)) taken = await this.#take(session, item, signal, end);
         return taken;
       } finally {
@@ -73,10 +73,11 @@ export class Consumer<Value> {
 
   /** Prefers the item that was read ahead, if it is among the candidates. */
   readonly #choose: Chooser = (first) => {
-    const choice = first(this.#choice);
-    if (choice.length <= 1) return choice[0];
+    const candidates = first(this.#window);
+    if (candidates.length <= 1) return candidates[0];
     return (
-      choice.find((item) => item === this.#ahead?.item) ?? choice[Math.floor(systemRandom.float() * choice.length)]
+      candidates.find((item) => item === this.#ahead?.item) ??
+      candidates[Math.floor(systemRandom.float() * candidates.length)]
     );
   };
 
@@ -101,7 +102,7 @@ export class Consumer<Value> {
     const claiming = this.#claim(read);
     this.#readAhead(session);
     const claim = await claiming;
-    this.#choice = claim === undefined ? Math.min(widestChoice, this.#choice * 2) : Math.max(1, this.#choice - 1);
+    this.#window = claim === undefined ? Math.min(maxWindow, this.#window * 2) : Math.max(1, this.#window - 1);
     if (claim === undefined) return undefined;
     const taken = await this.#lease(read, claim, end);
     if (taken === undefined || !(signal.aborted || taken.signal.aborted)) return taken;
@@ -141,18 +142,18 @@ export class Consumer<Value> {
 
   #ephemeralClaim(read: ReadItem): EphemeralClaim {
     const { layout, markers, settings } = this.#parts;
-    return new EphemeralClaim(read, layout, markers, claimText(systemRandom.uuid(), settings.consumerId));
+    return new EphemeralClaim(read, layout, markers, encodeClaim(systemRandom.uuid(), settings.consumerId));
   }
 
   /** Dead-letters the item, and returns undefined, if it cannot be decoded or fails validation. */
   async #lease(read: ReadItem, claim: Claim, onEnd: (skipMs?: number) => void): Promise<LeasedItem<Value> | undefined> {
     const { client, layout, format, settings, requeuer } = this.#parts;
-    const reading = await format.read(read.znode.data);
-    const value = (reading.kind === "value" ? reading.value : undefined) as Value;
+    const decoded = await format.read(read.znode.data);
+    const value = (decoded.kind === "value" ? decoded.value : undefined) as Value;
     const { logger } = client;
     const item = new LeasedItem({ ...settings, read, claim, value, queue: layout.root, logger, requeuer, onEnd });
-    if (reading.kind === "value") return item;
-    const issues = reading.kind === "invalid" ? reading.issues : [{ message: "is empty", path: [] }];
+    if (decoded.kind === "value") return item;
+    const issues = decoded.kind === "invalid" ? decoded.issues : [{ message: "is empty", path: [] }];
     logger.warn(`queue ${layout.root}: dead-lettering item ${item.id}, which is invalid`, { issues });
     await LeasedItem.deadLetterInvalid(item);
     return undefined;
@@ -165,7 +166,7 @@ export class Consumer<Value> {
    */
   async #deadLetter(read: ReadItem): Promise<number | undefined> {
     const { client, layout, settings, requeuer } = this.#parts;
-    const subject = `queue ${layout.root}: item ${read.item.name}`;
+    const logPrefix = `queue ${layout.root}: item ${read.item.name}`;
     const claim = this.#ephemeralClaim(read);
     const attempts = attemptsSoFar(read.item, read.znode.stat);
     try {
@@ -173,11 +174,11 @@ export class Consumer<Value> {
       const { kind } = await requeuer.move(read, claim, { directory: "failed", attempts });
       const { maxAttempts } = settings;
       if (kind === "applied")
-        client.logger.warn(`${subject} is dead-lettered after ${attempts} attempts`, { maxAttempts });
+        client.logger.warn(`${logPrefix} is dead-lettered after ${attempts} attempts`, { maxAttempts });
       return undefined;
     } catch (error) {
       if (!isUnmovable(error)) throw error;
-      client.logger.warn(`${subject} cannot be dead-lettered and stays in the queue`, { error });
+      client.logger.warn(`${logPrefix} cannot be dead-lettered and stays in the queue`, { error });
       return unmovableMs;
     } finally {
       await claim.release();

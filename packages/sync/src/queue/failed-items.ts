@@ -1,4 +1,4 @@
-import { type Client, InvalidArgumentError, type Stat } from "@quorate/core";
+import { type Client, type Stat } from "@quorate/core";
 import {
   callOptionNames,
   ErrorCode,
@@ -11,8 +11,8 @@ import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/reci
 import { compareItems, type ItemName, itemId, parseItemId, parseItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
 import { readItems, type SeenItem } from "./listed-item.ts";
-import { checkedLimit, type ListOptions, listOptions } from "./options.ts";
-import type { Producer, Unit } from "./producer.ts";
+import { type ListOptions, listOptions, resolveLimit } from "./options.ts";
+import type { Producer, PutRequest } from "./producer.ts";
 
 /** A dead-lettered item. */
 export type FailedItem<Value> = SeenItem<Value>;
@@ -38,7 +38,7 @@ export class FailedItems<Value> {
    */
   async list(options: ListOptions = {}): Promise<FailedItem<Value>[]> {
     const path = this.#layout.failed;
-    const limit = checkedLimit(options, { op: "list", path });
+    const limit = resolveLimit(options, { op: "list", path });
     return withDeadline(options, { op: "list", path, options: listOptions }, async (callOptions) => {
       const names = (await this.#names(callOptions)).map(parseItemName).filter((name) => name !== undefined);
       const items = names.sort(compareItems).slice(0, limit);
@@ -63,16 +63,16 @@ export class FailedItems<Value> {
   }
 
   async #retry(op: string, id: string, callOptions: CallOptions): Promise<void> {
-    const item = this.#parsed(id, op);
+    const item = this.#parseId(id, op);
     const path = joinPath(this.#layout.failed, item.name);
-    let unit: Unit | undefined;
-    const outcome = (): "unknown" | "not-applied" => (unit?.isSent === true ? "unknown" : "not-applied");
+    let request: PutRequest | undefined;
+    const outcome = (): "unknown" | "not-applied" => (request?.isSent === true ? "unknown" : "not-applied");
     await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
       const { data, stat } = await this.#client.get(path, inner);
       if (!identifies(id, item, stat)) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
       const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
-      unit = { items, replaces: { path, version: stat.version }, isSent: false };
-      await this.#producer.put(unit, inner.signal);
+      request = { items, replaces: { path, version: stat.version }, isSent: false };
+      await this.#producer.put(request, inner.signal);
     });
   }
 
@@ -82,7 +82,7 @@ export class FailedItems<Value> {
    * @throws ConnectionLossError (`outcome: "unknown"`); a ServerError such as NoAuthError; TimeoutError, AbortedError
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
-    const item = this.#parsed(id, "delete");
+    const item = this.#parseId(id, "delete");
     const path = joinPath(this.#layout.failed, item.name);
     await withDeadline(options, { op: "delete", path, options: callOptionNames }, async (inner) => {
       const stat = await this.#client.exists(path, inner);
@@ -92,7 +92,7 @@ export class FailedItems<Value> {
     });
   }
 
-  #parsed(id: string, op: string): ItemName {
+  #parseId(id: string, op: string): ItemName {
     const item = typeof id === "string" ? parseItemId(id) : undefined;
     if (item !== undefined) return item;
     throw invalidArgument("id", "the id of a queue item", id, { op, path: this.#layout.failed });

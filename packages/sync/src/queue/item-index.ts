@@ -2,14 +2,14 @@ import { compareItems, type ItemName, parseItemName } from "./item-name.ts";
 
 /** The names of a queue's items in delivery order. Each operation takes logarithmic time, however many items are claimed. */
 export class ItemIndex {
-  readonly #items = new Map<string, Entry>();
+  readonly #items = new Map<string, IndexedItem>();
   /** Items that have a claim on the servers. */
   #claimed = new Set<string>();
   /** Items that this process holds, is about to claim, or skips for now. */
   readonly #reserved = new Set<string>();
   /** Entries that are no longer available are dropped when they reach the top. */
-  readonly #ready = new Heap<Entry>((a, b) => compareItems(a.item, b.item));
-  readonly #delayed = new Heap<Entry>((a, b) => (a.item.dueMs ?? 0) - (b.item.dueMs ?? 0));
+  readonly #ready = new Heap<IndexedItem>((a, b) => compareItems(a.item, b.item));
+  readonly #delayed = new Heap<IndexedItem>((a, b) => (a.item.dueMs ?? 0) - (b.item.dueMs ?? 0));
 
   /** The server time at which the next delayed item is due. */
   get nextDueMs(): number | undefined {
@@ -64,7 +64,7 @@ export class ItemIndex {
   /** Makes the items available that are due at this time, each at the position of its sequence number. */
   advanceTo(nowMs: number): void {
     while ((this.nextDueMs ?? Number.POSITIVE_INFINITY) <= nowMs) {
-      const entry = this.#delayed.pop() as Entry;
+      const entry = this.#delayed.pop() as IndexedItem;
       entry.isDue = true;
       this.#offer(entry);
     }
@@ -72,7 +72,7 @@ export class ItemIndex {
 
   /** The first available items, up to `limit`, all of one priority. */
   first(limit: number): ItemName[] {
-    const found: Entry[] = [];
+    const found: IndexedItem[] = [];
     for (let top = this.#ready.top; top !== undefined && found.length < limit; top = this.#ready.top) {
       if (found[0] !== undefined && found[0].item.priority !== top.item.priority) break;
       this.#ready.pop();
@@ -83,18 +83,18 @@ export class ItemIndex {
     return found.map(({ item }) => item);
   }
 
-  #offer(entry: Entry | undefined): void {
+  #offer(entry: IndexedItem | undefined): void {
     if (entry === undefined || entry.isQueued || !this.#isAvailable(entry)) return;
     entry.isQueued = true;
     this.#ready.push(entry);
   }
 
-  #isAvailable(entry: Entry): boolean {
+  #isAvailable(entry: IndexedItem): boolean {
     const { name } = entry.item;
     return entry.isDue && this.#exists(entry) && !this.#claimed.has(name) && !this.#reserved.has(name);
   }
 
-  #exists(entry: Entry): boolean {
+  #exists(entry: IndexedItem): boolean {
     return this.#items.get(entry.item.name) === entry;
   }
 
@@ -103,7 +103,7 @@ export class ItemIndex {
   }
 }
 
-interface Entry {
+interface IndexedItem {
   readonly item: ItemName;
   isDue: boolean;
   /** Whether it is in the heap of ready items. */

@@ -16,10 +16,10 @@ interface Waiter {
 }
 
 /** The size of the event buffer. Beyond it, listing the queue again is cheaper than applying the events. */
-const eventsKept = 8_192;
+const eventBufferSize = 8_192;
 
 /** The sample of the server clock would expire during a longer sleep. */
-const longestSleepMs = 20_000;
+const maxSleepMs = 20_000;
 
 /**
  * A consumer's view of a queue. It lists the queue once and then applies the watch events of items and claims, so
@@ -135,7 +135,7 @@ export class ItemsView {
     const { nextDueMs } = this.#index;
     if (nextDueMs === undefined) return;
     const delayMs = Math.max(0, nextDueMs - this.#clock.earliestMs) + 1;
-    this.#timer = timers.setTimeout(() => this.#dispatch(), Math.min(delayMs, longestSleepMs));
+    this.#timer = timers.setTimeout(() => this.#dispatch(), Math.min(delayMs, maxSleepMs));
   }
 
   async #readClock(): Promise<void> {
@@ -157,7 +157,7 @@ export class ItemsView {
 
   async #watch(signal: AbortSignal): Promise<void> {
     const { items, claims } = this.#layout;
-    const options = { mode: "recursive", signal, bufferSize: eventsKept } as const;
+    const options = { mode: "recursive", signal, bufferSize: eventBufferSize } as const;
     const watches = [this.#client.watch(items, options), this.#client.watch(claims, options)] as const;
     const watching = Promise.all([
       this.#each(watches[0], signal, (type, name) =>

@@ -29,7 +29,7 @@ export class Layout {
   }
 
   /** Creates missing directories, as containers if the servers support them. Existing directories are not changed. */
-  async make(session: Session, ...directories: readonly string[]): Promise<void> {
+  async ensure(session: Session, ...directories: readonly string[]): Promise<void> {
     await Promise.all(
       directories.map((directory) => retryOnConnectionLoss(() => makeDirectory(session, directory, this.acl))),
     );
@@ -40,7 +40,7 @@ export class Layout {
     for (;;) {
       const stat = await catchNoAuth(retryOnConnectionLoss(() => session.exists(directory)));
       if (stat !== undefined) return stat === "unreadable" ? undefined : stat;
-      await this.make(session, directory);
+      await this.ensure(session, directory);
     }
   }
 }

@@ -39,7 +39,7 @@ export interface ListedItem<Value> extends SeenItem<Value> {
 }
 
 /** The data of a claim's znode: a unique string and the consumer's id. */
-export function claimText(unique: string, id: string): string {
+export function encodeClaim(unique: string, id: string): string {
   return `${unique} ${id}`;
 }
 
@@ -47,7 +47,7 @@ export function claimText(unique: string, id: string): string {
  * Extracts the consumer's id from the data of a claim's znode. Undefined for consumers of earlier releases, which do
  * not store it.
  */
-export function claimantIn(data: Uint8Array | null): string | undefined {
+export function decodeConsumerId(data: Uint8Array | null): string | undefined {
   return /^\S+ (.*)$/s.exec(Buffer.from(data ?? []).toString())?.[1];
 }
 
@@ -73,8 +73,8 @@ export async function readItems<Value>(
   const size = new DecodedSize(Number.POSITIVE_INFINITY);
   for (const [index, item] of items.entries()) {
     const znode = znodes[index];
-    const reading = znode && (await format.read(znode.data));
-    const value = reading?.kind === "value" ? reading.value : undefined;
+    const decoded = znode && (await format.read(znode.data));
+    const value = decoded?.kind === "value" ? decoded.value : undefined;
     if (!ArrayBuffer.isView(value)) size.addValue(value);
     if (size.bytes > maxListedBytes) {
       const message = `list ${directory}: the decoded values exceed ${maxListedBytes} bytes; pass a limit of at most ${index}`;
@@ -86,7 +86,7 @@ export async function readItems<Value>(
         priority: item.priority,
         attempts: attemptsSoFar(item, znode.stat),
         value,
-        isValid: reading?.kind === "value",
+        isValid: decoded?.kind === "value",
         data: znode.data,
       },
     );
@@ -95,7 +95,7 @@ export async function readItems<Value>(
 }
 
 /** Lists the claimed items first, then the others in delivery order. */
-export async function listedItems<Value>(
+export async function listItems<Value>(
   client: Client,
   layout: Layout,
   format: Format<Value>,
@@ -140,5 +140,5 @@ export async function readStats(client: Client, layout: Layout, callOptions: Cal
 async function holderOf(client: Client, claim: string, callOptions: CallOptions): Promise<ItemHolder | undefined> {
   const znode = await ignoreNoNode(client.get(claim, callOptions));
   if (znode === undefined) return undefined;
-  return { id: claimantIn(znode.data), sessionId: znode.stat.ephemeralOwner, since: Number(znode.stat.ctime) };
+  return { id: decodeConsumerId(znode.data), sessionId: znode.stat.ephemeralOwner, since: Number(znode.stat.ctime) };
 }

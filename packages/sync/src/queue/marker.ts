@@ -11,10 +11,10 @@ import {
   type TransactionResult,
   type Znode,
 } from "@quorate/core";
-import { deleteOwnNode, isPromise, isStoredIn, joinPath, parentPath, timers } from "@quorate/core/internal";
+import { deleteOwnNode, isPromise, isStoredIn, joinPath, parentPath, statAt, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
+import { determineOutcome } from "./errors.ts";
 import type { Layout } from "./layout.ts";
-import { determineOutcome, statAt } from "./results.ts";
 
 export interface Committed {
   readonly zxid: bigint;
@@ -74,7 +74,7 @@ export class Marker {
         await retryOnConnectionLoss(() => this.session.create(this.path, tagOf(0), { mode: "ephemeral" }));
       } catch (error) {
         if (error instanceof NoNodeError) {
-          await this.#layout.make(this.session, parentPath(this.path));
+          await this.#layout.ensure(this.session, parentPath(this.path));
           continue;
         }
         if (!(error instanceof NodeExistsError)) throw error;

@@ -1,4 +1,4 @@
-import { type Acl, type Client, InvalidArgumentError, type SuspendedPolicy } from "@quorate/core";
+import { type Acl, type SuspendedPolicy } from "@quorate/core";
 import {
   type BuiltInCodecName,
   type Codec,
@@ -10,10 +10,8 @@ import {
   type OptionNames,
 } from "@quorate/core/internal";
 import type { ErrorContext } from "@quorate/core/recipe";
-import { type CallOptions, InvalidValueError, ignoreNoNode } from "@quorate/core/recipe";
+import { type CallOptions, InvalidValueError } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { parseItemName } from "./item-name.ts";
-import type { Layout } from "./layout.ts";
 
 export interface QueueOptions<Value = unknown, Input = Value> {
   /** Converts values to bytes. Default `"json"`. */
@@ -117,18 +115,18 @@ export function checkPriority(priority: number, context: ErrorContext): void {
 }
 
 /** @throws InvalidArgumentError */
-export function checkedDelay(delayMs: number, context: ErrorContext): void {
+export function checkDelay(delayMs: number, context: ErrorContext): void {
   checkNumber("delayMs", delayMs, { min: 0, max: maxDelayMs }, context);
 }
 
 /** @throws InvalidArgumentError */
-export function checkedCount(option: string, value: number, context: ErrorContext): void {
+export function checkCount(option: string, value: number, context: ErrorContext): void {
   if ((Number.isInteger(value) && value >= 1) || value === Number.POSITIVE_INFINITY) return;
   throw invalidArgument(option, "an integer >= 1 or Infinity", value, context);
 }
 
 /** @throws InvalidArgumentError */
-export function checkedLimit({ limit = 100 }: ListOptions, context: ErrorContext): number {
+export function resolveLimit({ limit = 100 }: ListOptions, context: ErrorContext): number {
   if (limit >= 1) return limit;
   throw invalidArgument("limit", "a number >= 1", limit, context);
 }

@@ -31,9 +31,9 @@ export interface PutItem {
 }
 
 /** Items that are put atomically. */
-export interface Unit {
+export interface PutRequest {
   readonly items: readonly PutItem[];
-  /** A znode that the same transaction deletes. Such a unit is put alone, and does not wait for capacity. */
+  /** A znode that the same transaction deletes. Such a request is put alone, and does not wait for capacity. */
   readonly replaces?: { readonly path: string; readonly version: number } | undefined;
   /** Whether it was sent and its outcome is still unknown. */
   isSent: boolean;
@@ -60,10 +60,10 @@ const paddingChecks = 12;
 export class Producer {
   readonly #parts: ProducerParts;
   readonly #markers: MarkerPool;
-  /** The pending units, in order, with the functions that settle their puts. */
-  readonly #pending = new Map<Unit, (error?: Error) => void>();
-  /** Aborts the current step's waits when the first unit's caller gives up; undefined while there is nothing to put. */
-  #step: { readonly first: Unit; readonly controller: AbortController } | undefined;
+  /** The pending requests, in order, with the functions that settle their puts. */
+  readonly #pending = new Map<PutRequest, (error?: Error) => void>();
+  /** Aborts the current step's waits when the first request's caller gives up; undefined while there is nothing to put. */
+  #step: { readonly first: PutRequest; readonly controller: AbortController } | undefined;
   #isRunning = false;
   #batchLimit: { readonly bytes: number; readonly since: number } | undefined;
 
@@ -72,15 +72,15 @@ export class Producer {
     this.#markers = new MarkerPool(parts.client, parts.layout, parts.capacity.markerDirectory, "put");
   }
 
-  /** Resolves when all items of the unit are in the queue. The signal withdraws the unit if it was not sent yet. */
-  put(unit: Unit, signal: AbortSignal | undefined): Promise<void> {
+  /** Resolves when all items of the request are in the queue. The signal withdraws the request if it was not sent yet. */
+  put(request: PutRequest, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const unsubscribe = onAbort(signal, () => {
-        this.#settle([unit], signal?.reason as Error);
-        if (this.#step?.first === unit) this.#step.controller.abort();
+        this.#settle([request], signal?.reason as Error);
+        if (this.#step?.first === request) this.#step.controller.abort();
       });
-      this.#pending.set(unit, (error) => {
+      this.#pending.set(request, (error) => {
         unsubscribe();
         if (error === undefined) resolve();
         else reject(error);
@@ -103,11 +103,11 @@ export class Producer {
   }
 
   /** One attempt to put a batch that starts with `first`. Returns whether the batch is settled. */
-  async #putNext(first: Unit, signal: AbortSignal): Promise<boolean> {
+  async #putNext(first: PutRequest, signal: AbortSignal): Promise<boolean> {
     const { client, clock, capacity } = this.#parts;
     let session: Session | undefined;
     let marker: Marker | undefined;
-    let batch: readonly Unit[] | undefined;
+    let batch: readonly PutRequest[] | undefined;
     try {
       session = await client.whenConnected({ signal });
       marker = this.#markers.acquire(session);
@@ -123,7 +123,7 @@ export class Producer {
       batch = this.#nextBatch(vacancy.free);
       if (batch.some(({ items }) => items.some(({ delayMs }) => delayMs > 0))) await clock.read(session);
       // Callers that gave up meanwhile have already received an error with `outcome: "not-applied"`.
-      batch = batch.filter((unit) => this.#pending.has(unit));
+      batch = batch.filter((request) => this.#pending.has(request));
       if (batch.length === 0 || !(await this.#commit(marker, vacancy, batch))) return false;
       this.#settle(batch);
       return true;
@@ -132,7 +132,7 @@ export class Producer {
       const { outcome } = error as { readonly outcome?: Outcome };
       // Requests before the transaction may also end as unknown, but then nothing was put.
       const isUnknown = outcome === "unknown" && batch?.some(({ isSent }) => isSent) === true;
-      if (!isUnknown) for (const unit of batch ?? []) unit.isSent = false;
+      if (!isUnknown) for (const request of batch ?? []) request.isSent = false;
       const isSessionLost = error instanceof SessionExpiredError || session?.signal.aborted === true;
       if (isSessionLost && client.state !== "closed" && !isUnknown) return false;
       this.#settle(batch ?? [...this.#pending.keys()], (isUnknown ? error : asNotApplied(error)) as Error);
@@ -142,27 +142,27 @@ export class Producer {
     }
   }
 
-  /** The units for the next transaction. The first is included whatever its size. */
-  #nextBatch(free: number): Unit[] {
+  /** The requests for the next transaction. The first is included whatever its size. */
+  #nextBatch(free: number): PutRequest[] {
     const limit = this.#batchLimit;
     const maxBytes = limit !== undefined && elapsedSince(limit.since) < batchLimitMs ? limit.bytes : maxBatchBytes;
-    const batch: Unit[] = [];
+    const batch: PutRequest[] = [];
     let [items, bytes] = [0, 0];
-    for (const unit of this.#pending.keys()) {
-      items += unit.items.length;
-      bytes += this.#bytesOf(unit.items);
-      const fits = items <= Math.min(free, maxBatchItems) && bytes <= maxBytes && unit.replaces === undefined;
+    for (const request of this.#pending.keys()) {
+      items += request.items.length;
+      bytes += this.#bytesOf(request.items);
+      const fits = items <= Math.min(free, maxBatchItems) && bytes <= maxBytes && request.replaces === undefined;
       if (batch.length > 0 && !fits) break;
-      batch.push(unit);
-      if (unit.replaces !== undefined) break;
+      batch.push(request);
+      if (request.replaces !== undefined) break;
     }
     return batch;
   }
 
   /** @returns false if nothing was applied and the next attempt may succeed */
-  async #commit(marker: Marker, vacancy: Vacancy, batch: readonly Unit[]): Promise<boolean> {
+  async #commit(marker: Marker, vacancy: Vacancy, batch: readonly PutRequest[]): Promise<boolean> {
     const bytes = this.#bytesOf(batch.flatMap(({ items }) => items));
-    for (const unit of batch) unit.isSent = true;
+    for (const request of batch) request.isSent = true;
     try {
       await marker.commit((transaction) => this.#add(transaction, marker, vacancy, batch), bytes);
       return true;
@@ -172,12 +172,12 @@ export class Producer {
       } else if (!isConflict(error) || error.path === batch[0]?.replaces?.path) {
         throw error;
       }
-      for (const unit of batch) unit.isSent = false;
+      for (const request of batch) request.isSent = false;
       return false;
     }
   }
 
-  #add(transaction: Transaction, marker: Marker, vacancy: Vacancy, batch: readonly Unit[]): void {
+  #add(transaction: Transaction, marker: Marker, vacancy: Vacancy, batch: readonly PutRequest[]): void {
     const { layout, clock, namer } = this.#parts;
     let isLarge = false;
     vacancy.guard(transaction);
@@ -199,10 +199,10 @@ export class Producer {
     return items.reduce((bytes, { data }) => bytes + data.length + each, 0);
   }
 
-  #settle(units: readonly Unit[], error?: Error): void {
-    for (const unit of units) {
-      this.#pending.get(unit)?.(error);
-      this.#pending.delete(unit);
+  #settle(requests: readonly PutRequest[], error?: Error): void {
+    for (const request of requests) {
+      this.#pending.get(request)?.(error);
+      this.#pending.delete(request);
     }
   }
 

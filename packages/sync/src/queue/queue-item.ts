@@ -18,7 +18,7 @@ import {
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { Claim, Completion, ReadItem } from "./claim.ts";
 import { itemId } from "./item-name.ts";
-import { checkedDelay } from "./options.ts";
+import { checkDelay } from "./options.ts";
 import { type Destination, isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
 
 /** The operations that `ack({ with })` may add to the transaction that removes the item from the queue. */
@@ -183,7 +183,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   async release(options: ReleaseOptions = {}): Promise<void> {
     checkOptions(options, releaseOptions, { op: "release", path: this.#options.queue });
     const { delayMs = 0 } = options;
-    checkedDelay(delayMs, { op: "release", path: this.#options.queue });
+    checkDelay(delayMs, { op: "release", path: this.#options.queue });
     if (delayMs > 0) this.#destination = { directory: "items", attempts: this.attempts, delayMs };
     await this.#lease.release();
   }

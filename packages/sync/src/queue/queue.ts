@@ -1,5 +1,3 @@
-import { hostname } from "node:os";
-import { pid } from "node:process";
 import { type Client, InvalidArgumentError } from "@quorate/core";
 import {
   callOptionNames,
@@ -25,14 +23,12 @@ import { FailedItems } from "./failed-items.ts";
 import { ItemNamer } from "./item-name.ts";
 import { ItemsView } from "./items-view.ts";
 import { Layout } from "./layout.ts";
-import { type ListedItem, listedItems, readStats } from "./listed-item.ts";
+import { type ListedItem, listItems, readStats } from "./listed-item.ts";
 import { MarkerPool } from "./marker.ts";
 import {
   type ConsumeOptions,
-  checkedCount,
-  checkedDelay,
-  checkedLimit,
-  checkedPriority,
+  checkCount,
+  checkDelay,
   checkPriority,
   InvalidItemError,
   type ListOptions,
@@ -42,7 +38,7 @@ import {
   type QueueOptions,
   type QueueStats,
   queueOptions,
-  statsOf,
+  resolveLimit,
 } from "./options.ts";
 import { Producer, type PutItem } from "./producer.ts";
 import { LeasedItem, type QueueItem } from "./queue-item.ts";
@@ -91,8 +87,8 @@ export class Queue<Value = unknown, Input = Value> {
     const { maxItems = Number.POSITIVE_INFINITY, maxAttempts = 5 } = options;
     const { id = defaultContenderId() } = options;
     if (typeof id !== "string" || id === "") throw invalidArgument("id", "a non-empty string", id, context);
-    checkedCount("maxItems", maxItems, context);
-    checkedCount("maxAttempts", maxAttempts, context);
+    checkCount("maxItems", maxItems, context);
+    checkCount("maxAttempts", maxAttempts, context);
     const onSuspended = suspendedPolicy(options.onSuspended, context);
     this.#format = new Format<Value>(codecOf(options.codec ?? "json", context), checkedSchema(options.schema, context));
     requireCapability(client, "transactions", context);
@@ -169,7 +165,7 @@ export class Queue<Value = unknown, Input = Value> {
    * @throws TimeoutError, AbortedError; ClosedError; a ServerError such as NoAuthError
    */
   async take(options: CallOptions = {}): Promise<QueueItem<Value>> {
-    return LeasedItem.deliver(await this.#inTime("take", options, (signal) => this.#take(signal)));
+    return LeasedItem.deliver(await this.#withDeadline("take", options, (signal) => this.#take(signal)));
   }
 
   /** The number of items in the queue, including delayed and claimed ones. Costs one request. */
@@ -193,9 +189,9 @@ export class Queue<Value = unknown, Input = Value> {
    */
   async list(options: ListOptions = {}): Promise<ListedItem<Value>[]> {
     const context = { op: "list", path: this.path };
-    const limit = checkedLimit(options, context);
+    const limit = resolveLimit(options, context);
     return withDeadline(options, { ...context, options: listOptions }, (callOptions) =>
-      listedItems(this.#client, this.#layout, this.#format, limit, callOptions),
+      listItems(this.#client, this.#layout, this.#format, limit, callOptions),
     );
   }
 
@@ -203,22 +199,22 @@ export class Queue<Value = unknown, Input = Value> {
     const context = { op, path: this.path };
     const { priority = 0, delayMs = 0 } = options;
     checkPriority(priority, context);
-    checkedDelay(delayMs, context);
+    checkDelay(delayMs, context);
     if (values.length > this.#maxItems) {
       throw new InvalidArgumentError(
         `cannot put ${values.length} items atomically into a queue with maxItems ${this.#maxItems}`,
         context,
       );
     }
-    const unit = { items: [] as PutItem[], isSent: false };
-    const outcome = (): "unknown" | "not-applied" => (unit.isSent ? "unknown" : "not-applied");
+    const request = { items: [] as PutItem[], isSent: false };
+    const outcome = (): "unknown" | "not-applied" => (request.isSent ? "unknown" : "not-applied");
     await withCallerSignal(options, { ...context, options: putOptions, outcome }, async ({ signal }) => {
-      for (const value of values) unit.items.push({ priority, delayMs, data: await this.#encoded(value, context) });
-      if (unit.items.length > 0) await this.#producer.put(unit, signal);
+      for (const value of values) request.items.push({ priority, delayMs, data: await this.#encode(value, context) });
+      if (request.items.length > 0) await this.#producer.put(request, signal);
     });
   }
 
-  async #encoded(value: Input, context: { readonly op: string; readonly path: string }): Promise<Uint8Array> {
+  async #encode(value: Input, context: { readonly op: string; readonly path: string }): Promise<Uint8Array> {
     const written = await this.#format.write(value);
     if (written.kind === "value") return written.data;
     throw new InvalidItemError(`${context.op} ${context.path}: the value is invalid`, { ...context, ...written });
@@ -233,7 +229,9 @@ export class Queue<Value = unknown, Input = Value> {
     const next = (inner = signal): Promise<LeasedItem<Value>> => consumer.next(inner);
     try {
       for (;;) {
-        const item = await (timeoutMs === undefined ? next() : this.#inTime("consume", { signal, timeoutMs }, next));
+        const item = await (timeoutMs === undefined
+          ? next()
+          : this.#withDeadline("consume", { signal, timeoutMs }, next));
         try {
           yield item;
         } finally {
@@ -248,7 +246,7 @@ export class Queue<Value = unknown, Input = Value> {
   }
 
   /** Applies the caller's timeout and signal to `wait`. Releases an item that arrives too late. */
-  #inTime(
+  #withDeadline(
     op: string,
     callOptions: CallOptions,
     wait: (signal: AbortSignal | undefined) => Promise<LeasedItem<Value>>,

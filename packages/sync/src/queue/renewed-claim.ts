@@ -1,10 +1,10 @@
 import { ConnectionLossError, type Session, type Stat, type Transaction } from "@quorate/core";
-import { elapsedSince, isPromise, pause, timers } from "@quorate/core/internal";
+import { elapsedSince, isPromise, pause, statAt, timers } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, readNewest, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, type Completion, claimPath, completionOf, type ReadItem } from "./claim.ts";
+import { determineOutcome } from "./errors.ts";
 import { attemptsSoFar } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
-import { determineOutcome, statAt } from "./results.ts";
 
 /** A renewed claim lasts this long after its last renewal was sent, milliseconds. Other consumers wait a second longer, for clock drift. */
 const leaseMs = 20_000;

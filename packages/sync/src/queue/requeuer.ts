@@ -3,9 +3,9 @@ import { joinPath } from "@quorate/core/internal";
 import { retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Claim, Completion, ReadItem } from "./claim.ts";
 import type { QueueClock } from "./clock.ts";
+import { isQuotaExceeded } from "./errors.ts";
 import type { ItemNamer } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
-import { isQuotaExceeded } from "./results.ts";
 
 export interface Destination {
   readonly directory: "items" | "failed";

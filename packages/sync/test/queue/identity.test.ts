@@ -51,7 +51,7 @@ describe("after the server has removed the empty directories", () => {
       const deadLetter = async (value: string): Promise<unknown> => {
         if (format === "legacy") return putLegacy(client, `${path}/failed`, value);
         await queue.put(value);
-        return (await taken(queue)).setAside();
+        return (await taken(queue)).deadLetter();
       };
       await deadLetter("old");
       const id = (await queue.failed.list())[0]?.id ?? "";
@@ -59,7 +59,7 @@ describe("after the server has removed the empty directories", () => {
       server.reapContainers();
       await deadLetter("new");
       await queue.failed.delete(id);
-      expect(await failureOf(queue.failed.putBack(id))).toMatchObject({ code: "NO_NODE" });
+      expect(await failureOf(queue.failed.retry(id))).toMatchObject({ code: "NO_NODE" });
       expect(await queue.failed.list()).toMatchObject([{ value: "new" }]);
     },
   );

@@ -65,7 +65,7 @@ describe("an item in hand", () => {
     const [first, second] = await Promise.allSettled([item.ack(), item.ack()]);
     expect([first?.status, second?.status]).toEqual(["fulfilled", "rejected"]);
     expect(await failureOf(item.ack())).toMatchObject({ code: "LEASE_LOST", reason: "released" });
-    expect(await failureOf(item.setAside())).toMatchObject({ code: "LEASE_LOST", reason: "released" });
+    expect(await failureOf(item.deadLetter())).toMatchObject({ code: "LEASE_LOST", reason: "released" });
     await item.release();
     expect(item.signal.aborted).toBe(false);
     expect(() => item.assertHeld()).toThrow(expect.objectContaining({ reason: "released" }));
@@ -269,15 +269,15 @@ describe("poison", () => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path);
     await queue.putMany(["a", "b"], { priority: 4 });
-    for (let aside = 0; aside < 2; aside++) await (await taken(queue)).setAside();
+    for (let aside = 0; aside < 2; aside++) await (await taken(queue)).deadLetter();
     const [a, b] = await queue.failed.list();
     expect([a?.value, b?.value]).toEqual(["a", "b"]);
     expect(await queue.failed.list({ limit: 1 })).toHaveLength(1);
-    await queue.failed.putBack(a?.id ?? "");
+    await queue.failed.retry(a?.id ?? "");
     await queue.failed.delete(b?.id ?? "");
     await queue.failed.delete(b?.id ?? "");
-    expect(await failureOf(queue.failed.putBack(a?.id ?? ""))).toMatchObject({ code: "NO_NODE" });
-    expect(await failureOf(queue.failed.putBack("../a"))).toMatchObject({ code: "INVALID_ARGUMENT" });
+    expect(await failureOf(queue.failed.retry(a?.id ?? ""))).toMatchObject({ code: "NO_NODE" });
+    expect(await failureOf(queue.failed.retry("../a"))).toMatchObject({ code: "INVALID_ARGUMENT" });
     const item = await taken(queue);
     expect(item).toMatchObject({ value: "a", priority: 4, attempts: 1 });
     await item.ack();

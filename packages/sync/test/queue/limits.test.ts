@@ -26,7 +26,7 @@ describe.for([
       );
     while (!(await isPut())) size -= 150;
     await (await taken(queue)).release({ delayMs: 1 });
-    await (await taken(queue)).setAside();
+    await (await taken(queue)).deadLetter();
     expect(await queue.failed.list()).toMatchObject([{ attempts: 2, value: { length: size } }]);
   });
 

@@ -30,7 +30,7 @@ export async function makeChange(changing: Changing, change: Change, callOptions
     case "ask-to-hand-over":
       return askToHandOver(changing, path, callOptions);
     case "retry-failed-item":
-      return new Queue(client, path, { codec: "bytes" }).failed.putBack(
+      return new Queue(client, path, { codec: "bytes" }).failed.retry(
         checked("item", change.item, "string"),
         callOptions,
       );

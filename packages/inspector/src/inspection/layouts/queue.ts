@@ -1,5 +1,5 @@
 import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/internal";
-import { claimantIn, type ItemName, parseItemName } from "@quorate/sync";
+import { decodeConsumerId, type ItemName, parseItemName } from "@quorate/sync";
 import type { Claim, FailedItem, QueueItem } from "../../view.ts";
 import { foreignHomeOf, foreignQueueAt } from "./foreign-queue.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
@@ -66,7 +66,7 @@ function itemsIn(directory: string, tree: ZnodeTree): readonly ItemName[] {
 
 function claimAt(path: string, tree: ZnodeTree): Claim | undefined {
   const znode = tree.get(path);
-  return znode && { ...partyOf(znode, claimantIn(znode.data)), item: nodeName(path) };
+  return znode && { ...partyOf(znode, decodeConsumerId(znode.data)), item: nodeName(path) };
 }
 
 function newestOf(failed: readonly ItemName[], directory: string, tree: ZnodeTree): readonly FailedItem[] {

@@ -1,6 +1,6 @@
 import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/internal";
 import { sortContenders } from "@quorate/core/recipe";
-import { type FireRecord, nextFires, type StoredSchedule, scheduleIn, type Timetable } from "@quorate/schedule";
+import { decodeSchedule, nextRuns, type RunRecord, type ScheduleSpec, type StoredSchedule } from "@quorate/schedule";
 import type { Fire, ScheduleItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 import { moreThan, partyOf, shortened, shownParties, textIn } from "./party.ts";
@@ -26,7 +26,7 @@ export const scheduleLayout: Layout<ScheduleItem> = {
 
   itemAt(path, tree) {
     const names = tree.children(path);
-    const stored = scheduleIn(tree.get(joinPath(path, "state"))?.data ?? null, names);
+    const stored = decodeSchedule(tree.get(joinPath(path, "state"))?.data ?? null, names);
     if (stored === undefined) return undefined;
     const line = sortContenders(names, marker);
     const participants = shownParties(line, ({ name }) => {
@@ -51,19 +51,19 @@ export const scheduleLayout: Layout<ScheduleItem> = {
 function nextIn({ timetable }: StoredSchedule): readonly number[] {
   try {
     if (timetable === undefined || (timetable.cron?.length ?? 0) > maxCronLength) return [];
-    return nextFires(timetable, nextCount).map((fire) => fire.getTime());
+    return nextRuns(timetable, nextCount).map((fire) => fire.getTime());
   } catch {
     return [];
   }
 }
 
-function inWords(timetable: Timetable | undefined): string {
+function inWords(timetable: ScheduleSpec | undefined): string {
   if (timetable === undefined) return "by another scheduler";
   const { cron, timeZone, every } = timetable;
   return shortened(cron === undefined ? `every ${every}` : `${cron} (${timeZone})`);
 }
 
-function fireOf({ at, by, startedAt, endedAt, outcome }: FireRecord): Fire {
+function fireOf({ at, by, startedAt, endedAt, outcome }: RunRecord): Fire {
   const tookMs = startedAt && endedAt && endedAt.getTime() - startedAt.getTime();
   return { atMs: at.getTime(), outcome, by: shortened(by), ...(tookMs !== undefined && { tookMs }) };
 }

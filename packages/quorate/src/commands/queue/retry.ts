@@ -20,5 +20,5 @@ export function retryFailed(): Command {
     },
     (own) => own.option("--all", "all that failed"),
   );
-  return doingWithFailed(command, "put back", (failed, id, callOptions) => failed.putBack(id, callOptions));
+  return doingWithFailed(command, "put back", (failed, id, callOptions) => failed.retry(id, callOptions));
 }

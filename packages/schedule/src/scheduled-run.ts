@@ -2,7 +2,8 @@ import type { Lease } from "@quorate/core";
 import { type NodeLease, onAbort, timers } from "@quorate/core/internal";
 
 /** One run of a scheduled job, with the lease that entitles this process to execute it. */
-export interface Fire extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
+export interface ScheduledRun
+  extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
   /** The scheduled time. It stays the same if the run is late or is repeated. */
   readonly at: Date;
 }
@@ -26,49 +27,53 @@ export interface CallbackResult {
 }
 
 /** Calls the callback for one scheduled time. Never rejects. */
-export async function invoke(callback: (fire: Fire) => unknown, turn: NodeLease, at: Date): Promise<CallbackResult> {
-  const overdueMs = (): number => timers.performance.now() - turn.validUntil;
+export async function invoke(
+  callback: (run: ScheduledRun) => unknown,
+  lease: NodeLease,
+  at: Date,
+): Promise<CallbackResult> {
+  const overdueMs = (): number => timers.performance.now() - lease.validUntil;
   let reportedAfterMs: number | undefined;
-  let isFollowed = false;
+  let isObserved = false;
   let isChecked = false;
   const check = (): void => {
     isChecked ||= overdueMs() >= 0;
   };
-  const follow = (): void => {
-    isFollowed = true;
+  const observe = (): void => {
+    isObserved = true;
     check();
   };
-  const fire: Fire = {
+  const run: ScheduledRun = {
     at,
-    fencingToken: turn.fencingToken,
+    fencingToken: lease.fencingToken,
     get signal() {
-      isFollowed = true;
-      return turn.signal;
+      isObserved = true;
+      return lease.signal;
     },
     get validUntil() {
-      follow();
-      return turn.validUntil;
+      observe();
+      return lease.validUntil;
     },
     assertHeld() {
       check();
-      turn.assertHeld();
+      lease.assertHeld();
     },
     transaction() {
-      follow();
-      return turn.transaction();
+      observe();
+      return lease.transaction();
     },
   };
-  const unfollow = onAbort(turn.signal, () => {
+  const unsubscribe = onAbort(lease.signal, () => {
     reportedAfterMs = overdueMs();
   });
   let failure: CallbackResult["failure"];
   try {
-    await callback(fire);
+    await callback(run);
   } catch (error) {
     failure = { error };
   }
-  unfollow();
-  if (!turn.signal.aborted && overdueMs() < 0) return { failure, loss: undefined };
-  const isVisible = isChecked || (isFollowed && turn.signal.aborted);
+  unsubscribe();
+  if (!lease.signal.aborted && overdueMs() < 0) return { failure, loss: undefined };
+  const isVisible = isChecked || (isObserved && lease.signal.aborted);
   return { failure, loss: { isVisible, isBlocked: (reportedAfterMs ?? overdueMs()) >= blockedMs } };
 }

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from "vitest";
-import { checkedTimetable, nextFires, type Timetable, timesOf } from "../src/timetable.ts";
+import { nextRuns, normalizeSpec, type ScheduleSpec, timesOf } from "../src/spec.ts";
 
 const context = { op: "test", path: "/s" };
 
-function after(timetable: Timetable, from: string, count: number): string[] {
+function after(timetable: ScheduleSpec, from: string, count: number): string[] {
   const times = timesOf(timetable, context);
   const found: string[] = [];
   for (let at = times.after(Date.parse(from)); at !== undefined && found.length < count; at = times.after(at)) {
@@ -97,24 +97,24 @@ describe("a timetable", () => {
     [{ cron: "0 3 * * *", timeZone: "" }, "time zone"],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
   ])("%o is refused", (timetable, message) => {
-    expect(() => checkedTimetable(timetable, context)).toThrow(
+    expect(() => normalizeSpec(timetable, context)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/s", message: expect.stringContaining(message) }),
     );
   });
 
   it("whose year has passed is valid, and has no next time", () => {
-    expect(nextFires(checkedTimetable({ cron: "0 0 3 1 1 * 2020" }, context), 1)).toEqual([]);
+    expect(nextRuns(normalizeSpec({ cron: "0 0 3 1 1 * 2020" }, context), 1)).toEqual([]);
   });
 
   it("has one form, however it was written", () => {
-    expect(checkedTimetable({ cron: "  0  3 * * * " }, context)).toEqual({ cron: "0 3 * * *", timeZone: "UTC" });
-    expect(checkedTimetable({ every: "15m" }, context)).toEqual({ every: "15m" });
+    expect(normalizeSpec({ cron: "  0  3 * * * " }, context)).toEqual({ cron: "0 3 * * *", timeZone: "UTC" });
+    expect(normalizeSpec({ every: "15m" }, context)).toEqual({ every: "15m" });
   });
 
   it("tells its next fires", () => {
     vi.useFakeTimers({ now: Date.parse("2026-01-01T10:07Z") });
     try {
-      const [first, second, third] = nextFires({ every: "1h" }, 2);
+      const [first, second, third] = nextRuns({ every: "1h" }, 2);
       expect([first?.toISOString(), second?.toISOString(), third]).toEqual([
         "2026-01-01T11:00:00.000Z",
         "2026-01-01T12:00:00.000Z",

@@ -4,7 +4,7 @@ import { Cron } from "croner";
 import { instant } from "./wall-clock.ts";
 
 /** When a schedule runs: at the times of a cron expression, or at a fixed interval. */
-export interface Timetable {
+export interface ScheduleSpec {
   /**
    * A cron expression with five fields, minutes first. A sixth field at the start is seconds, and a seventh at the end
    * is years. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` are also accepted.
@@ -35,16 +35,16 @@ export interface Times {
  *
  * @throws InvalidArgumentError if the spec is invalid
  */
-export function nextFires(timetable: Timetable, count: number): Date[] {
-  const times = timesOf(timetable, { op: "next" });
-  const fires: Date[] = [];
-  for (let at = times.after(wallClockMs()); at !== undefined && fires.length < count; at = times.after(at)) {
-    fires.push(instant(at));
+export function nextRuns(spec: ScheduleSpec, count: number): Date[] {
+  const times = timesOf(spec, { op: "next" });
+  const runs: Date[] = [];
+  for (let at = times.after(wallClockMs()); at !== undefined && runs.length < count; at = times.after(at)) {
+    runs.push(instant(at));
   }
-  return fires;
+  return runs;
 }
 
-interface Subject {
+interface SpecContext {
   readonly op: string;
   readonly path?: string;
 }
@@ -55,7 +55,7 @@ interface Subject {
  * @throws InvalidArgumentError, also if the spec matches no date. A spec whose times have all passed is valid, so that
  *   a program does not fail to start on a later day
  */
-export function checkedTimetable({ cron, timeZone, every }: Timetable, context: Subject): Timetable {
+export function normalizeSpec({ cron, timeZone, every }: ScheduleSpec, context: SpecContext): ScheduleSpec {
   if ((cron === undefined) === (every === undefined)) {
     const given = cron === undefined ? "neither" : "both";
     throw new InvalidArgumentError(`a schedule requires either "cron" or "every", got ${given}`, context);
@@ -63,19 +63,19 @@ export function checkedTimetable({ cron, timeZone, every }: Timetable, context: 
   if (every !== undefined && timeZone !== undefined) {
     throw new InvalidArgumentError('option "timeZone" requires "cron" and cannot be used with "every"', context);
   }
-  const timetable = every === undefined ? { cron: oneLine(cron), timeZone: timeZone ?? "UTC" } : { every };
-  if (timesOf(timetable, context).after(-1) === undefined) {
+  const spec = every === undefined ? { cron: collapseWhitespace(cron), timeZone: timeZone ?? "UTC" } : { every };
+  if (timesOf(spec, context).after(-1) === undefined) {
     throw new InvalidArgumentError(`cron ${describeValue(cron)} matches no date since 1970`, context);
   }
-  return timetable;
+  return spec;
 }
 
-function oneLine(cron: unknown): string {
+function collapseWhitespace(cron: unknown): string {
   return String(cron).trim().replaceAll(/\s+/g, " ");
 }
 
 /** @throws InvalidArgumentError */
-export function timesOf({ cron, timeZone = "UTC", every }: Timetable, context: Subject): Times {
+export function timesOf({ cron, timeZone = "UTC", every }: ScheduleSpec, context: SpecContext): Times {
   return cron === undefined ? timesOfInterval(every, context) : timesOfCron(cron, timeZone, context);
 }
 
@@ -86,15 +86,15 @@ const maxCronLength = 10_000;
  * The times of a stored spec. Undefined if this runtime cannot parse it, for example because its ICU data lacks the
  * time zone.
  */
-export function readableTimes(timetable: Timetable): Times | undefined {
+export function tryTimesOf(spec: ScheduleSpec): Times | undefined {
   try {
-    return timesOf(timetable, { op: "run" });
+    return timesOf(spec, { op: "run" });
   } catch {
     return undefined;
   }
 }
 
-function timesOfInterval(every: unknown, context: Subject): Times {
+function timesOfInterval(every: unknown, context: SpecContext): Times {
   // A stored interval has an integer of at most nine digits, so that every release can parse it.
   const ms = /^\d{1,9}[a-z]+$/.test(String(every)) ? parseDurationMs(String(every)) : undefined;
   if (ms === undefined || ms === 0) {
@@ -106,7 +106,7 @@ function timesOfInterval(every: unknown, context: Subject): Times {
   };
 }
 
-function timesOfCron(expression: string, timezone: string, context: Subject): Times {
+function timesOfCron(expression: string, timezone: string, context: SpecContext): Times {
   if (expression.length > maxCronLength) {
     const message = `cron must have at most ${maxCronLength} characters, got ${expression.length}`;
     throw new InvalidArgumentError(message, context);

@@ -1,13 +1,6 @@
-/** Interprets the results and errors of the queue's transactions. */
+/** Interprets the errors of the queue's transactions. */
 
-import { ClosedError, ServerError, SessionExpiredError, type Stat, type TransactionResult } from "@quorate/core";
-
-/** The stat in the result of a `set` operation. */
-export function statAt(results: readonly TransactionResult[], index: number): Stat {
-  const result = results.at(index);
-  if (result?.op !== "set") throw new TypeError(`operation ${index} of the transaction must be a set`);
-  return result.stat;
-}
+import { ClosedError, ServerError, SessionExpiredError } from "@quorate/core";
 
 export function isQuotaExceeded(error: unknown): boolean {
   return error instanceof ServerError && error.code === "QUOTA_EXCEEDED";

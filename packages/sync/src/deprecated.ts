@@ -1,0 +1,10 @@
+/**
+ * Names that earlier releases exported.
+ *
+ * @module
+ */
+
+export {
+  /** @deprecated Use `decodeConsumerId`. */
+  decodeConsumerId as claimantIn,
+} from "./queue/listed-item.ts";
