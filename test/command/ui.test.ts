@@ -35,7 +35,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     page.setDefaultTimeout(45_000);
     await serving.says(/^http:.*$/m);
     await page.goto(serving.stdout.trim());
-    await page.getByRole("heading", { name: /look|well/ }).waitFor();
+    await page.getByRole("heading", { name: /problem/ }).waitFor();
   });
 
   afterAll(async () => {
@@ -70,7 +70,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     await (await next)?.release();
 
     await open("Over time");
-    const changes = page.getByRole("region", { name: "Last changes" });
+    const changes = page.getByRole("region", { name: "Recent changes" });
     for (const id of ["boris", "<img src=x onerror=alert(1)>"]) await changes.getByText(id).waitFor();
     expect(await page.evaluate("performance.timeOrigin")).toBe(started);
   });
@@ -80,9 +80,9 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     await page.getByRole("button", { name: "Edit…" }).press("Enter");
     const text = page.getByRole("textbox", { name: /limits/ });
     await text.fill((await text.inputValue()).replace("10", "20"));
-    const write = page.getByRole("button", { name: "Write…" });
+    const write = page.getByRole("button", { name: "Save…" });
     await write.press("Enter");
-    const dialog = page.getByRole("dialog", { name: /^Write a new version of/ });
+    const dialog = page.getByRole("dialog", { name: /^Save a new version of/ });
     await dialog.waitFor();
     await page.keyboard.press("Escape");
     await dialog.waitFor({ state: "detached" });
@@ -115,18 +115,18 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     }
 
     await open("Now");
-    await confirm("Hand over…", "Ask it");
+    await confirm("Request release…", "Send request");
     await eventually(() => isAsked);
     await confirm("Drain…", "Drain");
     await eventually(() => service.instances[0]?.enabled === false);
-    await confirm("Enable…", "Send calls");
+    await confirm("Enable…", "Enable");
     await eventually(() => service.instances[0]?.enabled === true);
-    await confirm("Put back…", "Put it back");
+    await confirm("Retry…", "Retry");
     expect(await queue.stats()).toMatchObject({ ready: 1, failed: 0 });
 
     await open("Configuration");
     await page.getByRole("list", { name: "Versions" }).getByRole("button").last().click();
-    await confirm("Go back to version", "Go back");
+    await confirm("Roll back to version", "Roll back");
     expect(await limits()).toBe('{"limit":10}');
   });
 
@@ -136,7 +136,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     await page.setViewportSize({ width: 390, height: 844 });
     for (const [view, shown] of [
       ["Now", long],
-      ["Over time", "Last changes"],
+      ["Over time", "Recent changes"],
       ["Tree", long],
       ["Configuration", "limits"],
     ] as const) {

@@ -36,7 +36,7 @@ afterEach(async () => {
   await proxy.close();
 });
 
-test("locks change hands, and the end of a session shows as lost", async () => {
+test("the inspector reports a lock's hand-over, and marks the hold of an ended session as lost", async () => {
   const other = await connect(connectString);
   await new Mutex(other, `${path}/lock`, { id: "anna" }).acquire();
   await new Group(other, `${path}/workers`).join("anna");
@@ -51,7 +51,7 @@ test("locks change hands, and the end of a session shows as lost", async () => {
   await eventually(() => lock() === undefined);
 });
 
-test("what changed while the inspector was cut off shows when it is back, also in a new session", async () => {
+test("the inspector catches up after a reconnect and after session expiry", async () => {
   await using _before = await new Mutex(working, `${path}/before`, { id: "anna" }).acquire();
   const gone = await new Mutex(working, `${path}/gone`, { id: "anna" }).acquire();
   await eventually(() => reader.item("lock", `${path}/gone`) !== undefined);
@@ -69,7 +69,7 @@ test("what changed while the inspector was cut off shows when it is back, also i
   expect(reader.item("lock", `${path}/before`)).toMatchObject({ holders: [{ id: "anna" }] });
 });
 
-test("permits, instances and items; what is asked for is done", async () => {
+test("the inspector reports semaphores, services and queues, and applies changes to them", async () => {
   await using _permit = await new Semaphore(working, `${path}/exports`, { limit: 2, id: "anna" }).acquire();
   await using registry = new ServiceRegistry(working, { basePath: `${path}/services` });
   await registry.register({ name: "orders", id: "i1", address: "10.0.0.1", port: 80 });
@@ -87,7 +87,7 @@ test("permits, instances and items; what is asked for is done", async () => {
   });
 });
 
-test("the servers of the client tell their roles", async () => {
+test("the inspector reports the role of each of the client's servers", async () => {
   await using all = await Inspection.open(working, { path });
   await using everybody = new Reader(all);
   const roles = (): unknown[] => members.map((member) => everybody.item("server", member)?.role);

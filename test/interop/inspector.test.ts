@@ -11,7 +11,7 @@ import { describePeer } from "./support/servers.ts";
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("the inspector shows a mutex, a leader and a service, and asks a holder to hand over", async () => {
+  test("the inspector shows a mutex, a leader and a service, and can request a holder to release", async () => {
     const { a, b } = curator;
     const path = await ownPath(server.client);
     await using inspection = await Inspection.open(server.client, { path, allowChanges: true });
@@ -19,7 +19,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("mutex.makeRevocable", `${path}/lock`);
     await a.call("mutex.acquire", `${path}/lock`, 15_000);
     const waiting = b.call("mutex.acquire", `${path}/lock`, 30_000);
-    // The znode of a mutex that can be revoked tells nothing of its holder.
+    // The znode of a revocable mutex does not identify its holder.
     const lock = { type: "mutex", holders: [{}], waiting: [{ host: expect.any(String) as string }] };
     await eventually(() => expect(reader.item("lock", `${path}/lock`)).toMatchObject(lock));
     const [holder] = reader.item("lock", `${path}/lock`)?.holders ?? [];

@@ -76,7 +76,6 @@ export {
   type ValueIssue,
   validate,
 } from "./recipe/format.ts";
-export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/health-check.ts";
 export {
   catchNoAuth,
   cleanupTimeoutMs,
@@ -86,7 +85,8 @@ export {
   seenZxid,
 } from "./recipe/in-session.ts";
 export { findJsonIssue } from "./recipe/json-issue.ts";
-export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-options.ts";
+export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/keep-alive/health-check.ts";
+export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
 export {
   deleteOwnNode,
   NodeLease,

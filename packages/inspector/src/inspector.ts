@@ -4,27 +4,36 @@ import { PageServer } from "./http/page-server.ts";
 import { Inspection, type InspectionOptions } from "./inspection/inspection.ts";
 
 /**
- * A live page of what is coordinated in an ensemble. It asks nobody for a password: whoever can send it requests sees the tree as the client does, and
- * changes it with `allowChanges`.
+ * A live web page of the locks, leaders, services and other recipes in an ensemble. It has no authentication of its
+ * own: anyone who can reach it sees the tree with the client's permissions, and can change it if `allowChanges` is set.
  */
 export interface Inspector extends AsyncDisposable {
   /**
-   * Answers a request of node:http. Mount it behind your own login, at any path: `app.use("/zk", login, inspector.handle)`. It looks at the last part of
-   * the address only.
+   * A `node:http` request handler. Mount it at any path, protected by your own authentication:
+   * `app.use("/zk", login, inspector.handle)`. It routes by the last segment of the URL only.
    */
   readonly handle: (request: IncomingMessage, response: ServerResponse) => void;
-  /** Ends all answers, and leaves the client open. */
+  /** Ends all open responses. The client stays open. */
   close(): Promise<void>;
 }
 
 export interface InspectorOptions extends InspectionOptions {
   /**
-   * Names the person who makes a change, for the history of a configuration, as your login knows it. Default: the name of this host.
+   * Returns the authenticated user's name, which is recorded in a configuration's history. Default:
+   * `inspector@<host name>`.
    */
   readonly authorOf?: ((request: IncomingMessage) => string | undefined) | undefined;
 }
 
-/** Reads the tree in the background: the page shows what is known so far. */
+/**
+ * Creates an inspector. The tree loads in the background, and the page shows what has loaded so far.
+ *
+ * @example
+ * ```ts
+ * await using inspector = await createInspector(client);
+ * createServer(inspector.handle).listen(8080, "127.0.0.1");
+ * ```
+ */
 export async function createInspector(client: Client, options: InspectorOptions = {}): Promise<Inspector> {
   const { authorOf, ...others } = options;
   const inspection = await Inspection.open(client, others);

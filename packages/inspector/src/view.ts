@@ -1,11 +1,11 @@
 /**
- * What an inspector tells about an ensemble: plain JSON, which the page receives as it is. Times are milliseconds since 1970; ids of sessions and
- * transactions are hexadecimal text, because JSON has no 64-bit numbers. Texts come from ZooKeeper and may contain anything: show them as text.
+ * The JSON that the inspector sends to its page. Times are milliseconds since the epoch. Session and transaction ids
+ * are strings, because JSON has no 64-bit integers. Strings from ZooKeeper are untrusted and must be rendered as text.
  */
 
 /**
- * One thing that the tree's layouts show. `kind` and `path` together identify it. A list of parties has the first 500, and `more` tells how many are
- * left out of all lists of the item.
+ * One instance of a recipe, or a server, identified by `kind` and `path`. Each list of participants is limited to 500,
+ * and `more` counts those omitted from all of the item's lists.
  */
 export type Item =
   | LockItem
@@ -20,7 +20,7 @@ export type Item =
 
 export type ItemKind = Item["kind"];
 
-/** A process that holds something, waits for it or belongs to it: one ephemeral znode. */
+/** A holder, waiter or member, represented by one ephemeral znode. */
 export interface Party {
   /** The path of its znode. */
   readonly path: string;
@@ -30,9 +30,9 @@ export interface Party {
   /** When its znode was created, by the server's clock. */
   readonly sinceMs: number;
   readonly session: string;
-  /** Somebody has asked the holder of a lock to hand it over. */
+  /** Set if the holder of a lock has been asked to release it. */
   readonly asked?: true;
-  /** Set if the inspector may not read its znode: then only `path` is certain. */
+  /** Set if the inspector has no read permission for the znode. Only `path` is reliable then. */
   readonly unreadable?: true;
 }
 
@@ -41,7 +41,7 @@ export interface LockItem {
   readonly path: string;
   readonly type: "mutex" | "read-write" | "semaphore";
   readonly holders: readonly Party[];
-  /** The next holder first. */
+  /** In queue order. */
   readonly waiting: readonly Party[];
   readonly more?: number;
 }
@@ -64,9 +64,9 @@ export interface ServiceItem {
 }
 
 export interface Instance extends Party {
-  /** Host and port, as a caller writes them. */
+  /** `host:port`. */
   readonly address: string;
-  /** False while the instance is drained: it runs, but gets no new calls. */
+  /** False while the instance is drained: it is running, but gets no new requests. */
   readonly enabled: boolean;
 }
 
@@ -82,11 +82,11 @@ export interface QueueItem {
   readonly path: string;
   readonly ready: number;
   readonly delayed: number;
-  /** Items that a consumer has in hand. */
+  /** Items that consumers have claimed. */
   readonly claimed: readonly Claim[];
   readonly more?: number;
   readonly failed: readonly FailedItem[];
-  /** The whole number of failed items; `failed` has the newest ones. */
+  /** The total number of failed items. `failed` lists only the newest. */
   readonly failedCount: number;
 }
 
@@ -105,9 +105,9 @@ export interface FailedItem {
 export interface ScheduleItem {
   readonly kind: "schedule";
   readonly path: string;
-  /** In words, such as `every 5m` or a cron expression with its time zone. */
+  /** The schedule for display, such as `every 5m` or a cron expression with its time zone. */
   readonly timetable: string;
-  /** The newest first. */
+  /** Newest first. */
   readonly past: readonly Fire[];
   readonly nextMs: readonly number[];
   readonly participants: readonly Party[];
@@ -127,7 +127,7 @@ export interface ShardsItem {
   readonly count: number;
   readonly members: readonly Party[];
   readonly more?: number;
-  /** Owner by shard. A shard that is missing here has none at this moment. */
+  /** Owners by shard. Unassigned shards are missing. */
   readonly owners: Readonly<Record<string, Party>>;
 }
 
@@ -148,15 +148,15 @@ export interface ServerItem {
   readonly path: string;
   readonly role: "leader" | "follower" | "observer" | "standalone" | "unknown";
   readonly health: "ok" | "no quorum" | "unreachable";
-  /** These are set where the server tells them. */
+  /** These fields are set if the server reports them. */
   readonly version?: string;
   readonly connections?: number;
   readonly latencyMs?: number;
 }
 
 /**
- * A time for which a party held something. The page draws these as bars. The one of a present holder has its `party.path`, and tells since when it
- * holds: `party.sinceMs` is the time at which it lined up.
+ * A period during which a participant held a lock, leadership or shard. The page draws it as a bar. For a current
+ * holder, `fromMs` is when it acquired the hold, whereas `party.sinceMs` is when it joined the wait queue.
  */
 export interface Tenure {
   /** Counts up from the start of the inspector. */
@@ -166,34 +166,37 @@ export interface Tenure {
   /** Only for shards. */
   readonly shard?: string;
   readonly party: Party;
-  /** The time at which its znode was created, if it held then already or if the inspector started later: the longest time that is possible. */
+  /**
+   * When the hold began. If the inspector did not see a hand-over, this is the znode's creation time, the earliest
+   * possible start.
+   */
   readonly fromMs: number;
-  /** Missing while it lasts. */
+  /** Missing while the hold lasts. */
   readonly toMs?: number;
   /**
-   * `lost` if its session ended, `released` if the session went on, `unknown` if nothing shows which. It turns from `unknown` to `released` if the
-   * session shows itself again.
+   * `lost` if the session ended, `released` if it continued, and `unknown` if the tree does not show which. `unknown`
+   * changes to `released` if the session reappears.
    */
   readonly end?: "released" | "lost" | "unknown";
 }
 
-/** What has changed since the last message. The first message has everything. */
+/** The changes since the last message. The first message is a full snapshot. */
 export interface Update {
-  /** True in the first message, and after a new start of the inspector: forget what you had. */
+  /** True if this is a full snapshot, which replaces all earlier state. */
   readonly anew?: true;
   readonly atMs: number;
   /** The inspector's own connection to the ensemble. While it is not `connected`, everything else may be out of date. */
   readonly connection: "connected" | "suspended" | "lost";
-  /** False while the inspector still reads the tree. */
+  /** False while the inspector is still loading the tree. */
   readonly complete: boolean;
-  /** The number of sessions that own a znode. The servers alone know the others. */
+  /** The number of sessions that own a znode. Other sessions are not visible in the tree. */
   readonly sessions: number;
   readonly put: readonly Item[];
   readonly gone: readonly { readonly kind: ItemKind; readonly path: string }[];
   readonly tenures: readonly Tenure[];
 }
 
-/** A page of a znode's children, in the order of their names. */
+/** A page of a znode's children, sorted by name. */
 export interface TreePage {
   readonly path: string;
   readonly children: readonly { readonly name: string; readonly children: number; readonly bytes: number }[];
@@ -201,10 +204,13 @@ export interface TreePage {
   readonly next?: string;
 }
 
-/** One znode, its data shown as what it is. */
+/** One znode, with its data formatted for display. */
 export interface ZnodeView {
   readonly path: string;
-  /** `gzip` data is shown unpacked, by `inner`. `text` is cut at the limit, `bytes` are shown as a hex dump. */
+  /**
+   * The type of the data, after decompression if `gzip` is set. Text is truncated at the limit, and `bytes` are shown
+   * as a hex dump.
+   */
   readonly type: "none" | "json" | "number" | "text" | "bytes" | "unreadable";
   readonly gzip?: true;
   readonly text: string;
@@ -213,22 +219,22 @@ export interface ZnodeView {
   readonly version: number;
   readonly createdMs: number;
   readonly changedMs: number;
-  /** The servers do not tell containers and znodes with a time to live from other persistent ones. */
+  /** The servers report container and TTL znodes as persistent. */
   readonly lifetime: "persistent" | "ephemeral";
   readonly session?: string;
   readonly children: number;
-  /** The permissions by scheme and id; secrets, such as the hash of a password, are left out. */
+  /** The permissions by scheme and id. Secrets, such as password hashes, are omitted. */
   readonly acl: readonly { readonly scheme: string; readonly id: string; readonly permissions: string }[];
 }
 
 export interface SearchResult {
-  /** In the order of the tree. */
+  /** In tree order. */
   readonly paths: readonly string[];
   /** True if there are more than the limit. */
   readonly more: boolean;
 }
 
-/** One version of a configuration, with its text to read and to compare. */
+/** One version of a configuration. */
 export interface ConfigVersion {
   readonly version: number;
   /** The zxid of the write, in decimal. Unlike `version`, it does not repeat when the znode is recreated. */
@@ -246,7 +252,7 @@ export interface ConfigReference {
   readonly mzxid?: string | undefined;
 }
 
-/** A change that a person asks for. Refused unless the inspector was created with `allowChanges`. */
+/** A change that a user requests. It is rejected unless the inspector was created with `allowChanges`. */
 export type Change =
   | ({ readonly do: "edit-config"; readonly text: string } & ConfigReference)
   | ({ readonly do: "roll-back-config" } & ConfigReference)

@@ -214,14 +214,6 @@ export {
 } from "./format.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type HealthCheck,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type HealthCheckOptions,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type HealthCheckResult as HealthAnswer,
-} from "./health-check.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   catchNoAuth as unlessUnreadable,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   cleanupTimeoutMs as tidyTime,
@@ -241,9 +233,13 @@ export {
   seenZxid,
 } from "./in-session.ts";
 export {
-  /** @deprecated Use `keepAlive`. */
-  keepAlive as keep,
-} from "./keep-alive.ts";
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type HealthCheck,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type HealthCheckOptions,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type HealthCheckResult as HealthAnswer,
+} from "./keep-alive/health-check.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type AbsenceReason,
@@ -253,7 +249,11 @@ export {
   keepOptions,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type NodeState,
-} from "./keep-options.ts";
+} from "./keep-alive/options.ts";
+export {
+  /** @deprecated Use `keepAlive`. */
+  keepAlive as keep,
+} from "./keep-alive.ts";
 export {
   /** @deprecated Use `CompositeLease`. */
   CompositeLease as JointLease,

@@ -16,8 +16,8 @@ export {
 } from "./compare-and-set.ts";
 export * from "./deprecated.ts";
 export { isPermanentError, retryAcrossSessions, retryOnConnectionLoss } from "./in-session.ts";
+export { type KeepOptions } from "./keep-alive/options.ts";
 export { EphemeralNode, keepAlive } from "./keep-alive.ts";
-export { type KeepOptions } from "./keep-options.ts";
 export { CompositeLease, type Lease } from "./lease.ts";
 export { type RetryTransientOptions, retryTransient } from "./retry.ts";
 export { InvalidValueError, TypedValue, type TypedValueOptions } from "./typed-value.ts";

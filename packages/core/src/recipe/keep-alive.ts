@@ -5,21 +5,27 @@ import { ClosedError } from "../errors/client-errors.ts";
 import { nodeName } from "../znode/path.ts";
 import { checkClient } from "./check-client.ts";
 import { cleanupTimeoutMs, isPermanentError } from "./in-session.ts";
-import { creationOf, type KeepOptions, type NodeState } from "./keep-options.ts";
-import { Keeper } from "./keeper.ts";
+import { Keeper } from "./keep-alive/keeper.ts";
+import { creationOf, type KeepOptions, type NodeState } from "./keep-alive/options.ts";
 
-/** Keeps a znode present, session after session: see {@link EphemeralNode.keep}. */
+/** Keeps a znode in existence across sessions. See {@link EphemeralNode.keep}. */
 export function keepAlive(client: Client, path: string, data?: Data, options?: KeepOptions): Promise<EphemeralNode> {
   return EphemeralNode.keep(client, path, data, options);
 }
 
 /**
- * A node that exists as long as this process wants. It is created again, with the newest data, after the session was lost and after someone deleted
- * it. If the same session comes back after a broken connection, nothing touches the node, so that watchers see no change. The layout is that of
- * Curator's `PersistentNode`: the path itself.
+ * A znode that exists until the application closes it. It is recreated with the latest data after the session expires
+ * or another client deletes it. A reconnect within the same session does not touch the znode, so watchers see no
+ * change. As with Curator's `PersistentNode`, the znode is at the given path.
+ *
+ * @example
+ * ```ts
+ * await using node = await EphemeralNode.keep(client, "/workers/worker-1", "idle");
+ * await node.set("busy");
+ * ```
  */
 export class EphemeralNode implements AsyncDisposable {
-  /** The path that the application asked for: in sequential mode the path in `state` has the rest of the name. */
+  /** The requested path. In sequential mode, `state.path` has the full name of the znode. */
   readonly path: string;
   readonly #keeper: Keeper;
 
@@ -29,12 +35,13 @@ export class EphemeralNode implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the node exists, or when the health check holds it back. Creates missing parents, as containers. Replaces the node of another
-   * session, which a dead process left behind; does not replace a persistent one. If the call rejects for any reason, no node is left; while the
-   * servers do not answer, it is removed in the background, at the latest by the end of the session.
+   * Resolves when the node exists, or when the first health check has failed. Creates missing parents as containers.
+   * Replaces an ephemeral znode of another session, such as one that a crashed process left behind, but never a
+   * persistent znode. If the call rejects, it leaves no node behind: without a connection, the node is removed in the
+   * background, at the latest when the session ends.
    *
-   * @throws InvalidArgumentError; NodeExistsError if a persistent node has the path; NoAuthError and other refusals that will not pass; TimeoutError,
-   *   AbortedError by the bounds; ClosedError
+   * @throws InvalidArgumentError; NodeExistsError if a persistent znode exists at the path; NoAuthError and other
+   *   permanent errors; TimeoutError; AbortedError; ClosedError
    */
   static async keep(
     client: Client,
@@ -45,14 +52,14 @@ export class EphemeralNode implements AsyncDisposable {
     checkClient(client, { op: "keep", path });
     const creation = creationOf(path, data, options);
     const { signal, timeoutMs, healthCheck } = options;
-    const appear = async (inner: CallOptions): Promise<EphemeralNode> => {
+    const createNode = async (inner: CallOptions): Promise<EphemeralNode> => {
       const node = new EphemeralNode(new Keeper(client, creation, data, healthCheck), path);
       for await (const state of node.states({ signal: inner.signal })) {
         if (state.kind === "present" || (state.kind === "absent" && state.reason === "unhealthy")) return node;
-        const refusal = refusalIn(state);
-        if (refusal === undefined) continue;
+        const error = permanentErrorOf(state);
+        if (error === undefined) continue;
         await node.close();
-        throw refusal;
+        throw error;
       }
       await node.close();
       throw inner.signal?.reason ?? new ClosedError(`keep ${path}: the client was closed`, { op: "keep", path });
@@ -60,18 +67,18 @@ export class EphemeralNode implements AsyncDisposable {
     return withDeadline(
       { signal, timeoutMs },
       { op: "keep", path },
-      appear,
+      createNode,
       (node) => node.close(),
       cleanupTimeoutMs(client),
     );
   }
 
-  /** The last component of the path; in a group the member's id. */
+  /** The last component of the path. In a group, this is the member's id. */
   get name(): string {
     return nodeName(this.path);
   }
 
-  /** The node's data, or the data that it will get as soon as possible. */
+  /** The latest data passed to `keep()` or `set()`. The servers may not have it yet. */
   get data(): Data {
     return this.#keeper.data;
   }
@@ -81,14 +88,17 @@ export class EphemeralNode implements AsyncDisposable {
   }
 
   /**
-   * Whether the node exists for certain. Looks at the clock itself: false from the session's local deadline on, even if the event loop was blocked or
-   * the process frozen, and no state has changed yet.
+   * Whether the node is certain to exist. This getter reads the clock, so it is false after the session's local
+   * deadline even if the event loop was blocked or the process was frozen, and `state` has not changed yet.
    */
   get isPresent(): boolean {
     return this.#keeper.isPresent;
   }
 
-  /** Yields the current state and every newer one; a slow reader misses intermediate states. Finishes after `closed` or when `signal` aborts. */
+  /**
+   * Yields the current state and then each change. A slow consumer skips intermediate states. Ends after `closed`, or
+   * when `signal` aborts.
+   */
   states(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<NodeState, void, undefined> {
@@ -97,35 +107,40 @@ export class EphemeralNode implements AsyncDisposable {
   }
 
   /**
-   * Changes the data, now and for every later creation of the node. Resolves when the servers have it. The data stays wanted when a bound is hit:
-   * without a connection, or without a node, it is applied as soon as there is one. Unless the node is ephemeral, it resolves without a
-   * write while a later process owns the path.
+   * Sets the node's data, which is also used whenever the node is recreated. Resolves when the servers have the data. A
+   * timeout or abort does not cancel the update: it is applied as soon as there is a connection and a node. While a
+   * newer process owns the path, the call resolves without writing, unless the node is ephemeral.
    *
-   * @throws InvalidArgumentError; TooLargeError, NoAuthError: the data is given up; TimeoutError, AbortedError; ClosedError
+   * @throws InvalidArgumentError; TooLargeError or NoAuthError, in which case the data is discarded; TimeoutError;
+   *   AbortedError; ClosedError
    */
-  async set(data: Data, callOptions: CallOptions = {}): Promise<void> {
+  async set(data: Data, options: CallOptions = {}): Promise<void> {
     const context = { op: "set", path: this.path };
-    checkCallOptions(callOptions, { ...context, options: callOptionNames });
+    checkCallOptions(options, { ...context, options: callOptionNames });
     bytesOf(data, context);
-    const closed = (): Error => new ClosedError(`set ${this.path}: the node is not kept any more`, context);
+    const closed = (): Error => new ClosedError(`set ${this.path}: the node is closed`, context);
     if (this.state.kind === "closed") throw closed();
-    const wanted = this.#keeper.want(data);
-    const written = await withDeadline(callOptions, context, ({ signal }) => this.#keeper.whenWritten(wanted, signal));
+    const revision = this.#keeper.update(data);
+    const written = await withDeadline(options, context, ({ signal }) => this.#keeper.whenWritten(revision, signal));
     if (written === undefined) throw closed();
-    if (written.revision === wanted && written.error !== undefined) throw written.error;
+    if (written.revision === revision && written.error !== undefined) throw written.error;
   }
 
   /**
-   * Removes the node and stops keeping it. Idempotent; never rejects. Waits for a connection if there is none, at most until the session has ended,
-   * which removes the node too. A container or TTL node is then left to the servers, and so is one that has children.
+   * Deletes the node and stops recreating it. Idempotent; never rejects. If the client is disconnected, waits until it
+   * reconnects or the session ends, which removes an ephemeral node. In that case a container or TTL node is left for
+   * the servers to remove. A node with children is never deleted.
    */
   close(): Promise<void> {
     return this.#keeper.close();
   }
 
-  /** Stops keeping the node and leaves it as it is: an ephemeral node ends with its session. Idempotent; never rejects. */
+  /**
+   * Stops maintaining the node without deleting it. An ephemeral node is removed when its session ends. Idempotent;
+   * never rejects.
+   */
   leave(): Promise<void> {
-    return this.#keeper.close({ isLeft: true });
+    return this.#keeper.close({ leaveNode: true });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -133,8 +148,8 @@ export class EphemeralNode implements AsyncDisposable {
   }
 }
 
-/** The refusal in this state, if it will not pass by itself. */
-function refusalIn(state: NodeState): Error | undefined {
+/** The state's error, if it is permanent. */
+function permanentErrorOf(state: NodeState): Error | undefined {
   if (state.kind !== "absent" || state.error === undefined) return undefined;
   return state.reason === "occupied" || isPermanentError(state.error) ? state.error : undefined;
 }

@@ -1,6 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { silentLogger } from "../../src/diagnostics/logger.ts";
-import { type HealthCheckOptions, type HealthCheckResult, HealthGate } from "../../src/recipe/health-check.ts";
+import {
+  type HealthCheckOptions,
+  type HealthCheckResult,
+  HealthGate,
+} from "../../src/recipe/keep-alive/health-check.ts";
 import { turns } from "../support/turns.ts";
 
 let gate: HealthGate | undefined;
@@ -23,21 +27,21 @@ async function open(check: HealthCheckOptions["check"], options: Partial<HealthC
   await turns();
 }
 
-describe("a health gate", () => {
-  it("asks at once, and again every interval after the answer; tells changes alone", async () => {
-    const answers: HealthCheckResult[] = [true, undefined, false, false, true];
-    let asked = 0;
-    await open(() => answers[asked++], { intervalMs: 100 });
-    expect([asked, gate?.isHealthy, changes]).toEqual([1, true, [true]]);
+describe("HealthGate", () => {
+  it("checks immediately and then at each interval, and reports only changes", async () => {
+    const results: HealthCheckResult[] = [true, undefined, false, false, true];
+    let checks = 0;
+    await open(() => results[checks++], { intervalMs: 100 });
+    expect([checks, gate?.isHealthy, changes]).toEqual([1, true, [true]]);
     await vi.advanceTimersByTimeAsync(99);
-    expect(asked).toBe(1);
+    expect(checks).toBe(1);
     await vi.advanceTimersByTimeAsync(1);
-    expect([asked, changes]).toEqual([2, [true]]);
+    expect([checks, changes]).toEqual([2, [true]]);
     await vi.advanceTimersByTimeAsync(300);
-    expect([asked, changes]).toEqual([5, [true, false, true]]);
+    expect([checks, changes]).toEqual([5, [true, false, true]]);
   });
 
-  it("logs an error, and not again while it goes on failing", async () => {
+  it("logs only the first of consecutive errors", async () => {
     const warnings: unknown[] = [];
     const logger = { ...silentLogger, warn: (...message: unknown[]) => warnings.push(message) };
     const error = new Error("broken");
@@ -47,7 +51,7 @@ describe("a health gate", () => {
     };
     gate = new HealthGate({ check, intervalMs: 100 }, () => {}, logger);
     await vi.advanceTimersByTimeAsync(300);
-    expect(warnings).toEqual([["a health check failed", { error }]]);
+    expect(warnings).toEqual([["health check failed", { error }]]);
     isBroken = false;
     await vi.advanceTimersByTimeAsync(100);
     isBroken = true;
@@ -55,7 +59,7 @@ describe("a health gate", () => {
     expect(warnings.length).toBe(2);
   });
 
-  it("takes an error, thrown or rejected, for a failure", async () => {
+  it("treats a thrown error or a rejection as unhealthy", async () => {
     await open(() => {
       throw new Error("ill");
     });
@@ -66,7 +70,7 @@ describe("a health gate", () => {
     expect(changes).toEqual([false]);
   });
 
-  it("takes no answer in time for a failure, and tells the check", async () => {
+  it("treats a timeout as unhealthy and aborts the check's signal", async () => {
     let signal: AbortSignal | undefined;
     await open(
       (given) => {
@@ -80,23 +84,23 @@ describe("a health gate", () => {
     expect([gate?.isHealthy, signal?.aborted]).toEqual([false, true]);
   });
 
-  it("is silent after stop(), which the running check is told of", async () => {
-    let answer: (answer: boolean) => void = () => {};
+  it("stop() aborts the running check and ignores its result", async () => {
+    let finish: (result: boolean) => void = () => {};
     let signal: AbortSignal | undefined;
     await open((given) => {
       signal = given;
       return new Promise((resolve) => {
-        answer = resolve;
+        finish = resolve;
       });
     });
     gate?.stop();
     expect(signal?.aborted).toBe(true);
-    answer(true);
+    finish(true);
     await turns();
     expect(changes).toEqual([]);
   });
 
-  it("refuses times that are none", () => {
+  it("throws INVALID_ARGUMENT for a negative or non-numeric intervalMs or timeoutMs", () => {
     const check = (): boolean => true;
     for (const times of [
       { intervalMs: Number.NaN },
@@ -110,7 +114,7 @@ describe("a health gate", () => {
     }
   });
 
-  it("refuses what is no check", () => {
+  it("throws INVALID_ARGUMENT if check is not a function", () => {
     expect(() => new HealthGate({} as HealthCheckOptions, () => {})).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT" }),
     );

@@ -1,8 +1,8 @@
 import { ErrorCode } from "@quorate/protocol";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { Client } from "../../src/client/client.ts";
+import type { KeepOptions } from "../../src/recipe/keep-alive/options.ts";
 import { EphemeralNode } from "../../src/recipe/keep-alive.ts";
-import type { KeepOptions } from "../../src/recipe/keep-options.ts";
 import type { FakeDriver } from "../support/fake-driver.ts";
 import { openClient } from "../support/open-client.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
@@ -46,7 +46,7 @@ function reasonOf({ state }: EphemeralNode): string {
   return state.kind === "absent" ? state.reason : state.kind;
 }
 
-/** Ends the session at the server and here, and serves the next. */
+/** Ends the session on the server and in the client, then serves the next session. */
 async function nextSession(options: { readonly nodeStays: boolean }): Promise<void> {
   const { session } = driver;
   if (!options.nodeStays) await session.endAtServer();
@@ -55,8 +55,8 @@ async function nextSession(options: { readonly nodeStays: boolean }): Promise<vo
   await driver.session.serve();
 }
 
-describe("a kept node", () => {
-  it("is made by one request, and watched by one more", async () => {
+describe("EphemeralNode", () => {
+  it("keep() sends one request to create the node and one to watch it", async () => {
     const keeping = watched(EphemeralNode.keep(client, "/n", "1"));
     await turns();
     expect(driver.session.takeLog()).toEqual(["create2 /n"]);
@@ -70,7 +70,7 @@ describe("a kept node", () => {
     expect([tree().paths, tree().watched]).toEqual([["/"], []]);
   });
 
-  it("is deleted only as the node it is: looked at, then by its version", async () => {
+  it("close() reads the stat and then deletes that version", async () => {
     const node = await kept();
     tree().set("/n", "an operator's");
     await driver.session.serve();
@@ -80,7 +80,7 @@ describe("a kept node", () => {
     expect(tree().paths).toEqual(["/"]);
   });
 
-  it("closed when another is in its place: that one stays", async () => {
+  it("close() leaves a znode that another session has created at the path", async () => {
     const node = await kept();
     await driver.session.disconnect();
     tree().delete("/n");
@@ -94,51 +94,56 @@ describe("a kept node", () => {
     ]);
   });
 
-  it.each(["written to", "removed"])("is not %s when another took its place after the look", async (how) => {
-    const node = await kept();
-    // Now of another version than a new one.
-    tree().set("/n", "an operator's");
-    await driver.session.serve();
-    const changing = watched(how === "removed" ? node.close() : node.set("2"));
-    await driver.session.serve(2);
-    const [asked] = driver.session.open;
-    expect(asked?.operation).toMatchObject({ op: how === "removed" ? "delete" : "setData", path: "/n", version: 1 });
-    tree().delete("/n");
-    tree().create("/n", ephemeral, someoneElse, "theirs");
-    await driver.session.serve();
-    expect(tree().data("/n")).toBe("theirs");
-    expect([changing.state, reasonOf(node)]).toEqual(how === "removed" ? ["done", "closed"] : ["pending", "occupied"]);
-    if (how === "removed") return;
-    tree().delete("/n");
-    await driver.session.serve();
-    expect([tree().data("/n"), changing.state, reasonOf(node)]).toEqual(["2", "done", "present"]);
-  });
+  it.each(["written to", "removed"])(
+    "a znode that replaces the node after the stat was read is not %s",
+    async (how) => {
+      const node = await kept();
+      // Make the version differ from that of a new znode.
+      tree().set("/n", "an operator's");
+      await driver.session.serve();
+      const changing = watched(how === "removed" ? node.close() : node.set("2"));
+      await driver.session.serve(2);
+      const [asked] = driver.session.open;
+      expect(asked?.operation).toMatchObject({ op: how === "removed" ? "delete" : "setData", path: "/n", version: 1 });
+      tree().delete("/n");
+      tree().create("/n", ephemeral, someoneElse, "theirs");
+      await driver.session.serve();
+      expect(tree().data("/n")).toBe("theirs");
+      expect([changing.state, reasonOf(node)]).toEqual(
+        how === "removed" ? ["done", "closed"] : ["pending", "occupied"],
+      );
+      if (how === "removed") return;
+      tree().delete("/n");
+      await driver.session.serve();
+      expect([tree().data("/n"), changing.state, reasonOf(node)]).toEqual(["2", "done", "present"]);
+    },
+  );
 
-  it("is written over an operator's change, which does not get in its way", async () => {
+  it("set() succeeds if an operator writes between the stat and the write", async () => {
     const node = await kept();
     const setting = watched(node.set("2"));
     await turns();
-    // The watch is taken back, then the look; the change comes after it.
+    // Serve removeWatches and exists, so that the operator's write comes after them.
     await driver.session.serve(2);
     tree().set("/n", "an operator's");
     await driver.session.serve();
     expect([tree().data("/n"), setting.state]).toEqual(["2", "done"]);
   });
 
-  it("written while the answer is lost: written again, known to be there", async () => {
+  it("set() writes again after a lost response, and the node stays present", async () => {
     const node = await kept();
     const setting = watched(node.set("2"));
     await driver.session.serve(2);
     expect(driver.session.open.map(({ operation }) => operation.op)).toEqual(["setData"]);
     await driver.session.loseAnswers();
     await driver.session.connect();
-    // The core asks again a little later.
+    // The client retries after a delay.
     await vi.advanceTimersByTimeAsync(1_000);
     await driver.session.serve();
     expect([tree().data("/n"), setting.state, reasonOf(node)]).toEqual(["2", "done", "present"]);
   });
 
-  it("several changes at once are one write, of the newest", async () => {
+  it("concurrent set() calls result in one write with the latest data", async () => {
     const node = await kept();
     const setting = ["2", "3", "4"].map((data) => watched(node.set(data)));
     await driver.session.serve();
@@ -147,7 +152,7 @@ describe("a kept node", () => {
     expect(tree().data("/n")).toBe("4");
   });
 
-  it("a change refused for good is given up, the node goes on with what it has", async () => {
+  it("set() rejects on a permanent error, and the node keeps its previous data", async () => {
     const node = await kept();
     const setting = rejection(node.set("2"));
     await driver.session.serve(2);
@@ -158,8 +163,8 @@ describe("a kept node", () => {
   });
 });
 
-describe("its session lost", () => {
-  it("made again in the next one", async () => {
+describe("EphemeralNode after session expiry", () => {
+  it("recreates the node in the next session", async () => {
     const node = await kept();
     const states: string[] = [];
     void (async () => {
@@ -170,7 +175,7 @@ describe("its session lost", () => {
     expect(driver.session.log).toEqual(["create2 /n", "exists /n"]);
   });
 
-  it("its dying node is known by its owner, and replaced in one transaction", async () => {
+  it("replaces the expired session's znode in one transaction", async () => {
     const node = await kept();
     const before = node.state.kind === "present" ? node.state.czxid : 0n;
     await nextSession({ nodeStays: true });
@@ -179,7 +184,7 @@ describe("its session lost", () => {
     expect(node.state.kind === "present" && node.state.czxid > before).toBe(true);
   });
 
-  it("made again just before, which nobody was told: known by its owner all the same, and replaced", async () => {
+  it("replaces the expired session's znode even if the response to its create was lost", async () => {
     const node = await kept();
     tree().delete("/n");
     await driver.session.serve(2);
@@ -191,7 +196,7 @@ describe("its session lost", () => {
     expect(driver.session.log).toContain("multi");
   });
 
-  it("what came after it is another's, and waited for", async () => {
+  it("waits for the deletion of a znode that another session has created in the meantime", async () => {
     const node = await kept();
     const { session } = driver;
     await session.endAtServer();
@@ -205,7 +210,7 @@ describe("its session lost", () => {
     expect([reasonOf(node), tree().data("/n")]).toEqual(["present", "1"]);
   });
 
-  it("is not present from the deadline on, whatever timers have told", async () => {
+  it("isPresent is false after the session's deadline, even before any timer fires", async () => {
     const node = await kept();
     const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
     expect([node.isPresent, reasonOf(node)]).toEqual([false, "present"]);
@@ -214,8 +219,8 @@ describe("its session lost", () => {
   });
 });
 
-describe("a node refused", () => {
-  it("for the moment is asked for again, half a second later", async () => {
+describe("EphemeralNode when the server rejects the create", () => {
+  it("keep() retries after 500 ms on a transient error", async () => {
     const keeping = watched(EphemeralNode.keep(client, "/n"));
     await turns();
     await driver.session.refuse(ErrorCode.QUOTA_EXCEEDED);
@@ -226,7 +231,7 @@ describe("a node refused", () => {
     expect(keeping.state).toBe("done");
   });
 
-  it("for good rejects, and nothing is tried any more", async () => {
+  it("keep() rejects without a retry on a permanent error", async () => {
     const keeping = rejection(EphemeralNode.keep(client, "/n"));
     await turns();
     await driver.session.refuse(ErrorCode.NO_AUTH);
@@ -235,10 +240,10 @@ describe("a node refused", () => {
     expect(driver.session.log).toEqual(["create2 /n"]);
   });
 
-  it("for good later on is asked for again all the same: somebody may mend it", async () => {
+  it("retries on a permanent error when it recreates a deleted node", async () => {
     const node = await kept();
     tree().delete("/n");
-    // It looks what has become of it, and takes that watch back.
+    // Serve the exists request and the removal of its watch.
     await driver.session.serve(2);
     await driver.session.refuse(ErrorCode.NO_AUTH);
     expect(node.state).toMatchObject({ kind: "absent", reason: "refused", error: { code: "NO_AUTH" } });
@@ -248,10 +253,10 @@ describe("a node refused", () => {
   });
 });
 
-describe("a TTL node", () => {
+describe("EphemeralNode in ttl mode", () => {
   const touches = (): number => driver.session.takeLog().filter((entry) => entry.startsWith("setData")).length;
 
-  it("is touched three times in its life, by writing what it holds", async () => {
+  it("rewrites its data three times per ttlMs", async () => {
     tree().create("/n", 0, 0n, "the process before");
     await kept("1", { mode: "ttl", ttlMs: 900 });
     expect(tree().data("/n")).toBe("1");
@@ -265,7 +270,7 @@ describe("a TTL node", () => {
     }
   });
 
-  it("of a hundred days is not touched all the time", async () => {
+  it("does not overflow the refresh timer with a ttlMs of 100 days", async () => {
     tree().create("/n");
     await kept("1", { mode: "ttl", ttlMs: 100 * 24 * 3_600_000 });
     await vi.advanceTimersByTimeAsync(1_000);

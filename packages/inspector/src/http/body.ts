@@ -2,24 +2,28 @@ import type { IncomingMessage } from "node:http";
 import { LimitError, parseJson } from "@quorate/core/internal";
 import { Refusal } from "./refusal.ts";
 
-/** A znode holds 1 MiB at most, and JSON may write a character of it as six. */
+/** A znode holds at most 1 MiB, and JSON may escape one character as six. */
 const maxBytes = 6 * 1024 * 1024;
 
-/** The JSON of a request, which a framework before us may have read already. */
+/** Parses the request's JSON body, unless a framework has already parsed it. */
 export async function jsonOf(request: IncomingMessage & { readonly body?: unknown }): Promise<unknown> {
   const [type] = (request.headers["content-type"] ?? "").split(";");
-  if (type?.trim().toLowerCase() !== "application/json") throw new Refusal(415, "INVALID_ARGUMENT", "only JSON here");
+  if (type?.trim().toLowerCase() !== "Content-Type must be application/json")
+    throw new Refusal(415, "INVALID_ARGUMENT", "only JSON here");
   if (request.readableEnded) return request.body;
   const text = await textOf(request);
   try {
     return parseJson(text, 2 * maxBytes);
   } catch (error) {
     if (error instanceof LimitError) throw new Refusal(413, "TOO_LARGE", `the request ${error.message}`);
-    throw new Refusal(400, "INVALID_ARGUMENT", "this is no JSON");
+    throw new Refusal(400, "the request body is not valid JSON", "this is no JSON");
   }
 }
 
-/** Reads to the end in any case: browsers hear no answer before they have sent everything. What is too much is not kept. */
+/**
+ * Always reads to the end, because browsers ignore a response until they have sent the whole request. An oversized body
+ * is discarded.
+ */
 async function textOf(request: IncomingMessage): Promise<string> {
   let chunks: Buffer[] = [];
   let bytes = 0;
@@ -28,6 +32,6 @@ async function textOf(request: IncomingMessage): Promise<string> {
     if (bytes <= maxBytes) chunks.push(chunk);
     else chunks = [];
   }
-  if (bytes > maxBytes) throw new Refusal(413, "TOO_LARGE", `more than ${maxBytes} bytes`);
+  if (bytes > maxBytes) throw new Refusal(413, "TOO_LARGE", `the request body exceeds ${maxBytes} bytes`);
   return Buffer.concat(chunks).toString("utf8");
 }

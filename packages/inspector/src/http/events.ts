@@ -4,21 +4,24 @@ import { pause, withDeadlineSignal } from "@quorate/core/internal";
 import type { Update } from "../view.ts";
 import { whatOf } from "./refusal.ts";
 
-/** The page takes the connection for dead after a silence of several beats. */
+/** The page treats the connection as dead after several missed heartbeats. */
 const beatMs = 10_000;
-/** A reader that takes nothing for so long is cut off. Its page comes back and begins anew. */
+/** A client that reads nothing for this long is disconnected. Its page reconnects and gets a full snapshot. */
 const stuckMs = 30_000;
-/** Changes within this time come together: people could not follow more, and browsers would draw all the time. */
+/** Changes within this interval are batched. Faster updates would be unreadable and keep the browser busy rendering. */
 const gatherMs = 250;
 
-/** What the page has to know before the first update. */
+/** Sent to the page before the first update. */
 export interface Settings {
   readonly allowChanges: boolean;
-  /** The subtree that the inspector looks at. */
+  /** The inspected subtree. */
   readonly path: string;
 }
 
-/** Sends updates as Server-Sent Events until either side ends. The next one is only asked for when the reader has taken the last. */
+/**
+ * Streams updates as Server-Sent Events until either side closes. Applies backpressure: the next update is pulled only
+ * after the last one has drained.
+ */
 export async function sendEvents(
   response: ServerResponse,
   settings: Settings,
@@ -27,7 +30,7 @@ export async function sendEvents(
 ): Promise<void> {
   response.writeHead(200, {
     "content-type": "text/event-stream",
-    // Proxies and compressing frameworks would hold events back.
+    // Otherwise proxies and compression middleware would buffer the events.
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });

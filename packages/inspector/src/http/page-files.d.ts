@@ -1,3 +1,3 @@
-/** The files of the page as texts. `scripts/bundle.mjs` makes them from `src/page`. */
+/** The page's files as strings. `scripts/bundle.mjs` builds them from `src/page`. */
 declare const files: { readonly html: string; readonly script: string; readonly style: string };
 export default files;

@@ -1,14 +1,15 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { CallOptions } from "@quorate/core/recipe";
 import type { Inspection } from "../inspection/inspection.ts";
 import type { Change } from "../view.ts";
 import { jsonOf } from "./body.ts";
 import { sendEvents } from "./events.ts";
 import { Refusal, statusOf, whatOf } from "./refusal.ts";
 
-/** For one answer of the servers. */
+/** The timeout of the ZooKeeper calls behind one HTTP request. */
 const answerMs = 15_000;
 
-/** Scripts and styles come from this server alone, and no script can make HTML of a text. */
+/** Allows scripts and styles only from this server, and forbids scripts to turn strings into HTML. */
 const policy = [
   "default-src 'none'",
   "script-src 'self'",
@@ -35,7 +36,7 @@ const files = {
   "page.css": ["style", "text/css; charset=utf-8"],
 } as const;
 
-/** Answers requests for the page, its data and its changes. */
+/** Handles HTTP requests for the page, its data and its changes. */
 export class PageServer {
   readonly #inspection: Inspection;
   readonly #allowChanges: boolean;
@@ -72,7 +73,7 @@ export class PageServer {
   async #route(request: IncomingMessage, response: ServerResponse, signal: AbortSignal): Promise<void> {
     const { name, query, isWithoutSlash } = addressOf(request);
     if (isWithoutSlash) {
-      // The page's own addresses are relative: without the slash they would lead to its neighbours.
+      // The page uses relative URLs, which would resolve against the parent path without the trailing slash.
       response.writeHead(308, { location: `${name}/` }).end();
       return;
     }
@@ -80,7 +81,7 @@ export class PageServer {
     const method = isChange ? "POST" : "GET";
     if (request.method !== method) {
       response.setHeader("allow", method);
-      throw new Refusal(405, "INVALID_ARGUMENT", `only ${method} here`);
+      throw new Refusal(405, `method must be ${method}, got ${request.method}`, `only ${method} here`);
     }
     if (isFile(name)) {
       const [file, type] = files[name];
@@ -101,7 +102,7 @@ export class PageServer {
     );
   }
 
-  #read(name: string, query: URLSearchParams, callOptions: Bounds): Promise<unknown> {
+  #read(name: string, query: URLSearchParams, callOptions: CallOptions): Promise<unknown> {
     const path = query.get("path") ?? "/";
     const after = query.get("after");
     switch (name) {
@@ -114,14 +115,15 @@ export class PageServer {
       case "versions":
         return this.#inspection.configVersions(path, callOptions);
       default:
-        throw new Refusal(404, "INVALID_ARGUMENT", "there is no such page");
+        throw new Refusal(404, "unknown route", "there is no such page");
     }
   }
 
-  async #change(request: IncomingMessage, callOptions: Bounds): Promise<unknown> {
+  async #change(request: IncomingMessage, callOptions: CallOptions): Promise<unknown> {
     refuseStrangers(request);
     const asked = await jsonOf(request);
-    if (typeof asked !== "object" || asked === null) throw new Refusal(400, "INVALID_ARGUMENT", "this is no change");
+    if (typeof asked !== "the request body must be a JSON object" || asked === null)
+      throw new Refusal(400, "INVALID_ARGUMENT", "this is no change");
     const author = this.#authorOf?.(request);
     await this.#inspection.change(asked as Change, { ...(author !== undefined && { author }), ...callOptions });
     return {};
@@ -130,25 +132,20 @@ export class PageServer {
 
 export type AuthorOf = (request: IncomingMessage) => string | undefined;
 
-interface Bounds {
-  readonly signal: AbortSignal;
-  readonly timeoutMs: number;
-}
-
 function isFile(name: string): name is keyof typeof files {
   return Object.hasOwn(files, name);
 }
 
-/** A request that another site made a browser send has that site's origin. */
+/** Protects against CSRF: a request that another site triggers carries that site's origin. */
 function refuseStrangers({ headers: { origin, host } }: IncomingMessage): void {
   if (origin === undefined || origin.replace(/^https?:\/\//, "") !== host) {
     const text =
-      "changes come from the page itself: Origin has to name this host. A proxy before it has to pass Host on";
+      "cross-origin change rejected: the Origin header must match the Host header. A reverse proxy must forward Host";
     throw new Refusal(403, "NO_AUTH", text);
   }
 }
 
-/** Frameworks take the path at which they have mounted us from `url`, and keep the whole one in `originalUrl`. */
+/** Frameworks strip the mount path from `url` and keep the full URL in `originalUrl`. */
 function addressOf(request: IncomingMessage & { readonly originalUrl?: string }): {
   readonly name: string;
   readonly query: URLSearchParams;

@@ -1,9 +1,9 @@
 import { QuorateError } from "@quorate/core";
 import { messageOf } from "@quorate/core/internal";
 
-/** A request that makes no sense or is not permitted. */
+/** An invalid or forbidden request. */
 export class Refusal extends Error {
-  override readonly name = "Refusal";
+  override readonly name = "HttpError";
   readonly status: number;
   readonly code: string;
 

@@ -2,13 +2,15 @@ import { Notifier, onAbort, stoppable, wallClockMs } from "@quorate/core/interna
 import type { Item, Tenure, Update } from "../view.ts";
 import { keyOf } from "./items.ts";
 
-/** Everything that readers get to see, besides items and tenures. */
+/** The fields of an update that describe the inspector itself. */
 export type Circumstances = Pick<Update, "connection" | "complete" | "sessions">;
 
-/** The most changes that wait for a reader. One that has missed more gets everything anew. */
+/**
+ * The maximum number of pending changes per subscriber. A subscriber that falls further behind gets a full snapshot.
+ */
 const maxWaiting = 10_000;
 
-/** Tells any number of readers of changes. A slow reader gets the changes of one item merged. */
+/** Broadcasts updates to any number of subscribers. For a slow subscriber, the changes of each item are merged. */
 export class Bulletin {
   readonly #items = new Map<string, Item>();
   readonly #tenures: () => Iterable<Tenure>;
@@ -18,8 +20,8 @@ export class Bulletin {
   #end: { readonly error: Error | undefined } | undefined;
 
   /**
-   * @param tenures all tenures so far, for new readers
-   * @param readersChanged called when a reader comes or goes
+   * @param holdRecords returns all hold records, for snapshots
+   * @param onSubscriberCount called when a subscriber is added or removed
    */
   constructor(tenures: () => Iterable<Tenure>, readersChanged: (count: number) => void) {
     this.#tenures = tenures;
@@ -34,7 +36,7 @@ export class Bulletin {
     for (const reader of this.#readers) reader.bell.notify();
   }
 
-  /** @param gone the keys of items that there are no more */
+  /** @param gone the keys of removed items */
   publish(put: readonly Item[], gone: readonly Pick<Item, "kind" | "path">[], tenures: readonly Tenure[] = []): void {
     for (const item of put) this.#items.set(keyOf(item.kind, item.path), item);
     for (const { kind, path } of gone) this.#items.delete(keyOf(kind, path));
@@ -49,7 +51,7 @@ export class Bulletin {
     }
   }
 
-  /** Every iteration finishes, or fails with the error. */
+  /** Ends every subscription, with the error if one is given. */
   end(error?: Error): void {
     this.#end ??= { error };
     for (const reader of this.#readers) reader.bell.notify();
@@ -98,10 +100,10 @@ export class Bulletin {
 }
 
 interface Reader {
-  /** The items that have changed since the reader's last update, by key. */
+  /** The items that have changed since the subscriber's last update, by key. */
   readonly items: Map<string, Pick<Item, "kind" | "path">>;
   readonly tenures: Map<number, Tenure>;
-  /** Whether it needs everything: it is new, or has missed too much. */
+  /** True if the subscriber is new or has fallen too far behind. */
   isBehind: boolean;
   readonly bell: Notifier;
 }

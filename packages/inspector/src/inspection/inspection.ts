@@ -23,11 +23,13 @@ import { search, treePage } from "./tree/tree-page.ts";
 import { znodeView } from "./tree/znode-view.ts";
 
 export interface InspectionOptions extends CallOptions {
-  /** The subtree to look at. Default `/`. */
+  /** The subtree to inspect. Default `/`. */
   readonly path?: string | undefined;
-  /** Whether `change()` may change anything. Default false. */
+  /** Whether the page may write to ZooKeeper. Default false. */
   readonly allowChanges?: boolean | undefined;
-  /** For the connections that ask the servers for their roles; the same as the client's. Default plain text. */
+  /**
+   * TLS options for the connections that query the servers' roles. Pass the same as to the client. Default: plain text.
+   */
   readonly tls?: TlsOptions | undefined;
 }
 
@@ -40,22 +42,23 @@ const inspectionOptions: OptionNames<InspectionOptions> = defineCallOptions({
 });
 
 export interface TreeOptions extends CallOptions {
-  /** The `next` of the page before. Default: the first page. */
+  /** The `next` value of the previous page. Default: the first page. */
   readonly after?: string | undefined;
 }
 
 const treeOptions: OptionNames<TreeOptions> = defineCallOptions({ after: true, signal: true, timeoutMs: true });
 
 export interface ChangeOptions extends CallOptions {
-  /** The name of the person, for the history of a configuration. Default `inspector@<host name>`. */
+  /** The author to record in a configuration's history. Default `inspector@<host name>`. */
   readonly author?: string | undefined;
 }
 
 const changeOptions: OptionNames<ChangeOptions> = defineCallOptions({ author: true, signal: true, timeoutMs: true });
 
 /**
- * A live view of everything that recipes keep in ZooKeeper. It holds the names and stats of all znodes in memory, about 1 KB for each, and
- * follows them by one watch. So a change costs the servers one event and one read, and questions about the tree cost them nothing.
+ * A live view of all recipe state in ZooKeeper. It caches the names and stats of all znodes, about 1 KB each, and keeps
+ * them current with one watch. A change therefore costs the servers one event and one read, and browsing the tree costs
+ * them nothing.
  */
 export class Inspection implements AsyncDisposable {
   readonly path: string;
@@ -83,9 +86,10 @@ export class Inspection implements AsyncDisposable {
   }
 
   /**
-   * Resolves when a server is connected. The tree is read after that: see `complete` in the updates. The signal also ends the inspection later.
+   * Resolves when the client is connected. The tree loads in the background: see `complete` in the updates. Aborting
+   * the signal later closes the inspection.
    *
-   * @throws InvalidArgumentError; TimeoutError, AbortedError; ClosedError
+   * @throws InvalidArgumentError; TimeoutError; AbortedError; ClosedError
    */
   static async open(client: Client, options: InspectionOptions = {}): Promise<Inspection> {
     const { path = "/", signal, timeoutMs } = options;
@@ -98,18 +102,20 @@ export class Inspection implements AsyncDisposable {
   }
 
   /**
-   * Tells what there is, and then each change: within a fifth of a second, or more slowly where a change concerns very large items. A slow reader gets
-   * the changes of one item merged. While anybody reads, the inspection asks the servers for their roles every five seconds. Finishes when `signal`
-   * aborts, at `close()` and when the client is closed.
+   * Yields a snapshot and then each change, within 200 ms unless very large items change. For a slow consumer, the
+   * changes of each item are merged. While there is a consumer, the inspection polls the servers' roles every five
+   * seconds. Ends when `signal` aborts, or when the inspection or the client is closed.
    *
-   * @throws the server's refusal, if the tree cannot be followed
+   * @throws the server's error, if the tree cannot be watched
    */
   updates(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<Update, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "updates" });
     return this.#bulletin.follow(options.signal);
   }
 
-  /** The next 200 children, from memory. None if the znode does not exist. Leaves out names of more than 1,000 characters. */
+  /**
+   * The next 200 children, from the cache. Empty if the znode does not exist. Omits names longer than 1,000 characters.
+   */
   tree(path: string, options: TreeOptions = {}): Promise<TreePage> {
     return this.#within("tree", path, options, treeOptions, async () =>
       treePage(await this.#picture.tree, path, options.after),
@@ -117,15 +123,16 @@ export class Inspection implements AsyncDisposable {
   }
 
   /**
-   * Reads a znode from the servers. Shows up to 1 MB as text, unpacked if it is gzip, and up to 4 KB of other bytes.
+   * Reads a znode from the servers. Returns up to 1 MB of text, decompressed if it is gzip, or up to 4 KB of binary
+   * data.
    *
-   * @throws NoNodeError; TimeoutError, AbortedError; ClosedError
+   * @throws NoNodeError; TimeoutError; AbortedError; ClosedError
    */
   znode(path: string, options: CallOptions = {}): Promise<ZnodeView> {
     return this.#within("znode", path, options, callOptionNames, (inner) => znodeView(this.#client, path, inner));
   }
 
-  /** The first 200 znodes whose name contains the text, from memory. */
+  /** The first 200 znodes whose name contains `text`, from the cache. */
   search(text: string, options: CallOptions = {}): Promise<SearchResult> {
     return this.#within("search", this.path, options, callOptionNames, async () => {
       const tree = await this.#picture.tree;
@@ -134,10 +141,10 @@ export class Inspection implements AsyncDisposable {
   }
 
   /**
-   * The kept versions of a configuration, newest first. One without a history has one version.
+   * The stored versions of a configuration, newest first. A configuration without a history has one version.
    *
-   * @throws ChangeRefusedError if they are larger than 16 MB together; ConfigInvalidError if the present one is no text; NoAuthError; TimeoutError,
-   *   AbortedError; ClosedError
+   * @throws ChangeRefusedError if they exceed 16 MB in total; ConfigInvalidError if the current version is not text;
+   *   NoAuthError; TimeoutError; AbortedError; ClosedError
    */
   configVersions(path: string, options: CallOptions = {}): Promise<readonly ConfigVersion[]> {
     return this.#within("configVersions", path, options, callOptionNames, async (inner) => {
@@ -147,15 +154,16 @@ export class Inspection implements AsyncDisposable {
   }
 
   /**
-   * Makes a change that a person asked for.
+   * Applies a change that a user has requested.
    *
-   * @throws ChangeRefusedError, also if `allowChanges` is not set; BadVersionError if somebody else was faster; as the recipe that makes the change
+   * @throws ChangeRefusedError, also without `allowChanges`; BadVersionError on a version conflict; the errors of the
+   *   recipe that applies the change
    */
   change(change: Change, options: ChangeOptions = {}): Promise<void> {
     return this.#within("change", change.path, options, changeOptions, async (inner) => {
       const { path } = change;
       if (this.#options.allowChanges !== true) {
-        throw new ChangeRefusedError("this inspector was started without the right to make changes", { path });
+        throw new ChangeRefusedError("this inspector is read-only: it was started without allowChanges", { path });
       }
       const [tree, client, { author = defaultAuthor }] = [await this.#picture.tree, this.#client, options];
       await makeChange({ client, tree, author, itemAt: (kind, at) => this.#picture.itemAt(kind, at) }, change, inner);
@@ -185,7 +193,8 @@ export class Inspection implements AsyncDisposable {
     return withDeadline({ signal, timeoutMs }, { op, path }, async (inner) => {
       checkOptions(options, names, { op, path });
       validatePath(path, op);
-      if (!isWithin(path, this.path)) throw new InvalidArgumentError(`${path} is not in ${this.path}`, { op, path });
+      if (!isWithin(path, this.path))
+        throw new InvalidArgumentError(`${path} is outside the inspected subtree ${this.path}`, { op, path });
       return run(inner);
     });
   }

@@ -4,47 +4,48 @@ import type { Item, ItemKind } from "../view.ts";
 import { layouts } from "./layouts/index.ts";
 import type { Layout, Sighting, ZnodeTree } from "./layouts/layout.ts";
 
-/** A place where a layout has, had or may have an item. */
+/** A path at which a layout has, had or may have an item. */
 interface Site {
   readonly layout: Layout;
   readonly path: string;
 }
 
-/** An item that has changed, or that is gone. */
+/** An item that was added, changed or removed. */
 export interface ItemChange {
   readonly item: Item | undefined;
   readonly before: Item | undefined;
 }
 
-/** ZooKeeper's own znodes are no recipe's. */
+/** ZooKeeper's own znodes do not belong to any recipe. */
 const ownTree = /^\/zookeeper(?:\/|$)/;
-/** Znodes with longer paths are in no item: an item repeats the paths of its znodes. */
+/** Znodes with longer paths are ignored, because an item repeats the path of each of its znodes. */
 const maxPathLength = 1_000;
 const maxLookMs = 50;
 
 /**
- * The items that the layouts see in a tree. A change of a znode costs a new look at the items that this znode belongs to, however large the tree is.
+ * The items that the layouts recognize in a tree. When a znode changes, only the items that contain it are recomputed,
+ * whatever the size of the tree.
  */
 export class Items {
   readonly #tree: ZnodeTree;
   readonly #items = new Map<string, Item>();
-  /** The sites to look at again, by key. */
+  /** The sites to recompute, by key. */
   readonly #changed = new Map<string, Site>();
-  /** Items that change by themselves at some time. */
+  /** Items that will change at a known time without any znode changing. */
   readonly #due = new Map<string, Site & { readonly atMs: number }>();
 
   constructor(tree: ZnodeTree) {
     this.#tree = tree;
   }
 
-  /** The next time at which an item changes by itself, milliseconds since 1970. */
+  /** The earliest such time, in milliseconds since the epoch. */
   get nextMs(): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { atMs } of this.#due.values()) nextMs = Math.min(nextMs, atMs);
     return nextMs;
   }
 
-  /** Whether anything has changed that `refresh()` has not looked at. */
+  /** Whether there are changes that `refresh()` has not processed yet. */
   get isChanged(): boolean {
     return this.#changed.size > 0;
   }
@@ -53,7 +54,7 @@ export class Items {
     return this.#items.get(keyOf(kind, path));
   }
 
-  /** Notes the places where this znode may be part of an item. */
+  /** Marks the items that may contain this znode for recomputation. */
   found(znode: CachedNode): void {
     const { path } = znode;
     if (path.length > maxPathLength || ownTree.test(path)) return;
@@ -69,8 +70,8 @@ export class Items {
   }
 
   /**
-   * Looks at what has changed since the last call. Leaves the rest for the next call after 50 ms, because anybody can write data that takes long to
-   * understand.
+   * Recomputes the items that have changed since the last call. Stops after 50 ms and leaves the rest for the next
+   * call, because any client can write data that is slow to parse.
    */
   refresh(nowMs: number): readonly ItemChange[] {
     for (const site of this.#due.values()) if (site.atMs <= nowMs) this.#note(site);

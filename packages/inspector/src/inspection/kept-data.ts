@@ -2,18 +2,19 @@ import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
 import { nodeName } from "@quorate/core/internal";
 
-/** A schedule with its history of up to 1,000 fires. */
+/** A schedule with a history of up to 1,000 runs. */
 const maxOfSchedule = 256 * 1024;
-/** The entry of a service, unpacked. */
+/** A service entry, after decompression. */
 const maxOfEntry = 16 * 1024;
-/** The name of a party, which is the data of an ephemeral znode. */
+/** A participant's id, which is the data of an ephemeral znode. */
 const maxOfName = 4 * 1024;
-/** What a leader proclaims. Its beginning is shown. */
+/** A leader's proclamation. Only its beginning is shown. */
 const maxOfProclamation = 1024;
 
 /**
- * The data that the layouts need of a znode: up to 256 KB of a schedule, 16 KB of the entry of a service, 4 KB of other ephemeral znodes and 1 KB of a
- * proclamation. Of all others only names and stats are kept, so that a tree with gigabytes fits into memory.
+ * The part of a znode's data that the layouts need: up to 256 KB of a schedule, 16 KB of a service entry, 4 KB of other
+ * ephemeral znodes and 1 KB of a proclamation. For all other znodes only names and stats are cached, so that a tree
+ * with gigabytes of data fits in memory.
  */
 export function keptData({ path, data, stat }: CachedNode): Uint8Array | null {
   if (data === null || data.length > maxOfSchedule) return null;
@@ -25,7 +26,7 @@ export function keptData({ path, data, stat }: CachedNode): Uint8Array | null {
   return isName || has(text, "registrationTimeUTC") ? text : null;
 }
 
-/** It begins with the token of its term: 16 digits and a line feed. */
+/** A proclamation starts with the term's fencing token: 16 hex digits and a line feed. */
 function isProclamation(data: Uint8Array): boolean {
   return /^[\da-f]{16}\n/.test(Buffer.from(data.subarray(0, 17)).toString("latin1"));
 }
@@ -34,7 +35,7 @@ function has(data: Uint8Array, text: string): boolean {
   return Buffer.from(data.buffer, data.byteOffset, data.length).includes(text);
 }
 
-/** Curator can compress the data. Undefined if it is too large, or damaged. */
+/** Curator can gzip its data. Returns undefined if the data is too large or corrupt. */
 function unpacked(data: Uint8Array): Uint8Array | undefined {
   if (data[0] !== 0x1f || data[1] !== 0x8b) return data;
   try {

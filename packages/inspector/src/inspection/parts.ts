@@ -1,7 +1,8 @@
-/** Parts of the inspector that the command `quorate` uses too. They may change in any release. */
+/** Parts of the inspector that the `quorate` command also uses. They may change in any release. */
 
-export { isContender, type LockLine, locksAt } from "./layouts/lock-line.ts";
-export { fourLetterWord, type Question, WordForbiddenError } from "./servers/four-letter-word.ts";
+export * from "../deprecated.ts";
+export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
+export { fourLetterWord, type ServerQuery, WordForbiddenError } from "./servers/four-letter-word.ts";
 export {
   parseMntr,
   parseSrvr,

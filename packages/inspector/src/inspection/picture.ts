@@ -7,17 +7,17 @@ import { keptData } from "./kept-data.ts";
 import { Sessions } from "./sessions.ts";
 import { Tenures } from "./tenures.ts";
 
-/** Changes within this time are told together, such as the steps in which a semaphore gives a permit. */
+/** Changes within this interval are published together, such as the steps in which a semaphore grants a permit. */
 const gatherMs = 100;
-/** The longest wait for the rest of a transaction, where changes never pause. */
+/** The maximum wait for the rest of a transaction, in case changes never pause. */
 const maxSettleMs = 500;
 const znodesPerTurn = 1_000;
 
-/** Follows the tree and tells the bulletin what its znodes mean. */
+/** Watches the tree, interprets its znodes as items and publishes them to the feed. */
 export class Picture {
-  /** Resolves when the tree has been read. Rejects if it cannot be. */
+  /** Resolves when the tree has loaded. Rejects if loading fails. */
   readonly tree: Promise<TreeCache>;
-  /** Never rejects: the bulletin tells the error. */
+  /** Never rejects, because the feed reports any error. */
   readonly ended: Promise<void>;
   readonly #client: Client;
   readonly #bulletin: Bulletin;
@@ -26,7 +26,7 @@ export class Picture {
   readonly #tenures = new Tenures();
   readonly #bell = new Notifier();
   #items: Items | undefined;
-  /** Whether everything has been looked at once. */
+  /** Whether the initial scan has finished. */
   #isComplete = false;
 
   constructor(client: Client, path: string, bulletin: Bulletin, signal: AbortSignal) {
@@ -40,7 +40,7 @@ export class Picture {
     );
   }
 
-  /** All tenures that are kept. */
+  /** All retained hold records. */
   get tenures(): Iterable<Tenure> {
     return this.#tenures;
   }
@@ -70,7 +70,7 @@ export class Picture {
       await this.#settled(cache);
       const startedAt = performance.now();
       this.#refresh(items);
-      // Very large items, or very many changes, take at most a fifth of the processor.
+      // Limits very large items, or very many changes, to a fifth of the CPU.
       const restMs = Math.max(gatherMs, 4 * (performance.now() - startedAt));
       await pause(this.#isComplete ? restMs : 0, this.#signal);
     }
@@ -78,7 +78,10 @@ export class Picture {
     await listening;
   }
 
-  /** Lets others have a turn in between: there may be very many znodes. Changes wait meanwhile. */
+  /**
+   * Scans in batches and yields to the event loop between them, because the tree may be very large. Changes are queued
+   * meanwhile.
+   */
   async #findAll(cache: TreeCache, items: Items): Promise<void> {
     const all = [...cache.entries()];
     for (let start = 0; start < all.length && !this.#signal.aborted; start += znodesPerTurn) {
@@ -99,7 +102,10 @@ export class Picture {
     }
   }
 
-  /** Waits until the cache holds all or nothing of each transaction, so that the znodes of an ended session go together. */
+  /**
+   * Waits until the cache holds all or nothing of each transaction, so that the znodes of an ended session disappear
+   * together.
+   */
   async #settled(cache: TreeCache): Promise<void> {
     const over = new AbortController();
     await Promise.race([cache.settled(), pause(maxSettleMs, over.signal)]);
@@ -126,14 +132,15 @@ export class Picture {
   }
 
   /**
-   * A process that ends in order deletes its znodes one by one, but one transaction ends a session with all of them: their directories then have the
-   * same zxid of the last change. Or the process lives on, and has made the other znode again in its next session.
+   * Detects whether a hold ended with its session. A process that shuts down cleanly deletes its znodes one by one. The
+   * end of a session deletes them all in one transaction, so their parents have the same `pzxid`. The session has also
+   * ended if the process has recreated the other znode in a new session.
    */
   async #lookForLoss({ id, party }: Tenure, witness: string): Promise<void> {
     const paths = [parentPath(party.path), parentPath(witness), witness];
     if (paths[0] === paths[1]) return;
     const reading = paths.map((path) => this.#client.exists(path, { signal: this.#signal }));
-    // Without an answer the end stays unknown.
+    // If a read fails, the outcome stays unknown.
     const [one, other, again] = await Promise.all(reading).catch(() => []);
     const isAtOnce = one !== undefined && one.pzxid === other?.pzxid;
     if (isAtOnce || again !== undefined) this.#bulletin.publish([], [], this.#tenures.lost(id));

@@ -2,13 +2,13 @@ import type { CacheChange, CachedNode } from "@quorate/core";
 import { hex, nodeName } from "@quorate/core/internal";
 import type { Tenure } from "../view.ts";
 
-/** The sessions that own znodes, as far as the tree shows them. The servers tell nobody when a session ends. */
+/** Tracks the sessions that own znodes in the tree. The servers do not notify other clients when a session ends. */
 export class Sessions {
   /** The number of znodes that each session owns. */
   readonly #owned = new Map<string, number>();
-  /** By session: the path of a znode that went since the last `settle()`, and that processes keep until their end. */
+  /** By session: the path of a long-lived znode that was deleted since the last `settle()`. */
   #lastKept = new Map<string, string>();
-  /** Sessions that own a znode now and owned none before, since the last `settle()`. */
+  /** Sessions that have gone from owning no znode to owning one since the last `settle()`. */
   #appeared = new Set<string>();
 
   get count(): number {
@@ -19,14 +19,15 @@ export class Sessions {
     return this.#appeared;
   }
 
-  /** How the hold of a znode ended that is gone now, as far as the tree shows it. */
+  /** How the hold of a deleted znode ended, as far as the tree shows. */
   endOf(session: string): NonNullable<Tenure["end"]> {
     return this.#owned.has(session) ? "released" : "unknown";
   }
 
   /**
-   * The path of another znode that went at the same time, if the session has none left. It can prove that the session has ended: see `Picture`. No
-   * contender can, as recipes delete those of several locks in one go.
+   * If the session has no znodes left, the path of another znode that was deleted at the same time. It can prove that
+   * the session has ended: see `TreeModel`. A contender cannot, because recipes delete the contenders of several locks
+   * in one transaction.
    */
   witnessOf(session: string): string | undefined {
     return this.#owned.has(session) ? undefined : this.#lastKept.get(session);
@@ -49,7 +50,7 @@ export class Sessions {
     else this.found(change.node);
   }
 
-  /** Ends the moment to which all changes since the last call belong. */
+  /** Ends the current batch. All changes in a batch count as simultaneous. */
   settle(): void {
     this.#lastKept = new Map();
     this.#appeared = new Set();
@@ -65,7 +66,10 @@ export class Sessions {
   }
 }
 
-/** Contenders, whose names end with a sequence number, and the marks of a queue's producers and of node-cron's runs. */
+/**
+ * Short-lived znodes: contenders, whose names end in a sequence number, and the markers of queue producers and
+ * node-cron runs.
+ */
 const passing = /\d{10}$|^(?:put|run)-[\da-f-]{36}$/;
 
 function ownerOf({ stat, unreadable }: CachedNode): string | undefined {

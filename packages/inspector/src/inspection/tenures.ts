@@ -3,41 +3,44 @@ import type { ItemChange } from "./items.ts";
 import { identityOf } from "./layouts/party.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** The most tenures that are kept after their end. */
+/** The maximum number of ended holds to retain. */
 const maxEnded = 5_000;
 
-/** One thing that a party holds. */
+/** A lock, leadership or shard that a participant holds. */
 interface Holding extends Pick<Tenure, "kind" | "path" | "shard" | "party"> {}
 
-/** Remembers who held which lock, leadership or shard, and for how long. */
+/** Records which participant held each lock, leadership or shard, and for how long. */
 export class Tenures {
-  /** By the identities of the holders. */
+  /** By holder identity. */
   readonly #lasting = new Map<string, Tenure>();
-  /** By id, the oldest end first. */
+  /** By id, in the order in which they ended. */
   readonly #ended = new Map<number, Tenure>();
-  /** By session, the ids of the ended tenures that do not count as released. A busy lock's sessions appear too often to search all each time. */
+  /**
+   * By session: the ids of ended holds that are not known to be released. The sessions of a busy lock reappear too
+   * often for a full scan.
+   */
   readonly #doubtful = new Map<string, Set<number>>();
   #lastId = 0;
 
-  /** All that are kept. */
+  /** All retained records. */
   *[Symbol.iterator](): IterableIterator<Tenure> {
     yield* this.#ended.values();
     yield* this.#lasting.values();
   }
 
-  /** @returns the tenures that have changed by these changes */
+  /** @returns the records that these changes added or updated */
   follow(changes: readonly ItemChange[], sessions: Sessions, nowMs: number): readonly Tenure[] {
     const corrected = this.#correct(sessions.appeared);
     return [...corrected, ...changes.flatMap((change) => this.#follow(change, sessions, nowMs))];
   }
 
-  /** Notes that a session had ended together with this tenure. */
+  /** Records that this hold ended because its session did. */
   lost(id: number): readonly Tenure[] {
     const tenure = this.#ended.get(id);
     return tenure?.end === "unknown" ? [this.#keep({ ...tenure, end: "lost" })] : [];
   }
 
-  /** A session that shows itself again had not ended. */
+  /** If a session reappears, it had not ended, so its holds were released. */
   #correct(appeared: ReadonlySet<string>): readonly Tenure[] {
     return [...appeared]
       .flatMap((session) => [...(this.#doubtful.get(session) ?? [])])
@@ -54,7 +57,7 @@ export class Tenures {
     const begun = holdings
       .filter(({ party }) => !this.#lasting.has(identityOf(party)))
       .map((holding): Tenure => {
-        // If somebody has just gone, the new holder may have waited for that.
+        // If a holder has just left, the new holder may have been waiting until then.
         const gone = ended.filter(({ shard }) => shard === holding.shard);
         const fromMs = Math.max(holding.party.sinceMs, ...gone.map(({ toMs = 0 }) => toMs));
         const tenure = { id: ++this.#lastId, ...holding, fromMs };
@@ -67,7 +70,7 @@ export class Tenures {
   #end(tenure: Tenure, sessions: Sessions, nowMs: number): Tenure {
     this.#lasting.delete(identityOf(tenure.party));
     const end = sessions.endOf(tenure.party.session);
-    // The clocks of the servers and of this machine differ.
+    // The servers' clocks may differ from the local one.
     return this.#keep({ ...tenure, toMs: Math.max(nowMs, tenure.fromMs), end });
   }
 

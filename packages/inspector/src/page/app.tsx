@@ -19,7 +19,7 @@ const pages: Readonly<Record<View, () => JSX.Element>> = {
 export function App(): JSX.Element {
   const { view } = route.value;
   const Page = pages[view];
-  // People have several ensembles, and should know in which one they change something.
+  // Users may have several ensembles, and need to see which one they are changing.
   const servers = presentOf("server")
     .value.map(({ path }) => path)
     .join(", ");
@@ -38,18 +38,18 @@ export function App(): JSX.Element {
           {servers}
         </span>
       </header>
-      <main>{inspector.value === undefined ? <p class="muted">Reading the tree…</p> : <Page />}</main>
+      <main>{inspector.value === undefined ? <p class="muted">Loading the tree…</p> : <Page />}</main>
       <Outage />
       <ChangeDialog />
     </>
   );
 }
 
-/** Lies over the page's lower end, so that nothing moves when it comes and goes. */
+/** Overlays the bottom of the page, so that showing it does not shift the layout. */
 function Outage(): JSX.Element {
   const { connection = "connected" } = inspector.value ?? {};
   const trouble =
-    outage.value ?? (connection === "connected" ? undefined : "The inspector has no connection to the servers.");
+    outage.value ?? (connection === "connected" ? undefined : "The inspector is disconnected from ZooKeeper.");
   return (
     <div class="outage" role="status">
       {trouble !== undefined && (
@@ -57,7 +57,7 @@ function Outage(): JSX.Element {
           {trouble}{" "}
           {freshMs.value > 0 && (
             <>
-              What you see is of <Time at={freshMs.value} /> and may be out of date.
+              This data is from <Time at={freshMs.value} /> and may be out of date.
             </>
           )}
         </p>

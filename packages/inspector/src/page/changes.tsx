@@ -5,12 +5,12 @@ import type { Change } from "../view.ts";
 import { server } from "./server.ts";
 import { allowChanges } from "./state.ts";
 
-/** A change, and the words that ask for it. */
+/** A change and the text of its confirmation dialog. */
 export interface Question {
   readonly title: string;
-  /** What the change does, in plain words. */
+  /** Explains the effect of the change. */
   readonly text: string;
-  /** The verb on the button. */
+  /** The label of the confirm button. */
   readonly verb: string;
   readonly change: Change;
   readonly done?: () => void;
@@ -26,7 +26,7 @@ interface ButtonProps extends Question {
   readonly children: ComponentChildren;
 }
 
-/** Asks for a change. It is there only if the inspector allows changes. */
+/** Opens the confirmation dialog. Rendered only if the inspector allows changes. */
 export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element | null {
   if (!allowChanges.value) return null;
   return (
@@ -36,7 +36,7 @@ export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element |
   );
 }
 
-/** Asks before each change, once. */
+/** The dialog that confirms each change. */
 export function ChangeDialog(): JSX.Element | null {
   const about = question.value;
   return about === undefined ? null : <Dialog key={about} {...about} />;
@@ -67,7 +67,7 @@ function Dialog({ title, text, verb, change, done }: Question): JSX.Element {
       <p>{text}</p>
       {failure.value !== "" && (
         <p class="trouble" role="alert">
-          Not done: {failure.value}
+          Failed: {failure.value}
         </p>
       )}
       <div class="buttons">

@@ -11,7 +11,7 @@ import { server } from "./server.ts";
 import { allowChanges, listOf } from "./state.ts";
 import { counted } from "./words.ts";
 
-/** All configurations, and the versions of one. */
+/** Lists all configurations, and the versions of the selected one. */
 export function Configuration(): JSX.Element {
   const all = listOf("config").value;
   const { path = all[0]?.path } = route.value;
@@ -19,7 +19,7 @@ export function Configuration(): JSX.Element {
   return (
     <>
       <h1>Configuration</h1>
-      {all.length === 0 && <p class="muted">There is none, or the inspector may not read it.</p>}
+      {all.length === 0 && <p class="muted">No configuration found, or the inspector has no read permission.</p>}
       <div class="halves narrow-first">
         <nav aria-label="Configurations">
           <ul class="rows children">
@@ -80,13 +80,13 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
               {shown !== newest && (
                 <p>
                   <ChangeButton
-                    title={`Go back to version ${shown.version}?`}
-                    text={`${path} gets the text of version ${shown.version} again, as a new version. Every process that follows it takes the text over at once.`}
-                    verb="Go back"
+                    title={`Roll back to version ${shown.version}?`}
+                    text={`This writes the content of version ${shown.version} to ${path} as a new version. Every process that watches it applies the change immediately.`}
+                    verb="Roll back"
                     change={{ do: "roll-back-config", path, version: shown.version, mzxid: shown.mzxid }}
                     done={() => (chosen.value = undefined)}
                   >
-                    Go back to version {shown.version}…
+                    Roll back to version {shown.version}…
                   </ChangeButton>
                 </p>
               )}
@@ -103,7 +103,7 @@ function keyOf({ version, mzxid }: ConfigVersion): string {
   return `${version} ${mzxid}`;
 }
 
-/** Each changed line is an element of the page. */
+/** Limits the size of the DOM, in which each changed line is an element. */
 const maxShownLines = 50_000;
 
 interface DifferenceProps {
@@ -111,7 +111,7 @@ interface DifferenceProps {
   readonly after: ConfigVersion;
 }
 
-/** The whole text, with its changes since the version before. */
+/** The full text, as a diff against the previous version. */
 function Difference({ before, after }: DifferenceProps): JSX.Element {
   const lines = linesBetween(laidOut((before ?? after).text), laidOut(after.text));
   const isCut = after.truncated === true || before?.truncated === true || lines.length > maxShownLines;
@@ -120,7 +120,7 @@ function Difference({ before, after }: DifferenceProps): JSX.Element {
     <>
       <p class="muted">
         {before === undefined
-          ? `version ${after.version}, the oldest that is kept`
+          ? `version ${after.version}, the oldest in the history`
           : `version ${after.version}: ${counted(added ?? 0, "line")} added, ${removed} removed since version ${before.version}`}
       </p>
       {isCut && <p class="trouble">The text is too long to show in full.</p>}
@@ -143,16 +143,16 @@ interface EditorProps {
 }
 
 function Editor({ path, newest, close }: EditorProps): JSX.Element {
-  // Somebody else's version may come meanwhile: the servers then refuse ours, which knows nothing of it.
+  // Pin the base version, so that the servers reject this edit if another version is written in the meantime.
   const base = useSignal(newest).value;
   const before = laidOut(base.text);
   const text = useSignal(before);
   const changed = linesBetween(before, text.value).filter((line) => !line.startsWith(" ")).length;
   const save = (): void =>
     ask({
-      title: `Write a new version of ${path}?`,
-      text: `${counted(changed, "line")} of version ${base.version} changed. Every process that follows this configuration takes it over at once.`,
-      verb: "Write it",
+      title: `Save a new version of ${path}?`,
+      text: `${counted(changed, "line")} of version ${base.version} changed. Every process that watches this configuration applies the change immediately.`,
+      verb: "Save",
       change: {
         do: "edit-config",
         path,
@@ -176,13 +176,13 @@ function Editor({ path, newest, close }: EditorProps): JSX.Element {
         rows={Math.min(30, text.value.split("\n").length + 2)}
         onInput={({ currentTarget }) => (text.value = currentTarget.value)}
       />
-      {newest !== base && <p class="trouble">Somebody has written version {newest.version} meanwhile.</p>}
+      {newest !== base && <p class="trouble">Version {newest.version} was saved while you were editing.</p>}
       <div class="buttons">
         <button type="button" onClick={close}>
           Cancel
         </button>
         <button type="submit" class="main" disabled={text.value === before}>
-          Write…
+          Save…
         </button>
       </div>
     </form>

@@ -3,19 +3,23 @@ import type { Update } from "../view.ts";
 import { preciseNow, setClock } from "./clock.ts";
 import { allowChanges, apply, inspector, root } from "./state.ts";
 
-/** Why no updates come; undefined while they do. The page then shows what it last heard. */
+/** Why updates have stopped, or undefined while they arrive. During an outage the page shows the last known state. */
 export const outage: Signal<string | undefined> = signal(undefined);
 
 /** The last time at which the page was up to date. */
 export const freshMs: Signal<number> = signal(0);
 
-const noAnswer = "The inspector does not answer. It may have ended, or you may have to log in again: reload the page.";
+const noAnswer =
+  "The inspector is not responding. It may have stopped, or you may need to log in again. Reload the page.";
 
-/** The inspector sends something every 10 s. */
+/** The inspector sends a heartbeat every 10 s. */
 const silenceMs = 25_000;
 const retryMs = 2_000;
 
-/** Follows the inspector's updates, but not while the page is hidden: browsers allow a site only a few connections at once. */
+/**
+ * Subscribes to the inspector's updates. Disconnects while the page is hidden, because browsers allow only a few
+ * concurrent connections per site.
+ */
 export function follow(): void {
   let source: EventSource | undefined;
   let timer: number | undefined;
@@ -45,7 +49,7 @@ export function follow(): void {
     });
     source.addEventListener("beat", heard);
     source.addEventListener("failure", ({ data }: MessageEvent<string>) => {
-      outage.value = `The inspector cannot follow the tree: ${(JSON.parse(data) as { readonly message: string }).message}.`;
+      outage.value = `The inspector cannot watch the tree: ${(JSON.parse(data) as { readonly message: string }).message}.`;
     });
     source.addEventListener("settings", ({ data }: MessageEvent<string>) => {
       const settings = JSON.parse(data) as { readonly allowChanges: boolean; readonly path: string };

@@ -2,8 +2,8 @@
 const maxIndentation = 4_000_000;
 
 /**
- * JSON as people read it: a line for each value. Its numbers and strings stay as they are written, since a number may be too large for JavaScript.
- * A text that would become too long stays as it is.
+ * Pretty-prints JSON with one value per line. Numbers and strings are copied verbatim, because a number may be too
+ * large for JavaScript. Text that would become too long is returned unchanged.
  */
 export function laidOut(text: string): string {
   if (!isJsonLine(text) || indentationOf(text) > maxIndentation) return text;
@@ -14,7 +14,7 @@ export function laidOut(text: string): string {
     if (first === ",") return `,${newLine}`;
     if (first === ":") return ": ";
     if (/\s/.test(first)) return "";
-    // Nothing is in it.
+    // An empty object or array.
     if (token.length > 1) return `${first}${token.at(-1)}`;
     if (first === "{" || first === "[") {
       newLine += "  ";
@@ -25,7 +25,7 @@ export function laidOut(text: string): string {
   });
 }
 
-/** An upper bound for the spaces and line ends that `laidOut()` adds. */
+/** An upper bound on the whitespace that `prettyPrint()` adds. */
 function indentationOf(text: string): number {
   let [depth, total] = [0, 0];
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],]/g)) {
@@ -37,7 +37,7 @@ function indentationOf(text: string): number {
   return total;
 }
 
-/** The same on one line again. */
+/** Reverses `prettyPrint()`. */
 export function onOneLine(text: string): string {
   return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) => (token.startsWith('"') ? token : ""));
 }

@@ -1,9 +1,12 @@
 import { structuredPatch } from "diff";
 
-/** The time of a comparison grows with the square of this number. */
+/** The time to compute a diff is quadratic in this number. */
 const maxEditLength = 2_000;
 
-/** Each line after its sign: a space, `+` or `-`. If the texts differ too much, all old lines are removed and all new ones added. */
+/**
+ * The lines of a diff, each prefixed with a space, `+` or `-`. If the texts differ too much, all old lines are removed
+ * and all new ones added.
+ */
 export function linesBetween(before: string, after: string): readonly string[] {
   const signed = (sign: string, text: string): string[] => text.split("\n").map((line) => sign + line);
   if (before === after) return signed(" ", after);

@@ -6,7 +6,7 @@ export interface Loaded<Value> {
   readonly failure: Signal<string | undefined>;
 }
 
-/** Loads something when it is shown, and anew when `key` changes. The last value stays until the next one is there. */
+/** Loads a value on mount, and again when `key` changes. The previous value stays until the next one arrives. */
 export function useLoaded<Value>(key: string, load: () => Promise<Value>): Loaded<Value> {
   const value = useSignal<Value | undefined>(undefined);
   const failure = useSignal<string | undefined>(undefined);

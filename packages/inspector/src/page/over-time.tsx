@@ -13,14 +13,14 @@ const spans = [
   ["3 h", 10_800_000],
 ] as const;
 
-/** What the reader wants to see. */
+/** The time range that the user has selected. */
 const wantedMs: Signal<number> = signal(spans[1][1]);
 const withUnchanged: Signal<boolean> = signal(false);
 
 interface Lane {
   readonly path: string;
   readonly shard: string | undefined;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly tenures: readonly Tenure[];
 }
 
@@ -37,13 +37,16 @@ const lanes: ReadonlySignal<readonly Lane[]> = computed(() => {
   return [...byKey].sort(([a], [b]) => inOrder(a, b)).map(([, lane]) => lane);
 });
 
-/** That, or what is known so far: a new inspector would show empty tracks. */
+/**
+ * The selected range, shortened to the recorded history. Otherwise a newly started inspector would show mostly empty
+ * tracks.
+ */
 const spanMs: ReadonlySignal<number> = computed(() => {
   const knownMs = now.value - Math.min(...lanes.value.map(({ tenures: [first] }) => first?.fromMs ?? now.value));
   return Math.min(wantedMs.value, Math.max(knownMs, spans[0][1]));
 });
 
-/** Who held what: a bar for each time, with the gaps between them. */
+/** A timeline with one bar per hold. */
 export function OverTime(): JSX.Element {
   const fromMs = now.value - spanMs.value;
   const hasChanged = ({ tenures: all }: Lane): boolean =>
@@ -51,10 +54,10 @@ export function OverTime(): JSX.Element {
   const shown = withUnchanged.value ? lanes.value : lanes.value.filter(hasChanged);
   return (
     <>
-      <h1>Who held what</h1>
+      <h1>Ownership history</h1>
       <div class="tools">
         <fieldset>
-          <legend>The last</legend>
+          <legend>Last</legend>
           {spans.map(([name, ms]) => (
             <label key={name}>
               <input type="radio" name="span" checked={wantedMs.value === ms} onChange={() => (wantedMs.value = ms)} />
@@ -68,11 +71,11 @@ export function OverTime(): JSX.Element {
             checked={withUnchanged.value}
             onChange={({ currentTarget }) => (withUnchanged.value = currentTarget.checked)}
           />
-          Also what has not changed hands
+          Include unchanged
         </label>
       </div>
       {shown.length === 0 ? (
-        <p class="muted">Nothing has changed hands in this time.</p>
+        <p class="muted">No ownership changes in this period.</p>
       ) : (
         <div class="lanes">
           <p class="scale" aria-hidden="true">
@@ -116,7 +119,7 @@ function LaneRow({ lane }: { readonly lane: Lane }): JSX.Element {
   );
 }
 
-/** What overlaps, as the holders of a semaphore do, gets tracks of its own. */
+/** Puts overlapping holds, such as those of a semaphore, on separate tracks. */
 function tracksOf(all: readonly Tenure[]): readonly (readonly Tenure[])[] {
   const fromMs = now.value - spanMs.value;
   const tracks: Tenure[][] = [];
@@ -135,7 +138,7 @@ interface Bar {
   readonly width: number;
 }
 
-/** In percent of the track: nobody can tell shorter bars apart, or read a name in one below the second width. */
+/** The narrowest distinguishable bar, and the narrowest that fits a label, in percent of the track. */
 const [leastWidth, leastNamed] = [0.3, 6];
 
 function barsOf(track: readonly Tenure[]): readonly Bar[] {
@@ -154,20 +157,20 @@ function barsOf(track: readonly Tenure[]): readonly Bar[] {
 
 function inWords({ party, fromMs, toMs, end }: Tenure): string {
   const until =
-    toMs === undefined ? "until now" : `until ${timeOf(toMs, now.value)}, ${end === "lost" ? "lost" : "given back"}`;
+    toMs === undefined ? "until now" : `until ${timeOf(toMs, now.value)}, ${end === "lost" ? "lost" : "released"}`;
   return `${party.id}: ${duration((toMs ?? now.value) - fromMs)}, from ${timeOf(fromMs, now.value)} ${until}`;
 }
 
 const shownChanges = 20;
 
-/** The same in words, the newest first. */
+/** Lists the holds that ended most recently, newest first. */
 function LastChanges(): JSX.Element | null {
   const ended = [...tenures.value.values()].filter(({ toMs }) => toMs !== undefined);
   if (ended.length === 0) return null;
   const newest = ended.sort((a, b) => (b.toMs ?? 0) - (a.toMs ?? 0)).slice(0, shownChanges);
   return (
     <section aria-labelledby="changes-title">
-      <h2 id="changes-title">Last changes</h2>
+      <h2 id="changes-title">Recent changes</h2>
       <ul class="rows changes">
         {newest.map(({ id, toMs = 0, path, shard, party, end, fromMs }) => (
           <li key={id}>
@@ -176,11 +179,11 @@ function LastChanges(): JSX.Element | null {
             <span>
               {party.id}{" "}
               {end === "lost" ? (
-                <span class="trouble">lost it</span>
+                <span class="trouble">lost its session</span>
               ) : end === "released" ? (
-                "gave it back"
+                "released"
               ) : (
-                "has it no more"
+                "no longer holds it"
               )}
               {shard !== undefined && `, shard ${shard}`} <span class="muted">after {duration(toMs - fromMs)}</span>
             </span>

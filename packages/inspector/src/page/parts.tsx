@@ -5,7 +5,7 @@ import { now } from "./clock.ts";
 import { linkTo } from "./route.ts";
 import { duration, timeOf } from "./words.ts";
 
-/** How long ago something was. */
+/** The time elapsed since `since`. */
 export function Age({ since }: { readonly since: number }): JSX.Element {
   return <span class="age">{duration(now.value - since)}</span>;
 }
@@ -15,7 +15,7 @@ export function Time({ at }: { readonly at: number }): JSX.Element {
   return <time dateTime={new Date(at).toISOString()}>{timeOf(at, now.value)}</time>;
 }
 
-/** A path as a link to its znode. It may break behind each slash. */
+/** A path that links to its znode. The line may wrap after each slash. */
 export function PathLink({ path }: { readonly path: string }): JSX.Element {
   return (
     <a class="path" href={linkTo("tree", path)}>
@@ -26,7 +26,7 @@ export function PathLink({ path }: { readonly path: string }): JSX.Element {
 
 interface PartyProps {
   readonly party: Party;
-  /** How it is drawn: who holds something stands out. */
+  /** The style of the chip. Holders are highlighted. */
   readonly as: "holds" | "waits" | "off";
   readonly children?: ComponentChildren;
 }
@@ -36,7 +36,7 @@ export function PartyChip({ party, as, children }: PartyProps): JSX.Element {
   const title = [id, host, `session ${session}`, path].filter((part) => part !== undefined).join("\n");
   return (
     <a class={`party ${as}`} href={linkTo("tree", path)} title={title}>
-      <span class="name">{unreadable === true ? "not readable" : id}</span>
+      <span class="name">{unreadable === true ? "no read permission" : id}</span>
       {children}
     </a>
   );
@@ -49,9 +49,9 @@ interface FoldProps<One> {
   readonly all: readonly One[];
   readonly row: (one: One) => JSX.Element;
   readonly first?: number;
-  /** How the list is drawn. */
+  /** The CSS class of the list. */
   readonly as?: "rows" | "instances" | "failures";
-  /** So many are not in the list. */
+  /** The number of further elements that are missing from `all`. */
   readonly unlisted?: number;
 }
 

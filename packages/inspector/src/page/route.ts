@@ -11,11 +11,11 @@ export type View = keyof typeof views;
 
 export interface Route {
   readonly view: View;
-  /** Of the znode that the view shows. */
+  /** The path of the znode that the view shows. */
   readonly path?: string;
 }
 
-/** The part of the address behind `#`, so that the page may be at any path of a server: `#tree/locks/a`. */
+/** Routes are URL fragments, such as `#tree/locks/a`, so that the page can be mounted at any path. */
 export function linkTo(view: View, path = ""): string {
   return `#${view}${path.split("/").map(encodeURIComponent).join("/")}`;
 }

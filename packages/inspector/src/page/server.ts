@@ -14,15 +14,17 @@ export const server = {
     asked("change", { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(change) }),
 };
 
-/** Relative, as the page may be at any path. */
+/** A relative URL, because the page can be mounted at any path. */
 function addressOf(name: string, query: Readonly<Record<string, string>>): string {
   return `${name}?${new URLSearchParams(query)}`;
 }
 
 async function asked<Answer>(address: string, options?: RequestInit): Promise<Answer> {
   const response = await fetch(address, options).catch(() => undefined);
-  if (response === undefined) throw new Error("the inspector does not answer");
+  if (response === undefined) throw new Error("the inspector is not responding");
   const answer = (await response.json().catch(() => undefined)) as Answer | Failed | undefined;
   if (response.ok && answer !== undefined) return answer as Answer;
-  throw new Error((answer as Failed | undefined)?.error?.message ?? `the inspector answered with ${response.status}`);
+  throw new Error(
+    (answer as Failed | undefined)?.error?.message ?? `the inspector responded with status ${response.status}`,
+  );
 }

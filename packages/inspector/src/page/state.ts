@@ -4,11 +4,11 @@ import { inOrder } from "./words.ts";
 
 export type ItemOf<Kind extends ItemKind> = Extract<Item, { readonly kind: Kind }>;
 
-/** A thing on the page. It has a signal of its own, so that its change draws nothing else anew. */
+/** An item on the page. Each has its own signal, so that a change re-renders only that item. */
 export interface Shown<One extends Item = Item> {
   readonly path: string;
   readonly item: ReadonlySignal<One>;
-  /** It is no longer there, or was not a moment ago. It stays on the page for a while, as many locks come back at once. */
+  /** True if the item was removed. It stays on the page for a while, because many locks reappear immediately. */
   readonly isGone: ReadonlySignal<boolean>;
 }
 
@@ -18,7 +18,7 @@ interface Entry extends Shown {
   removal?: ReturnType<typeof setTimeout>;
 }
 
-/** For how long a thing that is gone stays on the page. */
+/** How long a removed item stays on the page. */
 const lingerMs = 8_000;
 
 const entries = new Map<string, Entry>();
@@ -31,7 +31,7 @@ export function byKind<Value>(valueOf: (kind: ItemKind) => Value): Readonly<Reco
 
 const lists = byKind(() => signal<readonly Entry[]>([]));
 
-/** Everything of one kind, in the order of the paths. */
+/** All items of one kind, sorted by path. */
 export function listOf<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly Shown<ItemOf<Kind>>[]> {
   return lists[kind] as unknown as ReadonlySignal<readonly Shown<ItemOf<Kind>>[]>;
 }
@@ -40,25 +40,25 @@ const present = byKind((kind) =>
   computed<readonly Item[]>(() => lists[kind].value.filter((one) => !one.isGone.value).map((one) => one.item.value)),
 );
 
-/** The same without what is gone. */
+/** Like `listOf()`, but without removed items. */
 export function presentOf<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly ItemOf<Kind>[]> {
   return present[kind] as ReadonlySignal<readonly ItemOf<Kind>[]>;
 }
 
 export const allowChanges: Signal<boolean> = signal(false);
 
-/** The subtree that the inspector looks at. */
+/** The inspected subtree. */
 export const root: Signal<string> = signal("/");
 
-/** What the last update said of the inspector itself; undefined before the first one. */
+/** The inspector's status from the last update, or undefined before the first one. */
 export const inspector: Signal<Pick<Update, "connection" | "complete" | "sessions"> | undefined> = signal(undefined);
 
-/** The holders of locks, leaderships and shards over time, the oldest first. */
+/** The past and current holders of locks, leaderships and shards, oldest first. */
 export const tenures: Signal<ReadonlyMap<number, Tenure>> = signal(new Map());
 
 const heldSince = new Map<string, number>();
 
-/** Since when a present holder holds: its znode is from the time at which it lined up. */
+/** When a current holder acquired its hold. The znode's creation time only shows when it joined the wait queue. */
 export function holdsSince({ path, sinceMs }: Party): number {
   return heldSince.get(path) ?? sinceMs;
 }
@@ -66,7 +66,7 @@ export function holdsSince({ path, sinceMs }: Party): number {
 export function apply(update: Update): void {
   batch(() => {
     const { anew = false, put, gone, connection, complete, sessions } = update;
-    // Kinds that have something new.
+    // The kinds that have new items.
     const changed = new Set<ItemKind>();
     const there = new Set(put.map(keyOf));
     const missing = anew ? [...entries.keys()].filter((key) => !there.has(key)) : gone.map(keyOf);

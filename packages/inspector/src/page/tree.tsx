@@ -12,10 +12,10 @@ import { bytesInWords, counted } from "./words.ts";
 
 const words: Signal<string> = signal("");
 
-/** Changes every few seconds: then what is shown is read again. */
+/** Ticks every three seconds to reload the visible data. */
 const beat = computed(() => Math.floor(now.value / 3_000));
 
-/** One znode: the way to it, its children and its data. */
+/** Shows one znode: its breadcrumbs, children and data. */
 export function Tree(): JSX.Element {
   const { path = root.value } = route.value;
   return (
@@ -26,8 +26,8 @@ export function Tree(): JSX.Element {
       <div class="tools">
         <input
           type="search"
-          aria-label="Find a znode by its name"
-          placeholder="Find a znode by its name"
+          aria-label="Search znodes by name"
+          placeholder="Search znodes by name"
           value={words.value}
           onInput={({ currentTarget }) => (words.value = currentTarget.value)}
         />
@@ -44,7 +44,7 @@ export function Tree(): JSX.Element {
   );
 }
 
-/** The way from the inspector's subtree to a znode. */
+/** Breadcrumbs from the inspected subtree's root to a znode. */
 function Crumbs({ path }: { readonly path: string }): JSX.Element {
   const start = root.value;
   const names = path
@@ -74,7 +74,7 @@ function Crumbs({ path }: { readonly path: string }): JSX.Element {
 
 function Children({ path }: { readonly path: string }): JSX.Element {
   const further = useSignal<readonly TreePage[]>([]);
-  // Further pages follow on what the first one was.
+  // Stop refreshing once more pages are loaded, because they continue from the first page as it was.
   const isLive = further.value.length === 0;
   const { value: first, failure } = useLoaded(isLive ? `${path} ${beat.value}` : path, () => server.tree(path));
   const pages = first.value === undefined ? [] : [first.value, ...further.value];
@@ -88,14 +88,16 @@ function Children({ path }: { readonly path: string }): JSX.Element {
     <section aria-labelledby="children-title">
       <h2 id="children-title">Children</h2>
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
-      {first.value !== undefined && children.length === 0 && <p class="muted">It has none.</p>}
+      {first.value !== undefined && children.length === 0 && <p class="muted">No children.</p>}
       <ul class="rows children">
         {children.map(({ name, children: below, bytes }) => (
           <li key={name}>
             <a class="path" href={linkTo("tree", `${path === "/" ? "" : path}/${name}`)}>
               {name}
             </a>
-            <span class="muted">{below > 0 ? `${below} below` : bytes > 0 ? bytesInWords(bytes) : ""}</span>
+            <span class="muted">
+              {below > 0 ? counted(below, "child", "children") : bytes > 0 ? bytesInWords(bytes) : ""}
+            </span>
           </li>
         ))}
       </ul>
@@ -128,10 +130,10 @@ function Znode({ path }: { readonly path: string }): JSX.Element {
 const typeNames: Readonly<Record<ZnodeView["type"], string>> = {
   none: "no data",
   json: "JSON",
-  number: "a number",
+  number: "number",
   text: "text",
-  bytes: "bytes",
-  unreadable: "the inspector may not read it",
+  bytes: "binary",
+  unreadable: "no read permission",
 };
 
 function Data({ znode }: { readonly znode: ZnodeView }): JSX.Element {
@@ -140,12 +142,12 @@ function Data({ znode }: { readonly znode: ZnodeView }): JSX.Element {
     <>
       <p class="muted">
         {typeNames[type]}
-        {gzip === true && ", unpacked from gzip"}
+        {gzip === true && ", decompressed from gzip"}
         {bytes > 0 && `, ${bytesInWords(bytes)}`}
-        {truncated === true && ", the beginning"}
+        {truncated === true && ", truncated"}
       </p>
       {text !== "" && (
-        // People scroll it by keyboard.
+        // Focusable, so that it can be scrolled with the keyboard.
         <pre tabIndex={0}>{laidOut(text)}</pre>
       )}
     </>
@@ -162,15 +164,15 @@ function Facts({ znode }: { readonly znode: ZnodeView }): JSX.Element {
       <dd>
         <Time at={createdMs} />
       </dd>
-      <dt>changed</dt>
+      <dt>modified</dt>
       <dd>
         <Time at={changedMs} />
       </dd>
-      <dt>lives</dt>
-      <dd>{lifetime === "ephemeral" ? `as long as the session ${session}` : "until somebody deletes it"}</dd>
-      <dt>has</dt>
+      <dt>type</dt>
+      <dd>{lifetime === "ephemeral" ? `ephemeral, owned by session ${session}` : "persistent"}</dd>
+      <dt>children</dt>
       <dd>{counted(children, "child", "children")}</dd>
-      <dt>open to</dt>
+      <dt>ACL</dt>
       <dd>
         {acl.map(({ scheme, id, permissions }) => (
           <div key={`${scheme}:${id}`}>
@@ -187,7 +189,7 @@ function Found({ text }: { readonly text: string }): JSX.Element {
   const result = value.value;
   return (
     <section aria-labelledby="found-title" aria-live="polite">
-      <h2 id="found-title">Found</h2>
+      <h2 id="found-title">Results</h2>
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
       {result?.paths.length === 0 && <p class="muted">No znode has “{text}” in its name.</p>}
       <ul class="rows children" onClick={({ target }) => (target as Element).closest("a") && (words.value = "")}>
@@ -197,7 +199,7 @@ function Found({ text }: { readonly text: string }): JSX.Element {
           </li>
         ))}
       </ul>
-      {result?.more === true && <p class="muted">There are more: type more of the name.</p>}
+      {result?.more === true && <p class="muted">There are more results. Refine the search to see them.</p>}
     </section>
   );
 }

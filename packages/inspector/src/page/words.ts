@@ -5,13 +5,13 @@ const units = [
   ["s", 1_000],
 ] as const;
 
-/** `4 min`: the largest unit of which there are two, since `1 h` could be nearly two. */
+/** Formats a duration, such as `4 min`, in the largest unit that fits twice: `1 h` could mean almost two hours. */
 export function duration(ms: number): string {
   const [name, unit] = units.find(([, size]) => ms >= 2 * size) ?? ["s", 1_000];
   return `${Math.max(0, Math.floor(ms / unit))} ${name}`;
 }
 
-/** Of a run, which may be short. */
+/** Like `duration()`, but with sub-second precision for short runs. */
 export function shortDuration(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : duration(ms);
 }
@@ -19,7 +19,7 @@ export function shortDuration(ms: number): string {
 const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
 const time = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 
-/** The time of day where the reader is, with the date if it is another day. */
+/** The local time of day, with the date unless it is today. */
 export function timeOf(ms: number, nowMs: number): string {
   const isToday = day.format(ms) === day.format(nowMs) && Math.abs(ms - nowMs) < 86_400_000;
   return isToday ? time.format(ms) : `${day.format(ms)}, ${time.format(ms)}`;
@@ -35,5 +35,5 @@ export function bytesInWords(bytes: number): string {
   return bytes < 1024 ? counted(bytes, "byte") : `${(bytes / 1024).toFixed(1)} KiB`;
 }
 
-/** Puts `a-10` behind `a-9`. */
+/** Natural sort order: `a-10` comes after `a-9`. */
 export const inOrder: (a: string, b: string) => number = new Intl.Collator("en", { numeric: true }).compare;

@@ -59,7 +59,7 @@ class Web implements AsyncDisposable {
     return { status: response.statusCode, headers: response.headers, text };
   }
 
-  /** As the page does it. */
+  /** Posts a change with the headers that the page sends. */
   change(value: unknown, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
     const own = { "content-type": "application/json", origin: `http://${this.host}`, ...headers };
     return this.ask("/change", { method: "POST", headers: own, body: JSON.stringify(value) });
@@ -98,7 +98,7 @@ function codeIn({ text }: Answer): unknown {
   return (JSON.parse(text) as { readonly error: { readonly code: string } }).error.code;
 }
 
-test("the page loads nothing but its own files, which it names relatively", async () => {
+test("the page loads only its own files, by relative URLs", async () => {
   const web = await served();
   const page = await web.ask("/");
   expect(page).toMatchObject({ status: 200, headers: { "content-type": "text/html; charset=utf-8" } });
@@ -110,7 +110,7 @@ test("the page loads nothing but its own files, which it names relatively", asyn
   expect(await web.ask("/page.css")).toMatchObject({ status: 200, headers: { "content-type": /css/ } });
 });
 
-test("it may be at any path, whether a framework takes that from the address or not", async () => {
+test("handle() works at any mount path, whether or not the framework strips it from the URL", async () => {
   const { handle } = await inspected();
   const web = await Web.serve((incoming, response) => {
     const { url = "" } = incoming;
@@ -128,7 +128,7 @@ test("it may be at any path, whether a framework takes that from the address or 
   expect(await web.ask("/zk")).toMatchObject({ status: 308, headers: { location: "zk/" } });
 });
 
-test("names and data of znodes are JSON, whatever they look like", async () => {
+test("znode names and data that look like HTML are served as JSON", async () => {
   const web = await served();
   const name = "<img src=x onerror=alert(1)>";
   await client.create(`/${name}`, "<script>alert(1)</script>");
@@ -145,7 +145,7 @@ test("names and data of znodes are JSON, whatever they look like", async () => {
   expect(JSON.parse(znode.text)).toMatchObject({ path: `/${name}`, type: "text", text: "<script>alert(1)</script>" });
 });
 
-test("what cannot be answered is an error with its code", async () => {
+test("an invalid request gets an HTTP error status and an error code", async () => {
   const web = await served();
   const missing = await web.ask("/znode?path=/missing");
   expect([missing.status, codeIn(missing)]).toEqual([404, "NO_NODE"]);
@@ -156,7 +156,7 @@ test("what cannot be answered is an error with its code", async () => {
   expect(await web.ask("/change")).toMatchObject({ status: 405, headers: { allow: "POST" } });
 });
 
-test("changes need the right, the page's own origin and JSON of a sensible size", async () => {
+test("POST /change requires allowChanges, a matching Origin and a JSON body within the size limit", async () => {
   const edit = { do: "edit-config", path: "/config/limits", text: '{"limit":20}', version: 0 };
   await client.create("/config/limits", '{"limit":10}', { parents: true });
   const looking = await (await served()).change(edit);
@@ -180,7 +180,7 @@ test("changes need the right, the page's own origin and JSON of a sensible size"
   expect([late.status, codeIn(late)]).toEqual([409, "BAD_VERSION"]);
 });
 
-test("a framework may have read the body already", async () => {
+test("POST /change accepts a body that a framework has already parsed", async () => {
   await client.create("/config/parsed", "a", { parents: true });
   const { handle } = await inspected({ allowChanges: true });
   const web = await Web.serve((incoming, response) => {
@@ -217,7 +217,7 @@ async function followed(
   };
 }
 
-test("updates come as they happen, and end on either side", async () => {
+test("GET /updates streams changes until the browser disconnects or the inspector closes", async () => {
   const inspector = await inspected();
   const web = await Web.serve(inspector.handle);
   const [first, second] = [await followed(web), await followed(web)];
@@ -236,7 +236,7 @@ test("updates come as they happen, and end on either side", async () => {
   expect(await web.ask("/tree")).toMatchObject({ status: 503 });
 });
 
-test("a reader that takes nothing is cut off, and costs no memory until then", async () => {
+test("sendEvents() applies backpressure and disconnects a client that stops reading", async () => {
   let pulled = 0;
   const large = { sessions: "x".repeat(1024 * 1024) } as unknown as Update;
   async function* endless(): AsyncGenerator<Update> {

@@ -7,7 +7,7 @@ function group(path: string, count: number): GroupItem {
   return { kind: "group", path, members: Array.from({ length: count }, () => party) };
 }
 
-test("a slow reader gets the newest state of each item, and what is gone", async () => {
+test("a slow subscriber gets the latest state of each item, and the removed items", async () => {
   const bulletin = new Bulletin(
     () => [],
     () => {},
@@ -26,7 +26,7 @@ test("a slow reader gets the newest state of each item, and what is gone", async
   expect(await updates.next()).toEqual({ done: true, value: undefined });
 });
 
-test("a reader that has missed very much gets everything anew", async () => {
+test("a subscriber that falls too far behind gets a full snapshot", async () => {
   const bulletin = new Bulletin(
     () => [],
     () => {},
@@ -39,7 +39,7 @@ test("a reader that has missed very much gets everything anew", async () => {
   await updates.return?.();
 });
 
-test("each reader is counted, and a failure reaches all of them", async () => {
+test("UpdateFeed counts its subscribers and passes an error on to them", async () => {
   const counts: number[] = [];
   const bulletin = new Bulletin(
     () => [],

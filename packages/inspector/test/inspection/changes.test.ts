@@ -32,7 +32,7 @@ async function textAt(path: string): Promise<string> {
   return Buffer.from((await client.get(path)).data ?? []).toString();
 }
 
-test("nothing changes unless changes are allowed", async () => {
+test("change() rejects with CHANGE_REFUSED without allowChanges", async () => {
   await client.create("/config/app", "{}", { parents: true });
   await using reading = await Inspection.open(client);
   const change = { do: "edit-config", path: "/config/app", text: '{"a":1}', version: 0 } as const;
@@ -40,7 +40,7 @@ test("nothing changes unless changes are allowed", async () => {
   expect(await textAt("/config/app")).toBe("{}");
 });
 
-test("a configuration is edited over the version that was read, and rolled back", async () => {
+test("edit-config checks the version and the JSON, and roll-back-config restores an earlier version", async () => {
   const path = "/config/app";
   await client.create(path, '{"size":1}', { parents: true });
   await inspection.change({ do: "edit-config", path, text: '{ "size": 2 }', version: 0 }, { author: "anna" });
@@ -56,7 +56,7 @@ test("a configuration is edited over the version that was read, and rolled back"
   expect((await config.history()).map(({ author }) => author)).toEqual([expect.any(String), "anna", undefined]);
 });
 
-test("a plain text may change from a number, and the znode of a session is no configuration", async () => {
+test("edit-config may replace a number with plain text, but rejects an ephemeral znode", async () => {
   await client.create("/config/orders/timeout", "10", { parents: true });
   await inspection.change({ do: "edit-config", path: "/config/orders/timeout", text: "10s", version: 0 });
   expect(await textAt("/config/orders/timeout")).toBe("10s");
@@ -66,7 +66,7 @@ test("a plain text may change from a number, and the znode of a session is no co
   await expect(inspection.change(change)).rejects.toMatchObject({ code: "CHANGE_REFUSED" });
 });
 
-test("a longer history stays as long as it is", async () => {
+test("edit-config does not shorten a history of more than 20 versions", async () => {
   const path = "/config/app";
   await using config = await ConfigWatcher.open(client, path, { history: 30, default: {} });
   for (let size = 0; size < 25; size++) await config.set({ size });
@@ -75,7 +75,7 @@ test("a longer history stays as long as it is", async () => {
   expect(await config.history()).toHaveLength(25);
 });
 
-test("the holder of a mutex is asked to hand over, and keeps its name", async () => {
+test("ask-to-hand-over calls the mutex holder's onRevoke, and the holder's id stays visible", async () => {
   const asked = new AbortController();
   await using _lease = await new Mutex(client, "/lock", { id: "anna" }).acquire({ onRevoke: () => asked.abort() });
   const holder = await eventually(() => reader.item("lock", "/lock")?.holders[0]);
@@ -86,7 +86,7 @@ test("the holder of a mutex is asked to hand over, and keeps its name", async ()
   );
 });
 
-test("nobody else is asked: the request would take the place of the data", async () => {
+test("ask-to-hand-over rejects a znode that does not hold a mutex, and leaves its data intact", async () => {
   await using _reading = await new ReadWriteLock(client, "/shared", { id: "reader" }).read.acquire();
   const holder = await eventually(() => reader.item("lock", "/shared")?.holders[0]);
   await client.create("/data", "mine");
@@ -97,7 +97,7 @@ test("nobody else is asked: the request would take the place of the data", async
   expect(await textAt(holder.path)).toContain("reader");
 });
 
-test("a failed item goes back into its queue", async () => {
+test("retry-failed-item moves a failed item back into its queue", async () => {
   const queue = new Queue(client, "/mail", { maxAttempts: 1 });
   await queue.put("a");
   await (await queue.take()).release();
@@ -107,7 +107,7 @@ test("a failed item goes back into its queue", async () => {
 });
 
 test.each([false, true])(
-  "an instance is drained and enabled again, with Spring Cloud's payload: %s",
+  "set-enabled drains an instance and enables it again (springCloud: %s)",
   async (springCloud) => {
     await using registry = new ServiceRegistry(client, { springCloud });
     await registry.register({ name: "orders", id: "i1", address: "10.0.0.1", port: 80, payload: { zone: "eu" } });
@@ -124,7 +124,7 @@ test.each([false, true])(
   },
 );
 
-test("an inspection of a subtree neither reads nor changes what is outside", async () => {
+test("an inspection of a subtree rejects reads and changes outside it", async () => {
   await client.create("/config/app", "{}", { parents: true });
   await using orders = await Inspection.open(client, { path: "/orders", allowChanges: true });
   const outside = { code: "INVALID_ARGUMENT" };

@@ -34,7 +34,7 @@ async function stored(): Promise<string> {
   return Buffer.from((await client.get(path)).data ?? []).toString();
 }
 
-test("an edit does not write over a znode that was recreated with the same version", async () => {
+test("edit-config does not overwrite a znode that was recreated with the same version", async () => {
   const [opened] = await inspection.configVersions(path);
   await client.transaction().delete(path).create(path, '{"a":50}').commit();
   const change = { do: "edit-config", path, text: '{"a":2}', version: 0, mzxid: opened?.mzxid } as const;
@@ -51,7 +51,7 @@ test("a rollback restores the chosen version if its number occurs twice", async 
   expect(await stored()).toBe('{"a":1}');
 });
 
-test("a holder with the path of an earlier one gets its own entry in the timeline", () => {
+test("a holder that reuses an earlier holder's path gets its own hold record", () => {
   const heldBy = (session: string): LockItem => ({
     kind: "lock",
     path: "/lock",
@@ -68,7 +68,7 @@ test("a holder with the path of an earlier one gets its own entry in the timelin
   ]);
 });
 
-test("a directory named like block-0 does not hold its parent's lock", async () => {
+test("a child named block-0 is not mistaken for a holder of its parent's lock", async () => {
   await using reader = new Reader(inspection);
   await using _inner = await new Mutex(client, "/disks/block-0").acquire();
   await using _outer = await new Mutex(client, "/disks", { id: "anna" }).acquire();
@@ -99,7 +99,7 @@ test("the page does not indent deeply nested JSON", () => {
   expect(laidOut(text) === text).toBe(true);
 });
 
-test("the page shows texts without a common line as removed and added", () => {
+test("the diff of two texts without a common line removes and adds every line", () => {
   const lines = (sign: string, word: string): string[] =>
     Array.from({ length: 20_000 }, (_, i) => `${sign}${word}${i}`);
   expect(linesBetween(lines("", "a").join("\n"), lines("", "b").join("\n"))).toEqual([

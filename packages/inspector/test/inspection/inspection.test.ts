@@ -29,12 +29,12 @@ afterEach(async () => {
   await reader[Symbol.asyncDispose]();
   await inspection.close();
   await client.close();
-  // Nothing is left: no session, no watch.
+  // No session or watch has leaked.
   expect(server.stats).toMatchObject({ sessions: 0, watches: 0 });
   await server.close();
 });
 
-test("a lock appears with its holder and the line behind it, changes hands and goes", async () => {
+test("updates() reports a lock's holder, its waiters, the hand-over and the final release", async () => {
   const first = await new Mutex(client, "/locks/backup", { id: "anna" }).acquire();
   const second = new Mutex(client, "/locks/backup", { id: "boris" }).acquire();
   const lock = (): unknown => reader.item("lock", "/locks/backup");
@@ -46,20 +46,20 @@ test("a lock appears with its holder and the line behind it, changes hands and g
   const [one, two] = reader.tenures;
   expect(one).toMatchObject({ kind: "lock", path: "/locks/backup", party: { id: "anna" }, end: "released" });
   expect(two).toMatchObject({ party: { id: "boris" }, fromMs: one?.toMs, end: "unknown" });
-  // The session shows itself again.
+  // The session reappears.
   await using _next = await new Mutex(client, "/locks/other").acquire();
   await eventually(() => reader.tenures[1]?.end === "released");
 });
 
-test.each(["dies", "goes on in a new session"])(
-  "the holds of a session that ends are lost: its process %s",
+test.each(["dies", "continues in a new session"])(
+  "a hold is marked as lost when its session ends and its process %s",
   async (how) => {
     const other = await connect(server.connectString);
     await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
     await new Group(other, "/workers").join("anna");
     await eventually(() => reader.item("group", "/workers") && reader.tenures.length === 1);
     expect(reader.last).toMatchObject({ sessions: 1, connection: "connected", complete: true });
-    // The client lets go of nothing: the server ends its session with all znodes.
+    // The client releases nothing, so the server deletes the znodes when the session ends.
     if (how === "dies") await other.close();
     else server.expireSession(other.session.id);
     await eventually(() =>
@@ -69,7 +69,7 @@ test.each(["dies", "goes on in a new session"])(
   },
 );
 
-test("a process that ends in order loses nothing, however quick it is", async () => {
+test("a hold is not marked as lost after a quick but clean shutdown", async () => {
   const other = await connect(server.connectString);
   const lease = await new Mutex(other, "/locks/backup", { id: "anna" }).acquire();
   const member = await new Group(other, "/workers").join("anna");
@@ -83,7 +83,7 @@ test("a process that ends in order loses nothing, however quick it is", async ()
   expect(reader.tenures[0]?.end).not.toBe("lost");
 });
 
-test("a semaphore has holders up to its limit", async () => {
+test("updates() reports a semaphore's holders and waiters", async () => {
   const semaphore = new Semaphore(client, "/exports", { limit: 2, id: "me" });
   const permits = [await semaphore.acquire(), await semaphore.acquire()];
   const third = semaphore.acquire();
@@ -95,7 +95,7 @@ test("a semaphore has holders up to its limit", async () => {
   await eventually(() => reader.item("lock", "/exports") === undefined);
 });
 
-test("a leader, its standby and what it proclaims", async () => {
+test("updates() reports an election's leader, standbys and proclamation", async () => {
   const terms = new LeaderLatch(client, "/leaders/orders", { id: "one" }).terms();
   const { value: term } = await terms.next();
   const standby = new AbortController();
@@ -111,7 +111,7 @@ test("a leader, its standby and what it proclaims", async () => {
   await waiting;
 });
 
-test("a service shows its instances, the drained ones too", async () => {
+test("updates() reports a service's instances, including drained ones", async () => {
   await using registry = new ServiceRegistry(client);
   const one = await registry.register({ name: "orders", id: "i1", address: "10.0.0.1", port: 80 });
   const service = (): unknown => reader.item("service", "/services/orders");
@@ -122,7 +122,7 @@ test("a service shows its instances, the drained ones too", async () => {
   expect(reader.item("group", "/services/orders")).toBeUndefined();
 });
 
-test("a queue counts its items by state", async () => {
+test("updates() counts a queue's items by state", async () => {
   const queue = new Queue(client, "/mail", { id: "worker", maxAttempts: 1 });
   await queue.putMany(["a", "b"]);
   await queue.put("later", { delayMs: 3_600_000 });
@@ -136,7 +136,7 @@ test("a queue counts its items by state", async () => {
   await eventually(() => expect(state()).toMatchObject(failed));
 });
 
-test("a schedule shows what it did and what comes next", async () => {
+test("updates() reports a schedule's past and upcoming runs", async () => {
   const schedule = new Schedule(client, "/nightly", { every: "1s", id: "me" });
   const stop = new AbortController();
   const running = schedule.run(() => {}, { signal: stop.signal });
@@ -153,7 +153,7 @@ test("a schedule shows what it did and what comes next", async () => {
   await running.catch(() => {});
 });
 
-test("shards show their owners, and each is a tenure", async () => {
+test("updates() reports the owner of each shard, with one hold record per shard", async () => {
   const stop = new AbortController();
   const running = new Shards(client, "/shards", { count: 3, id: "me" }).run(() => {}, { signal: stop.signal });
   const owner = { id: "me" };
@@ -168,7 +168,7 @@ test("shards show their owners, and each is a tenure", async () => {
   expect(reader.tenures.every(({ toMs }) => toMs !== undefined)).toBe(true);
 });
 
-test("a configuration with its history", async () => {
+test("updates() reports a configuration, and configVersions() returns its history", async () => {
   await using config = await ConfigWatcher.open(client, "/settings/orders", { history: 5, default: {} });
   await config.set({ size: 1 });
   await config.set({ size: 2 });
@@ -181,12 +181,12 @@ test("a configuration with its history", async () => {
   ]);
 });
 
-test("servers tell their roles while somebody reads", async () => {
+test("updates() reports each server's role and health", async () => {
   const expected = { role: "standalone", health: "ok", version: "3.9.6" };
   await eventually(() => expect(reader.item("server", server.connectString)).toMatchObject(expected));
 });
 
-test("servers without recursive watches show the same", async () => {
+test("updates() works on servers without recursive watches", async () => {
   await using old = await EmbeddedServer.start({ version: "3.4.13" });
   await using writer = await connect(old.connectString);
   await using looking = await Inspection.open(writer);
@@ -197,7 +197,7 @@ test("servers without recursive watches show the same", async () => {
   await eventually(() => seen.item("lock", "/locks/backup") === undefined);
 });
 
-test("closed znodes hide what is below them, and nothing else", async () => {
+test("an unreadable znode hides only its own subtree", async () => {
   await using jane = await connect(server.connectString, {
     auth: { scheme: "digest", username: "jane", password: "secret" },
     acl: creatorAcl,
@@ -211,7 +211,7 @@ test("closed znodes hide what is below them, and nothing else", async () => {
   expect(JSON.stringify(reader.updates)).not.toContain("jane");
 });
 
-test("it ends with its signal while it still reads, and with its client", async () => {
+test("updates() ends when the signal aborts during loading, and when the client closes", async () => {
   const stop = new AbortController();
   const ended = new Reader(await Inspection.open(client, { signal: stop.signal })).ended;
   stop.abort();

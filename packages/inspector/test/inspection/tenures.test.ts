@@ -6,14 +6,14 @@ import { Tenures } from "../../src/inspection/tenures.ts";
 import type { Tenure } from "../../src/view.ts";
 import { GivenTree } from "./layouts/tree.ts";
 
-/** Follows a tree that changes from one moment to the next. */
+/** Feeds successive states of a tree into a `HoldHistory`. */
 class Course {
   readonly #sessions = new Sessions();
   readonly #tenures = new Tenures();
   #tree = new GivenTree({});
   readonly #items = new Items({ get: (path) => this.#tree.get(path), children: (path) => this.#tree.children(path) });
 
-  /** The znodes at this time, all ephemeral: their sessions by their paths. */
+  /** Sets the tree's state at this time. `znodes` maps the path of each ephemeral znode to its session. */
   at(nowMs: number, znodes: Readonly<Record<string, bigint>>): readonly Tenure[] {
     const before = this.#tree;
     const given = Object.entries(znodes).map(([path, session]) => [path, { session }] as const);
@@ -39,7 +39,7 @@ class Course {
 
 const [one, two, reader] = ["/l/a-lock-0000000001", "/l/b-lock-0000000002", "/r/a-__READ__0000000001"] as const;
 
-test("a holder that has waited holds from the end of the one before", () => {
+test("a waiter's hold starts when its predecessor's hold ends", () => {
   const course = new Course();
   expect(course.at(100, { [one]: 1n, [two]: 2n })).toMatchObject([{ party: { path: one }, fromMs: 5 }]);
   expect(course.at(200, { [two]: 2n })).toMatchObject([
@@ -49,15 +49,15 @@ test("a holder that has waited holds from the end of the one before", () => {
 });
 
 test.each([
-  ["released: the session has another znode", { "/group/a": 1n }, "released"],
-  ["unknown: nothing is left of it", {}, "unknown"],
+  ["a hold ends as released if its session still has another znode", { "/group/a": 1n }, "released"],
+  ["a hold ends as unknown if its session has no znodes left", {}, "unknown"],
 ])("%s", (_why, left, end) => {
   const course = new Course();
   course.at(100, { [one]: 1n, ...left });
   expect(course.at(200, { ...left })).toMatchObject([{ end }]);
 });
 
-test("a session that shows itself again had not ended", () => {
+test("an unknown end changes to released when the session reappears", () => {
   const course = new Course();
   course.at(100, { [one]: 2n, [reader]: 2n });
   expect(course.at(200, {}).map(({ end }) => end)).toEqual(["unknown", "unknown"]);
@@ -68,7 +68,7 @@ test("a session that shows itself again had not ended", () => {
   ]);
 });
 
-test("5,000 ended tenures are kept", () => {
+test("HoldHistory retains the last 5,000 ended holds", () => {
   const course = new Course();
   for (let round = 0; round <= 5_010; round++) {
     course.at(round, { [`/l/a-lock-${String(round).padStart(10, "0")}`]: 1n });

@@ -28,7 +28,7 @@ async function viewOf(data: Uint8Array | string): Promise<object> {
   return inspection.znode(path);
 }
 
-test("children come in pages, in the order of their names", async () => {
+test("tree() returns children in pages, sorted by name", async () => {
   await client.create("/many");
   await Promise.all(Array.from({ length: 450 }, (_, index) => client.create(`/many/${index}`, "data")));
   await client.create("/many/7/below");
@@ -44,14 +44,14 @@ test("children come in pages, in the order of their names", async () => {
   expect(await inspection.tree("/missing")).toEqual({ path: "/missing", children: [] });
 });
 
-test("the search finds names whatever their case, in the order of the tree", async () => {
+test("search() ignores case and returns paths in tree order", async () => {
   const paths = ["/find", "/find/a", "/find/a/ORDERS", "/find/a-orders", "/find/b", "/find/b/my-Orders-1"];
   for (const path of paths) await client.create(path);
   const found = ["/find/a/ORDERS", "/find/a-orders", "/find/b/my-Orders-1"];
   await eventually(async () => expect(await inspection.search("orders")).toEqual({ paths: found, more: false }));
 });
 
-test("data is shown as what it is", async () => {
+test("znode() detects JSON, text, numbers, binary data and gzip", async () => {
   expect(await viewOf('{"a": 1}')).toMatchObject({ type: "json", text: '{"a": 1}', bytes: 8, version: 0 });
   expect(await viewOf("Grüße")).toMatchObject({ type: "text", text: "Grüße" });
   expect(await viewOf("42")).toMatchObject({ type: "number", text: "42" });
@@ -63,19 +63,19 @@ test("data is shown as what it is", async () => {
   expect(await viewOf(gzipSync("[1]"))).toMatchObject({ type: "json", gzip: true, text: "[1]" });
 });
 
-test("a few bytes that unpack to very many are cut", async () => {
+test("znode() truncates a gzip bomb", async () => {
   // Not gzipSync: on a busy machine it blocks the event loop until the session expires.
   const bomb = await promisify(gzip)(Buffer.alloc(200 * 1024 * 1024, "a"));
   expect(bomb.length).toBeLessThan(1024 * 1024);
   const view = await viewOf(bomb);
   expect(view).toMatchObject({ type: "text", gzip: true, truncated: true });
   expect(view).toHaveProperty("text.length", 1024 * 1024);
-  // Damaged, or no gzip at all.
+  // Corrupt gzip, and data that only starts like gzip.
   expect(await viewOf(gzipSync("a long text").subarray(0, 15))).toMatchObject({ bytes: 15 });
   expect(await viewOf(Uint8Array.of(0x1f, 0x8b, 1))).toMatchObject({ type: "bytes" });
 });
 
-test("an ACL is shown without its secrets, and a closed znode without its data", async () => {
+test("znode() omits secrets from an ACL, and the data of an unreadable znode", async () => {
   await using jane = await connect(server.connectString, {
     auth: { scheme: "digest", username: "jane", password: "secret" },
   });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { laidOut, onOneLine } from "../../src/page/json-text.ts";
 
-test("JSON on one line gets a line for each value, and keeps its numbers and strings as they are written", () => {
+test("prettyPrint() puts each JSON value on its own line and copies numbers and strings verbatim", () => {
   const text = String.raw`{"id":12345678901234567890,"rate":1.0,"list":[1, {"a":"x, \"y\": {"}],"none":{},"empty":[ ]}`;
   expect(laidOut(text)).toBe(
     String.raw`{
@@ -20,6 +20,9 @@ test("JSON on one line gets a line for each value, and keeps its numbers and str
   expect(onOneLine(laidOut(text))).toBe(text.replace(/(?<=1,|\[) /g, ""));
 });
 
-test.each(["", "limit = 10, 20", '{\n"a":1}', "{broken"])("any other text stays as it is: %j", (text) => {
-  expect(laidOut(text)).toBe(text);
-});
+test.each(["", "limit = 10, 20", '{\n"a":1}', "{broken"])(
+  "prettyPrint() leaves anything but single-line JSON unchanged: %j",
+  (text) => {
+    expect(laidOut(text)).toBe(text);
+  },
+);

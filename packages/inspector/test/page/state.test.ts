@@ -31,7 +31,7 @@ function lock(path: string, holder: string): LockItem {
 
 const shown = (): readonly string[] => listOf("lock").value.map(({ path }) => path);
 
-test("an update of one thing tells only those who show it", () => {
+test("apply() notifies only the subscribers of the changed item", () => {
   apply({ ...nothing, put: [lock("/a-10", "ada"), lock("/a-9", "ada")] });
   expect(shown()).toEqual(["/a-9", "/a-10"]);
   const [nine, ten] = listOf("lock").value;
@@ -46,7 +46,7 @@ test("an update of one thing tells only those who show it", () => {
   for (const one of stop) one();
 });
 
-test("what is gone keeps its place for a while, so that a lock that comes back moves nothing", () => {
+test("a removed item stays listed for a while, so that a lock that reappears does not shift the layout", () => {
   const gone = [{ kind: "lock", path: "/a" }] as const;
   apply({ ...nothing, put: [lock("/a", "ada"), lock("/b", "ada")] });
   apply({ ...nothing, gone });
@@ -63,7 +63,7 @@ test("what is gone keeps its place for a while, so that a lock that comes back m
   expect(shown()).toEqual(["/c"]);
 });
 
-test("a holder holds since it got the lock, not since it lined up", () => {
+test("holdsSince() returns when the holder acquired the lock, not when it started to wait", () => {
   const tenure = { id: 1, kind: "lock", path: "/a", party: party("ada"), fromMs: 5_000 } as const;
   expect(holdsSince(party("ada"))).toBe(1_000);
   apply({ ...nothing, tenures: [tenure] });

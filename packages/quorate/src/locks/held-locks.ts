@@ -1,10 +1,10 @@
 import type { TreeCache } from "@quorate/core";
 import { nodeName, pause } from "@quorate/core/internal";
-import { isContender, type LockLine, locksAt } from "@quorate/inspector/parts";
+import { isContender, type LockState, locksAt } from "@quorate/inspector/parts";
 import { contenderOf, type LockContender } from "@quorate/lock";
 
 /** A lock with all its holders and waiting contenders, in their order. */
-export interface HeldLock extends Pick<LockLine, "path" | "kind"> {
+export interface HeldLock extends Pick<LockState, "path" | "kind"> {
   readonly holders: readonly LockContender[];
   readonly queue: readonly LockContender[];
 }

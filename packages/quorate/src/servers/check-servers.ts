@@ -1,5 +1,5 @@
 import { formatServer, netTransport } from "@quorate/core";
-import type { Question } from "@quorate/inspector/parts";
+import type { ServerQuery } from "@quorate/inspector/parts";
 import { quorumOf, reportOf, type ServerReport } from "@quorate/inspector/parts";
 import { type Finding, ok, problem, warning } from "./checks.ts";
 
@@ -7,13 +7,13 @@ const slowAnswerMs = 100;
 const manyOutstanding = 10;
 
 /** Checks name, port, TLS and answer of each server, and then all servers together. */
-export async function checkServers(questions: readonly Question[]): Promise<Finding[]> {
+export async function checkServers(questions: readonly ServerQuery[]): Promise<Finding[]> {
   const checked = await Promise.all(questions.map(checkServer));
   const reports = checked.map(({ report }) => report);
   return [...checked.flatMap(({ findings }) => findings), ...checkEnsemble(reports)];
 }
 
-async function checkServer(question: Question): Promise<{ findings: Finding[]; report: ServerReport }> {
+async function checkServer(question: ServerQuery): Promise<{ findings: Finding[]; report: ServerReport }> {
   const server = formatServer(question.server);
   const check = `server ${server}`;
   let addresses: readonly string[];
@@ -31,7 +31,7 @@ async function checkServer(question: Question): Promise<{ findings: Finding[]; r
   return { findings: [findingOf(check, by, report, question.tls !== undefined)], report };
 }
 
-function aboutTls({ tls }: Question): string {
+function aboutTls({ tls }: ServerQuery): string {
   if (tls === undefined) return "";
   return tls.rejectUnauthorized === false ? ", TLS not verified" : ", TLS verified";
 }

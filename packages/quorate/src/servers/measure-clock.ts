@@ -1,6 +1,6 @@
 import { type ConnectOptions, connect, formatServer } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
-import { fourLetterWord, type Question, WordForbiddenError } from "@quorate/inspector/parts";
+import { fourLetterWord, type ServerQuery, WordForbiddenError } from "@quorate/inspector/parts";
 import { parseHttpDate, wallClockMs } from "../shared/time.ts";
 
 export interface MeasuredClock {
@@ -24,7 +24,7 @@ interface Interval {
  * header gives the second. Never rejects, except by the signal.
  */
 export async function measureClock(
-  question: Question,
+  question: ServerQuery,
   options: ConnectOptions,
   adminPort: number,
 ): Promise<MeasuredClock> {
@@ -44,7 +44,7 @@ export async function measureClock(
   }
 }
 
-async function byConnection(question: Question, options: ConnectOptions): Promise<number> {
+async function byConnection(question: ServerQuery, options: ConnectOptions): Promise<number> {
   const { signal, timeoutMs } = question;
   const from = wallClockMs();
   const client = await connect(formatServer(question.server), { ...options, connectTimeoutMs: timeoutMs, signal });
@@ -66,7 +66,7 @@ export function establishedAt(cons: string, sessionId: bigint): number | undefin
 }
 
 /** Takes only ZooKeeper's own answer, because something else may listen there. */
-async function byAdminServer({ server, timeoutMs, signal }: Question, port: number): Promise<number | undefined> {
+async function byAdminServer({ server, timeoutMs, signal }: ServerQuery, port: number): Promise<number | undefined> {
   const host = server.host.includes(":") ? `[${server.host}]` : server.host;
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), timeoutMs);

@@ -6,12 +6,14 @@ import type { ConfigVersion } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 
-/** The versions that a new history keeps. An existing one keeps as many as it has. */
+/** The number of versions that a new history keeps. A longer existing history keeps its length. */
 const usualKeep = 20;
 const maxKeep = 1_000;
-/** A history is read as a whole. */
+/** A history is read into memory in full. */
 const maxBytes = 16 * 1024 * 1024;
-/** Characters of one version, and of all versions, that the page gets. JSON may write a character as six. */
+/**
+ * The maximum number of characters sent to the page, per version and in total. JSON may escape one character as six.
+ */
 const maxLength = 2 * 1024 * 1024;
 const maxTotalLength = 16 * 1024 * 1024;
 
@@ -19,11 +21,11 @@ export interface ConfigSubject {
   readonly client: Client;
   readonly tree: ZnodeTree;
   readonly path: string;
-  /** The name for the history. */
+  /** The author to record in the history. */
   readonly author: string;
 }
 
-/** The kept versions of a configuration, the newest first. One without a history has one version. */
+/** The stored versions of a configuration, newest first. A configuration without a history has one version. */
 export function versionsOf(subject: ConfigSubject, callOptions: CallOptions): Promise<readonly ConfigVersion[]> {
   return withConfig("history", subject, callOptions, async (config, inner) => {
     const versions = await config.history(inner);
@@ -38,9 +40,10 @@ export function versionsOf(subject: ConfigSubject, callOptions: CallOptions): Pr
 }
 
 /**
- * Writes a text over this version and no other.
+ * Writes `text` if the configuration is still at `version`.
  *
- * @throws ChangeRefusedError if the present text is a JSON document and the new one is not: no reader would take it
+ * @throws ChangeRefusedError if the current text is a JSON document and the new one is not, because readers would
+ *   reject it
  */
 export async function edit(
   subject: ConfigSubject,
@@ -50,7 +53,10 @@ export async function edit(
 ): Promise<void> {
   const { tree, path } = subject;
   if ((tree.get(path)?.stat.ephemeralOwner ?? 0n) !== 0n) {
-    throw new ChangeRefusedError(`${path} belongs to a session, and is no configuration`, { op: "edit", path });
+    throw new ChangeRefusedError(`cannot edit ${path}: it is an ephemeral znode, not a configuration`, {
+      op: "edit",
+      path,
+    });
   }
   return withConfig("edit", subject, callOptions, async (config, inner) => {
     refuseDamage(path, config.value, text);
@@ -81,7 +87,7 @@ function withConfig<T>(
       throw new ChangeRefusedError(`the history of ${path} is larger than ${maxBytes} bytes`, { op, path });
     }
     const history = Math.min(Math.max(usualKeep, entries.length), maxKeep);
-    // A deleted configuration can come back by its history.
+    // A deleted configuration can be restored from its history.
     const options = { codec: "text", history, author, default: "", ...inner } as const;
     await using config = await ConfigWatcher.open(client, path, options);
     return await use(config, inner);
@@ -96,11 +102,17 @@ function refuseDamage(path: string, before: string, text: string): void {
     throw new ChangeRefusedError(`edit ${path}: the text ${given.message}`, { ...context, cause: given });
   }
   if (stored === true && given === false) {
-    throw new ChangeRefusedError(`edit ${path}: the text is no JSON document, and the present one is`, context);
+    throw new ChangeRefusedError(
+      `edit ${path}: the new text must be a JSON object or array, because the current one is`,
+      context,
+    );
   }
 }
 
-/** Whether the text is a JSON object or array, or the limit that it exceeds. Other JSON, such as a number, may just as well be plain text. */
+/**
+ * Whether the text is a JSON object or array, or else the limit that it exceeds. Other JSON, such as a number, could
+ * also be plain text.
+ */
 function asDocument(text: string): boolean | LimitError {
   if (!/^\s*[[{]/.test(text)) return false;
   try {

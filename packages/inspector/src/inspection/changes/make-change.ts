@@ -1,6 +1,6 @@
 import type { ExpectedVersion } from "@quorate/config";
 import { BadVersionError, type Client, InvalidArgumentError } from "@quorate/core";
-import { hex, parentPath } from "@quorate/core/internal";
+import { describeType, ErrorCode, hex, invalidArgument, parentPath } from "@quorate/core/internal";
 import { type CallOptions, compareAndSet, withDeadline } from "@quorate/core/recipe";
 import { revokeMessage } from "@quorate/lock";
 import { entryWithEnabled } from "@quorate/registry";
@@ -14,11 +14,11 @@ export interface Changing {
   readonly client: Client;
   readonly tree: ZnodeTree;
   readonly author: string;
-  /** The present item at a path. */
+  /** The current item at a path. */
   itemAt(kind: ItemKind, path: string): Item | undefined;
 }
 
-/** @throws ChangeRefusedError; as the recipe that makes the change */
+/** @throws ChangeRefusedError; the errors of the recipe that applies the change */
 export async function makeChange(changing: Changing, change: Change, callOptions: CallOptions): Promise<void> {
   const { client } = changing;
   const { path } = change;
@@ -37,17 +37,20 @@ export async function makeChange(changing: Changing, change: Change, callOptions
     case "set-enabled":
       return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), callOptions);
     default:
-      throw new InvalidArgumentError("there is no such change", { op: "change" });
+      throw invalidArgument("do", "a known kind of change", (change as { readonly do?: unknown }).do, { op: "change" });
   }
 }
 
-/** Only holders of a mutex listen. The request takes the place of the data with the holder's name, so nobody else may get one. */
+/**
+ * Only mutex holders watch for revocation requests. The request overwrites the znode's data, so it must not be written
+ * to any other znode.
+ */
 async function askToHandOver({ client, itemAt }: Changing, path: string, callOptions: CallOptions): Promise<void> {
   const lock = itemAt("lock", parentPath(path));
   const holder =
     lock?.kind === "lock" && lock.type === "mutex" ? lock.holders.find((one) => one.path === path) : undefined;
   const notHeld = (): Error =>
-    new ChangeRefusedError(`${path} does not hold a mutex now`, { op: "ask-to-hand-over", path });
+    new ChangeRefusedError(`${path} is not the current holder of a mutex`, { op: "ask-to-hand-over", path });
   if (holder === undefined) throw notHeld();
   await withDeadline(callOptions, { op: "ask-to-hand-over", path }, async (inner) => {
     // The model may lag, and the path may belong to another contender by now.
@@ -71,21 +74,19 @@ function setEnabled(client: Client, path: string, enabled: boolean, callOptions:
       Buffer.from(entryWithEnabled(path, base.data, enabled)),
       inner,
     );
-    if (result.kind !== "written") throw new BadVersionError(badVersionCode, context);
+    if (result.kind !== "written") throw new BadVersionError(ErrorCode.BAD_VERSION, context);
   });
 }
-
-const badVersionCode = -103;
 
 function versionIn({ version, mzxid }: ConfigReference): number | ExpectedVersion {
   checked("version", version, "number");
   if (mzxid === undefined) return version;
   if (/^-?\d{1,19}$/.test(checked("mzxid", mzxid, "string"))) return { version, mzxid: BigInt(mzxid) };
-  throw new InvalidArgumentError("mzxid must be a decimal integer", { op: "change" });
+  throw invalidArgument("mzxid", "a decimal integer", mzxid, { op: "change" });
 }
 
-/** Changes come from a page, so their types prove nothing. */
+/** Changes arrive over HTTP, so their types must be checked at run time. */
 function checked<Value extends string | number | boolean>(name: string, value: Value, type: string): Value {
   if (typeof value === type) return value;
-  throw new InvalidArgumentError(`${name} is not a ${type}`, { op: "change" });
+  throw new InvalidArgumentError(`${name} must be a ${type}, got ${describeType(value)}`, { op: "change" });
 }

@@ -1,11 +1,11 @@
 import type { CachedNode } from "@quorate/core";
 
-/** Remembers the answer for each znode: a change among thousands of neighbours asks about that one alone. A new state of a znode is a new object. */
-export function askedOnce<Answer>(ask: (znode: CachedNode) => Answer): (znode: CachedNode) => Answer {
-  const answers = new WeakMap<CachedNode, { readonly answer: Answer }>();
+/** Caches the result per znode, so that a change among thousands of siblings recomputes only one. Each version of a znode is a new object. */
+export function memoize<Result>(compute: (znode: CachedNode) => Result): (znode: CachedNode) => Result {
+  const results = new WeakMap<CachedNode, { readonly result: Result }>();
   return (znode) => {
-    const known = answers.get(znode) ?? { answer: ask(znode) };
-    answers.set(znode, known);
-    return known.answer;
+    const known = results.get(znode) ?? { result: compute(znode) };
+    results.set(znode, known);
+    return known.result;
   };
 }

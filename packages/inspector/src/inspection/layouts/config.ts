@@ -6,8 +6,8 @@ import type { Layout } from "./layout.ts";
 const history = ".history";
 
 /**
- * Configurations: the znodes with a history, as `ConfigWatcher` keeps it, and those with data at or below a znode `config`, where Spring Cloud
- * Zookeeper has its properties. Nothing marks others.
+ * Configurations: znodes with a `ConfigWatcher` history, and znodes with data at or below a znode named `config`, where
+ * Spring Cloud Zookeeper stores its properties. Other configurations cannot be recognized.
  */
 export const configLayout: Layout<ConfigItem> = {
   kind: "config",

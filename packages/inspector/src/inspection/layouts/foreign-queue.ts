@@ -6,7 +6,7 @@ import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
 /** Items of kazoo's `Queue` and `LockingQueue`, of Curator's queues and of its `SimpleDistributedQueue`. */
 const itemName = /^(?:entry-\d{3}-|queue-|qn-).*\d{10}$/;
 
-/** The queue that an item of another client belongs to. */
+/** The path of the kazoo or Curator queue that contains this item. */
 export function foreignHomeOf(path: string): string | undefined {
   if (!itemName.test(nodeName(path))) return undefined;
   const directory = parentPath(path);

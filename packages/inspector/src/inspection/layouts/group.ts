@@ -6,8 +6,8 @@ import type { Layout } from "./layout.ts";
 import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
 
 /**
- * Groups of `@quorate/liveness`, and all other znodes that go with a session: those of Curator's `GroupMember` and `PersistentNode`, of kazoo's
- * `Party` and of other programs.
+ * Groups of `@quorate/liveness`, and all other ephemeral znodes: those of Curator's `GroupMember` and `PersistentNode`,
+ * of kazoo's `Party` and of other programs.
  *
  * @param isOthers whether a znode belongs to another layout
  */

@@ -7,7 +7,7 @@ import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
 
 const marker = "latch-";
 
-/** Elections of `LeaderLatch`, Quorate's and Apache Curator's. */
+/** Elections of Quorate's and Apache Curator's `LeaderLatch`. */
 export const leaderLayout: Layout<LeaderItem> = {
   kind: "leader",
 

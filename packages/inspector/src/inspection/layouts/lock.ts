@@ -2,7 +2,7 @@ import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { contenderOf, revokeMessage } from "@quorate/lock";
 import type { LockItem, Party } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
-import { isContender, locksAt } from "./lock-line.ts";
+import { isContender, locksAt } from "./lock-state.ts";
 import { identityOf, moreThan, partyOf, shownParties } from "./party.ts";
 
 /** Locks of `@quorate/lock`, Apache Curator and kazoo. */
@@ -11,7 +11,7 @@ export const lockLayout: Layout<LockItem> = {
 
   homesOf({ path }) {
     const directory = parentPath(path);
-    // A mutex at this path becomes the line of a semaphore.
+    // Once `leases` exists, a mutex at this path turns out to be a semaphore's wait queue.
     if (nodeName(path) === "leases") return [joinPath(directory, "locks")];
     if (!isContender(nodeName(path))) return [];
     const isPart = ["leases", "locks"].includes(nodeName(directory));
@@ -44,7 +44,7 @@ function partyAt(path: string, tree: ZnodeTree, before: Party | undefined): Part
   const { id, host } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode);
   const party = partyOf(znode, id, host);
   if (!isAsked) return party;
-  // The request has taken the place of the holder's name.
+  // The revocation request has overwritten the holder's id.
   const named = before !== undefined && identityOf(before) === identityOf(party) ? before : undefined;
   return { ...partyOf(znode, named?.id, named?.host), asked: true };
 }

@@ -2,13 +2,13 @@ import type { CachedNode } from "@quorate/core";
 import { hex, nodeName } from "@quorate/core/internal";
 import type { Party } from "../../view.ts";
 
-/** The most parties in one list. A crowd of thousands would make each message long, and nobody reads their names. */
+/** The maximum number of participants in one list. Thousands would bloat every update without being useful. */
 const maxParties = 500;
 
-/** Longer texts from znodes are cut, such as ids. */
+/** Longer strings from znodes, such as ids, are truncated. */
 const maxTextLength = 500;
 
-/** The party behind a znode, with the name that its recipe has stored. */
+/** The participant that owns a znode, with the id that its recipe has stored. */
 export function partyOf(znode: CachedNode, id?: string, host?: string): Party {
   const { path, stat, unreadable } = znode;
   return {
@@ -21,7 +21,10 @@ export function partyOf(znode: CachedNode, id?: string, host?: string): Party {
   };
 }
 
-/** Tells a party from an earlier one at the same path: sequence numbers restart in a recreated directory. */
+/**
+ * Distinguishes a participant from an earlier one at the same path: sequence numbers restart when the parent is
+ * recreated.
+ */
 export function identityOf({ path, session, sinceMs }: Party): string {
   return `${session} ${sinceMs} ${path}`;
 }
@@ -34,13 +37,13 @@ export function shortened(text: string): string {
   return text.length <= maxTextLength ? text : `${text.slice(0, maxTextLength)}...`;
 }
 
-/** Adds the number of parties that are left out of the lists, if there are any. */
+/** The number of participants omitted from the lists, as a `more` field. Empty if none are omitted. */
 export function moreThan(...lists: readonly (readonly unknown[])[]): { readonly more?: number } {
   const more = lists.reduce((sum, { length }) => sum + Math.max(0, length - maxParties), 0);
   return more === 0 ? {} : { more };
 }
 
-/** Makes parties of the first ones in a list. */
+/** Maps the first 500 elements of a list to participants. */
 export function shownParties<From, One>(list: readonly From[], make: (from: From) => One | undefined): readonly One[] {
   return list
     .slice(0, maxParties)

@@ -7,7 +7,7 @@ import { moreThan, partyOf, shownParties } from "./party.ts";
 
 const places: readonly string[] = ["items", "claims", "failed", "waiting"];
 
-/** The most failed items in the list; the newest ones are in it. */
+/** The maximum number of failed items to list, newest first. */
 const maxFailed = 100;
 
 /** Queues of `@quorate/sync`, and those of kazoo and Apache Curator. */

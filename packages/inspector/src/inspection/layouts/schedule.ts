@@ -10,11 +10,11 @@ const run = /^run-[\da-f-]{36}$/;
 
 const maxPast = 100;
 const nextCount = 5;
-/** The parser takes very long for very long texts. */
+/** The cron parser is very slow on long expressions. */
 const maxCronLength = 200;
 const minPauseMs = 1_000;
 
-/** Schedules of `@quorate/schedule`, node-cron's too. */
+/** Schedules of `@quorate/schedule`, including those of its node-cron adapter. */
 export const scheduleLayout: Layout<ScheduleItem> = {
   kind: "schedule",
 
@@ -47,7 +47,7 @@ export const scheduleLayout: Layout<ScheduleItem> = {
   },
 };
 
-/** A timetable may be nonsense: anybody may have written it. */
+/** The stored schedule may be invalid, because any client can write it. */
 function nextIn({ timetable }: StoredSchedule): readonly number[] {
   try {
     if (timetable === undefined || (timetable.cron?.length ?? 0) > maxCronLength) return [];

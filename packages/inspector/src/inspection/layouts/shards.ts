@@ -36,7 +36,7 @@ export const shardsLayout: Layout<ShardsItem> = {
       item: {
         kind: "shards",
         path,
-        // Members of another count wait, and have joined later.
+        // Use the first member's count. Members with a different count joined later and are waiting.
         count: introductions.find((one) => one !== undefined)?.count ?? 0,
         members: shownParties(line, (znode) => partyOf(znode, decodeMember(znode.data)?.id)),
         ...moreThan(line),

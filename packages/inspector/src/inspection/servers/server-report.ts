@@ -1,8 +1,8 @@
 import { formatServer } from "@quorate/core";
 import { messageOf } from "@quorate/core/internal";
-import { fourLetterWord, type Question, WordForbiddenError } from "./four-letter-word.ts";
+import { fourLetterWord, type ServerQuery, WordForbiddenError } from "./four-letter-word.ts";
 
-/** `silent`: the server answers, but may not report its mode. */
+/** `silent`: the server responds, but its whitelist does not allow `srvr`. */
 export type ReportedMode =
   | "leader"
   | "follower"
@@ -13,13 +13,13 @@ export type ReportedMode =
   | "unreachable"
   | "silent";
 
-/** The report of one server about itself. Fields that it leaves out are undefined. */
+/** A server's report about itself. Fields that the server omits are undefined. */
 export interface ServerReport {
   readonly server: string;
   readonly mode: ReportedMode;
   /** The reason, if the server is unreachable or silent. */
   readonly problem?: string;
-  /** Time from the question to the answer, milliseconds. */
+  /** The response time in milliseconds. */
   readonly answerMs?: number;
   readonly version?: string;
   readonly zxid?: bigint;
@@ -29,15 +29,15 @@ export interface ServerReport {
   readonly outstanding?: number;
   readonly znodes?: number;
   readonly latencyMs?: { readonly min: number; readonly avg: number; readonly max: number };
-  /** Only the leader reports these: the number of voting members, and the number of followers that are up to date. */
+  /** Only the leader reports these: the number of voting members, and the number of synced followers. */
   readonly voters?: number;
   readonly syncedFollowers?: number;
 }
 
 const modes: readonly string[] = ["leader", "follower", "observer", "standalone", "read-only"];
 
-/** Asks a server. Never rejects, except by the signal. */
-export async function reportOf(question: Question): Promise<ServerReport> {
+/** Queries a server with `srvr` and `mntr`. Rejects only if the signal aborts. */
+export async function reportOf(question: ServerQuery): Promise<ServerReport> {
   const server = formatServer(question.server);
   const startedAt = performance.now();
   try {
@@ -94,9 +94,9 @@ function numberOf(text: string | undefined): number | undefined {
 export type QuorumState = "yes" | "no" | "unknown";
 
 /**
- * Whether there is a quorum, according to the servers. A server that serves as leader, follower or observer belongs to one. But a leader that
- * lost its followers takes some seconds to notice, and reports the number of those left before that. Unknown if only servers answered that
- * may not report their mode.
+ * Whether there is a quorum, according to the servers. A server that is serving as leader, follower or observer is part
+ * of one. However, a leader that has lost its followers takes a few seconds to step down, so its count of synced
+ * followers is checked first. The result is `unknown` if no server is serving and one does not allow `srvr`.
  */
 export function quorumOf(reports: readonly ServerReport[]): QuorumState {
   const isServing = ({ mode }: ServerReport): boolean =>

@@ -3,12 +3,12 @@ import { pause } from "@quorate/core/internal";
 import type { ServerItem } from "../../view.ts";
 import { type ReportedMode, reportOf, type ServerReport } from "./server-report.ts";
 
-/** The time between two rounds of questions. */
+/** The pause between two polls. */
 const intervalMs = 5_000;
 const answerWithinMs = 3_000;
 
 /**
- * Asks each server that the client knows for its role and health, every few seconds until the signal aborts. Each round costs a server two short
+ * Polls the role and health of each of the client's servers until the signal aborts. Each poll costs a server two short
  * connections, for the four-letter words `srvr` and `mntr`.
  */
 export async function watchServers(

@@ -1,6 +1,6 @@
 import { Permission } from "@quorate/core";
 
-/** The letters of permissions, as ZooKeeper's own command line has them. */
+/** The permission letters that `zkCli.sh` uses. */
 export const permissionLetters: readonly (readonly [letter: string, bit: number])[] = [
   ["c", Permission.create],
   ["d", Permission.delete],

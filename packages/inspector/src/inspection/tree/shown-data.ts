@@ -4,12 +4,12 @@ import type { ZnodeView } from "../../view.ts";
 
 export type ShownData = Pick<ZnodeView, "type" | "gzip" | "text" | "truncated">;
 
-/** The most bytes of a znode, or of its unpacked data, that are shown as text. */
+/** The maximum number of bytes to show as text, after decompression. */
 const maxText = 1024 * 1024;
-/** The most bytes that are shown as a hex dump. */
+/** The maximum number of bytes to show as a hex dump. */
 const maxDump = 4 * 1024;
 
-/** Shows data by its content: nothing in ZooKeeper tells its type. */
+/** Formats data for display. The type is guessed from the content, because ZooKeeper does not store one. */
 export async function shownData(data: Uint8Array | null): Promise<ShownData> {
   if (data === null || data.length === 0) return { type: "none", text: "" };
   if (data[0] !== 0x1f || data[1] !== 0x8b) return contentOf(data, data.length > maxText);
@@ -34,7 +34,7 @@ function contentOf(whole: Uint8Array, isCut: boolean): ShownData {
   };
 }
 
-/** The text, if it is one. A cut may go through a character. */
+/** Decodes the data as text, or returns undefined if it is binary. Truncation may have split the last character. */
 function readable(data: Uint8Array, isCut: boolean): string | undefined {
   for (const spare of isCut ? [0, 1, 2, 3] : [0]) {
     try {
@@ -63,7 +63,7 @@ function numberIn({ buffer, byteOffset, length }: Uint8Array): number | bigint |
   return length === 8 ? view.getBigInt64(0) : undefined;
 }
 
-/** Sixteen bytes a line: offset, hexadecimal, characters. */
+/** Sixteen bytes per line: offset, hex, characters. */
 function hexDump(data: Uint8Array): string {
   const lines: string[] = [];
   for (let start = 0; start < data.length; start += 16) {
@@ -75,7 +75,10 @@ function hexDump(data: Uint8Array): string {
   return lines.join("\n");
 }
 
-/** Unpacks a little more than can be shown and leaves the rest: a few bytes can hold gigabytes. Undefined if nothing can be unpacked. */
+/**
+ * Decompresses only slightly more than can be shown, because a few bytes can expand to gigabytes. Returns undefined if
+ * nothing can be decompressed.
+ */
 async function unpackedStart(data: Uint8Array): Promise<Uint8Array | undefined> {
   const gunzip = createGunzip({ finishFlush: constants.Z_SYNC_FLUSH });
   const chunks: Uint8Array[] = [];
@@ -88,7 +91,7 @@ async function unpackedStart(data: Uint8Array): Promise<Uint8Array | undefined> 
       if (length > maxText) break;
     }
   } catch {
-    // What was unpacked before the damage is shown.
+    // Show whatever was decompressed before the corrupt part.
   }
   return length === 0 ? undefined : Buffer.concat(chunks);
 }

@@ -4,10 +4,10 @@ import type { ZnodeTree } from "../layouts/layout.ts";
 
 const pageSize = 200;
 const maxFound = 200;
-/** Longer names are left out: a page of them would be too long. */
+/** Longer names are omitted to limit the size of a page. */
 const maxNameLength = 1_000;
 
-/** The next 200 children, in the order of their names. */
+/** The next 200 children, sorted by name. */
 export function treePage(tree: ZnodeTree, path: string, after: string | undefined): TreePage {
   const names = tree
     .children(path)
@@ -22,7 +22,7 @@ export function treePage(tree: ZnodeTree, path: string, after: string | undefine
   return { path, children, ...(names.length > pageSize && last !== undefined && { next: last }) };
 }
 
-/** The first 200 paths whose last name contains the text, whatever the case. */
+/** The first 200 paths whose last component contains `text`, ignoring case. */
 export function search(znodes: Iterable<readonly [string, unknown]>, text: string): SearchResult {
   const wanted = text.toLowerCase();
   const found: string[] = [];

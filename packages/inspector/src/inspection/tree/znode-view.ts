@@ -5,13 +5,13 @@ import type { ZnodeView } from "../../view.ts";
 import { permissionText } from "./permissions.ts";
 import { type ShownData, shownData } from "./shown-data.ts";
 
-/** Reads one znode, as far as the client may. */
+/** Reads as much of a znode as the client's permissions allow. */
 export async function znodeView(client: Client, path: string, callOptions: CallOptions): Promise<ZnodeView> {
   const [znode, acl] = await Promise.all([
     catchNoAuth(client.get(path, callOptions)),
     aclOf(client, path, callOptions),
   ]);
-  // Many servers tell the stat of a znode that may not be read.
+  // Many server versions return the stat even without read permission.
   const stat = znode === "unreadable" ? await client.exists(path, callOptions).catch(unlessRefused) : znode.stat;
   const shown: ShownData = znode === "unreadable" ? { type: "unreadable", text: "" } : await shownData(znode.data);
   const { ephemeralOwner = 0n, dataLength = 0, version = -1, ctime = 0n, mtime = 0n, numChildren = 0 } = stat ?? {};
@@ -41,7 +41,10 @@ function unlessRefused(error: unknown): undefined {
 /** Schemes whose ids hold no secret. */
 const harmless: readonly string[] = ["world", "auth", "ip", "sasl", "x509", "host"];
 
-/** A digest is `name:hash`, and the hash is as good as a weak password. Ids of unknown schemes may be secrets as a whole. */
+/**
+ * A digest id is `name:hash`, and the hash is as sensitive as a weak password. Ids of unknown schemes may be entirely
+ * secret.
+ */
 function publicId({ scheme, id }: Acl["id"]): string {
   if (scheme === "digest") return id.split(":")[0] ?? "";
   return harmless.includes(scheme) ? id : "";

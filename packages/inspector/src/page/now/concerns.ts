@@ -3,22 +3,22 @@ import type { Item, ItemKind } from "../../view.ts";
 import { byKind, presentOf } from "../state.ts";
 import { counted } from "../words.ts";
 
-/** What a person should look at; undefined if all is well. */
+/** Describes the item's problem, or returns undefined if it is healthy. */
 export function concernOf(item: Item): string | undefined {
   switch (item.kind) {
     case "server":
       return item.health === "ok" ? undefined : `${item.path} ${item.health}`;
     case "leader":
-      return item.leader === undefined ? "nobody leads" : undefined;
+      return item.leader === undefined ? "no leader" : undefined;
     case "service":
-      return item.instances.some(({ enabled }) => enabled) ? undefined : "no instance takes calls";
+      return item.instances.some(({ enabled }) => enabled) ? undefined : "no enabled instance";
     case "queue":
       return item.failedCount > 0 ? `${item.failedCount} failed` : undefined;
     case "schedule":
-      return isFailure(item.past[0]?.outcome) ? "the last run failed" : undefined;
+      return isFailure(item.past[0]?.outcome) ? "last run failed" : undefined;
     case "shards": {
       const without = item.count - Object.keys(item.owners).length;
-      return without > 0 ? `${counted(without, "shard")} without an owner` : undefined;
+      return without > 0 ? counted(without, "unassigned shard") : undefined;
     }
     case "lock":
     case "group":
@@ -31,7 +31,7 @@ export function isFailure(outcome: string | undefined): boolean {
   return outcome === "failed" || outcome === "interrupted";
 }
 
-/** All that a person should look at, by kind. */
+/** All current problems, by kind. */
 export const concernsAbout: Readonly<Record<ItemKind, ReadonlySignal<readonly string[]>>> = byKind((kind) =>
   computed(() =>
     presentOf(kind)

@@ -15,7 +15,7 @@ import { Tiles } from "./tiles.tsx";
 const words: Signal<string> = signal("");
 const onlyConcerns: Signal<boolean> = signal(false);
 
-/** The rows that the reader asks for, of one kind. */
+/** The rows of one kind that match the user's filter. */
 function wanted<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly Shown<ItemOf<Kind>>[]> {
   return computed(() => {
     const text = words.value.trim().toLowerCase();
@@ -27,7 +27,7 @@ function wanted<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly Show
   });
 }
 
-/** All texts in it: paths, processes, hosts. */
+/** All strings in a value, such as paths, ids and hosts, for the text filter. */
 function textOf(value: unknown): string {
   if (typeof value === "string") return value.toLowerCase();
   return typeof value === "object" && value !== null ? Object.values(value).map(textOf).join("\n") : "";
@@ -70,7 +70,9 @@ function ItemRow<Kind extends ItemKind>({ shown, Row }: ItemRowProps<Kind>): JSX
         {item.kind === "server" ? item.path : <PathLink path={item.path} />}
         {noteOn(item) !== undefined && <span class="muted">{noteOn(item)}</span>}
       </h3>
-      <div class="picture">{shown.isGone.value ? <span class="muted">free, or gone</span> : <Row item={item} />}</div>
+      <div class="picture">
+        {shown.isGone.value ? <span class="muted">released or removed</span> : <Row item={item} />}
+      </div>
     </li>
   );
 }
@@ -98,17 +100,13 @@ const concernCount = computed(() => kinds.reduce((sum, kind) => sum + concernsAb
 export function Now(): JSX.Element {
   return (
     <>
-      <h1>
-        {concernCount.value === 0
-          ? "All is well"
-          : `${counted(concernCount.value, "thing needs", "things need")} a look`}
-      </h1>
+      <h1>{concernCount.value === 0 ? "No problems" : counted(concernCount.value, "problem")}</h1>
       <Tiles />
       <div class="tools">
         <input
           type="search"
-          aria-label="Find by path, process or host"
-          placeholder="Find by path, process or host"
+          aria-label="Filter by path, process or host"
+          placeholder="Filter by path, process or host"
           value={words.value}
           onInput={({ currentTarget }) => (words.value = currentTarget.value)}
         />
@@ -118,9 +116,9 @@ export function Now(): JSX.Element {
             checked={onlyConcerns.value}
             onChange={({ currentTarget }) => (onlyConcerns.value = currentTarget.checked)}
           />
-          Only what needs a look
+          Problems only
         </label>
-        {inspector.value?.complete === false && <span class="muted">still reading the tree</span>}
+        {inspector.value?.complete === false && <span class="muted">still loading the tree</span>}
       </div>
       {sections.map(({ View }, index) => (
         <View key={index} />
@@ -131,13 +129,13 @@ export function Now(): JSX.Element {
   );
 }
 
-/** Says why there is nothing to see, so that nobody waits for it. */
+/** Explains why the page is empty, so that it does not look as if it were still loading. */
 function Nothing(): JSX.Element | null {
   const isFiltered = words.value !== "" || onlyConcerns.value;
   const [, ...recipes] = sections;
   if ((isFiltered ? sections : recipes).some(({ rows }) => rows.value.length > 0)) return null;
   const text = isFiltered
-    ? "Nothing fits."
-    : "Locks, leaders, services and the rest appear here as soon as somebody uses them.";
+    ? "No matches."
+    : "Locks, leaders, services and other recipes appear here as soon as a client uses them.";
   return <p class="muted nothing">{text}</p>;
 }

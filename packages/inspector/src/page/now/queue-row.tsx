@@ -6,13 +6,13 @@ import { counted } from "../words.ts";
 
 const shownFailures = 5;
 
-/** How many items wait, are in hand and have failed, as one bar. */
+/** A stacked bar of ready, delayed, claimed and failed items. */
 export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
   const { ready, delayed, claimed, more = 0, failed, failedCount, path } = item;
   const parts = [
     ["ready", ready],
     ["delayed", delayed],
-    ["in hand", claimed.length + more],
+    ["claimed", claimed.length + more],
     ["failed", failedCount],
   ] as const;
   const total = parts.reduce((sum, [, count]) => sum + count, 0);
@@ -20,19 +20,19 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
     <div class="queue">
       <div class="meter" aria-hidden="true">
         {parts.map(([name, count]) => (
-          <span key={name} class={name.replace(" ", "-")} style={{ flexGrow: count }} />
+          <span key={name} class={name} style={{ flexGrow: count }} />
         ))}
       </div>
       <ul class="legend">
         {parts.map(([name, count]) => (
-          <li key={name} class={`${name.replace(" ", "-")} ${count === 0 ? "none" : ""}`}>
+          <li key={name} class={`${name} ${count === 0 ? "none" : ""}`}>
             <strong>{count}</strong> {name}
           </li>
         ))}
       </ul>
       {total > 0 && (
         <p class="line">
-          <span class="muted">{claimed.length === 0 ? "nobody has one in hand" : "in hand"}</span>
+          <span class="muted">{claimed.length === 0 ? "none claimed" : "claimed by"}</span>
           {claimed.slice(0, shownFailures).map((claim) => (
             <PartyChip key={claim.path} party={claim} as="holds">
               <Age since={claim.sinceMs} />
@@ -62,12 +62,12 @@ function FailureRow({ failure, queue }: { readonly failure: FailedItem; readonly
         <Age since={sinceMs} /> ago, after {counted(attempts, "attempt")}
       </span>
       <ChangeButton
-        title="Put the item back?"
-        text={`A consumer of ${queue} gets ${item} again, with all its attempts anew.`}
-        verb="Put it back"
+        title="Retry this item?"
+        text={`${item} goes back into ${queue}, and its attempt count is reset.`}
+        verb="Retry"
         change={{ do: "retry-failed-item", path: queue, item }}
       >
-        Put back…
+        Retry…
       </ChangeButton>
     </li>
   );

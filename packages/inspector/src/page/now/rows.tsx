@@ -15,11 +15,11 @@ import { linkTo } from "../route.ts";
 import { holdsSince } from "../state.ts";
 import { bytesInWords, counted } from "../words.ts";
 
-/** So many stand in a row; the znode has them all. */
+/** The maximum number of participants in a row. The tree view lists them all. */
 const maxInRow = 6;
 const maxInstances = 12;
 
-/** A line of people: the first one is next. */
+/** A row of participants in queue order. */
 function Parties({
   of,
   more = 0,
@@ -51,7 +51,7 @@ export function LockRow({ item }: { readonly item: LockItem }): JSX.Element {
       {holders.length > maxInRow && <span class="muted">and {holders.length - maxInRow} more</span>}
       {waiting.length > 0 && (
         <span class="line">
-          <span class="muted">next</span>
+          <span class="muted">waiting</span>
           <Parties of={waiting} more={more} as="waits" />
         </span>
       )}
@@ -64,7 +64,7 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
   return (
     <>
       {leader === undefined ? (
-        <span class="trouble">nobody leads</span>
+        <span class="trouble">no leader</span>
       ) : (
         <PartyChip party={leader} as="holds">
           <Age since={holdsSince(leader)} />
@@ -76,7 +76,7 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
           <Parties of={standby} as="waits" {...(more !== undefined && { more })} />
         </span>
       )}
-      {proclamation !== undefined && <span class="muted wide">proclaims {proclamation}</span>}
+      {proclamation !== undefined && <span class="muted wide">proclamation: {proclamation}</span>}
     </>
   );
 }
@@ -87,15 +87,15 @@ function Holder({ party, lock }: { readonly party: Party; readonly lock: LockIte
       <PartyChip party={party} as="holds">
         <Age since={holdsSince(party)} />
       </PartyChip>
-      {party.asked === true && <span class="muted">asked to hand over</span>}
+      {party.asked === true && <span class="muted">release requested</span>}
       {party.asked !== true && lock.type === "mutex" && (
         <ChangeButton
-          title={`Ask ${party.id} to hand over?`}
-          text={`${party.id} learns that somebody wants the lock ${lock.path}. It decides itself when it lets go, and the next in line gets the lock.`}
-          verb="Ask it"
+          title={`Ask ${party.id} to release the lock?`}
+          text={`This sends ${party.id} a revocation request for ${lock.path}. The holder decides when to release the lock, which then goes to the next waiter.`}
+          verb="Send request"
           change={{ do: "ask-to-hand-over", path: party.path }}
         >
-          Hand over…
+          Request release…
         </ChangeButton>
       )}
     </span>
@@ -119,13 +119,13 @@ function InstanceRow({ instance, service }: { readonly instance: Instance; reado
   const about = enabled
     ? {
         title: `Drain ${address}?`,
-        text: `Callers of ${service} stop choosing the instance ${id}. It runs on and finishes the calls that it has.`,
+        text: `Clients of ${service} stop picking instance ${id}. It keeps running and finishes its in-flight requests.`,
         verb: "Drain",
       }
     : {
-        title: `Send calls to ${address} again?`,
-        text: `Callers of ${service} choose the instance ${id} again.`,
-        verb: "Send calls",
+        title: `Enable ${address}?`,
+        text: `Clients of ${service} start picking instance ${id} again.`,
+        verb: "Enable",
       };
   return (
     <li>
@@ -164,7 +164,7 @@ export function ServerRow({ item }: { readonly item: ServerItem }): JSX.Element 
   const facts = [
     version,
     connections === undefined ? undefined : counted(connections, "connection"),
-    latencyMs === undefined ? undefined : `answers in ${latencyMs} ms`,
+    latencyMs === undefined ? undefined : `${latencyMs} ms average latency`,
   ].filter((fact) => fact !== undefined);
   return (
     <>

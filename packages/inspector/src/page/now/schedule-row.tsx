@@ -8,7 +8,7 @@ import { isFailure } from "./concerns.ts";
 const shownPast = 8;
 const shownNext = 3;
 
-/** Past and next runs on an axis of time, with the present between them. */
+/** Past and upcoming runs on a time axis, with a marker for the current time. */
 export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Element {
   const past = item.past.slice(0, shownPast);
   const next = item.nextMs.slice(0, shownNext);

@@ -6,17 +6,17 @@ import { linkTo } from "../route.ts";
 import { inspector, kinds, presentOf } from "../state.ts";
 import { inOrder } from "../words.ts";
 
-/** A place that a session has in an item. */
+/** A session's role in one item. */
 interface Tie {
   readonly item: Item;
   readonly party: Party;
   readonly as: "holds" | "waits";
 }
 
-/** The most places in a row. */
+/** The maximum number of items in a row. */
 const maxInRow = 12;
 
-/** The processes, by their sessions, with all that each of them holds and waits for. */
+/** Lists each session with everything that it holds or waits for. */
 export function Sessions(): JSX.Element | null {
   const isOpen = useSignal(false);
   const count = inspector.value?.sessions ?? 0;
@@ -33,7 +33,7 @@ export function Sessions(): JSX.Element | null {
   );
 }
 
-/** This looks at everything on the page, so it is drawn only for those who ask. */
+/** Depends on every item, so it is rendered only while the section is open. */
 function Ties(): JSX.Element {
   const ties = kinds.flatMap((kind) => presentOf(kind).value.flatMap(tiesOf));
   const bySession = Map.groupBy(ties, ({ party }) => party.session);

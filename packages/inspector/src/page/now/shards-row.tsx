@@ -3,7 +3,7 @@ import type { Party, ShardsItem } from "../../view.ts";
 import { PartyChip } from "../parts.tsx";
 import { counted } from "../words.ts";
 
-/** Larger numbers of shards are written as ranges. */
+/** Above this count, shards are shown as ranges. */
 const maxCells = 64;
 
 /** The shards of each member. */
@@ -13,7 +13,7 @@ export function ShardsRow({ item }: { readonly item: ShardsItem }): JSX.Element 
   const byOwner = Map.groupBy(shards, (shard) => owners[shard]?.id);
   const without = byOwner.get(undefined) ?? [];
   const known = new Set(members.map(({ id }) => id));
-  // An owner that leaves may be no member any more.
+  // An owner that is leaving may no longer be a member.
   const leaving = Object.values(owners).filter(({ id }) => !known.has(id) && known.add(id));
   return (
     <ul class="shards">
@@ -22,7 +22,7 @@ export function ShardsRow({ item }: { readonly item: ShardsItem }): JSX.Element 
       ))}
       {without.length > 0 && (
         <li>
-          <span class="trouble">no owner</span>
+          <span class="trouble">unassigned</span>
           <Shards of={without} isLarge={count > maxCells} />
         </li>
       )}
@@ -58,7 +58,7 @@ function Shards({ of, isLarge }: { readonly of: readonly number[]; readonly isLa
   );
 }
 
-/** `0-4, 7`. */
+/** Formats shards as ranges, such as `0-4, 7`. */
 function rangesOf(shards: readonly number[]): string {
   const ranges: [number, number][] = [];
   for (const shard of shards) {

@@ -5,14 +5,14 @@ import { type ItemOf, presentOf } from "../state.ts";
 import { counted, duration } from "../words.ts";
 import { concernsAbout } from "./concerns.ts";
 
-/** A kind in one number and one line. */
+/** The content of a tile. `detail` is shown if there are no problems. */
 interface Summary {
   readonly number: number;
   readonly unit: string;
   readonly calm: string;
 }
 
-const none: Summary = { number: 0, unit: "", calm: "none here" };
+const none: Summary = { number: 0, unit: "", calm: "none" };
 
 function tileOf<Kind extends ItemKind>(
   kind: Kind,
@@ -32,7 +32,7 @@ function tileOf<Kind extends ItemKind>(
             event.preventDefault();
             const section = document.getElementById(kind);
             section?.scrollIntoView();
-            // The next Tab goes on from there.
+            // The next Tab press continues from that section.
             section?.focus({ preventScroll: true });
           }}
         >
@@ -57,16 +57,16 @@ const tiles = [
   tileOf("server", "Servers", (servers) => ({
     number: servers.length,
     unit: servers.length === 1 ? "server" : "servers",
-    calm: "all answer",
+    calm: "all healthy",
   })),
   tileOf("lock", "Locks", (locks) => ({
     number: locks.filter(({ holders }) => holders.length > 0).length,
     unit: "held",
-    calm: `${sum(locks, ({ waiting }) => waiting.length)} wait`,
+    calm: `${sum(locks, ({ waiting }) => waiting.length)} waiting`,
   })),
   tileOf("leader", "Leaders", (elections) => ({
     number: elections.filter(({ leader }) => leader !== undefined).length,
-    unit: elections.length === 1 ? "leads" : "lead",
+    unit: "elected",
     calm: `${sum(elections, ({ standby }) => standby.length)} on standby`,
   })),
   tileOf("service", "Services", (services) => {
@@ -74,31 +74,31 @@ const tiles = [
     return {
       number: sum(services, ({ instances }) => instances.length),
       unit: "instances",
-      calm: drained === 0 ? `of ${counted(services.length, "service")}` : `${drained} drained`,
+      calm: drained === 0 ? `in ${counted(services.length, "service")}` : `${drained} drained`,
     };
   }),
   tileOf("group", "Groups", (groups) => ({
     number: sum(groups, ({ members }) => members.length),
     unit: "members",
-    calm: `of ${counted(groups.length, "group")}`,
+    calm: `in ${counted(groups.length, "group")}`,
   })),
   tileOf("queue", "Queues", (queues) => ({
     number: sum(queues, ({ ready, delayed }) => ready + delayed),
-    unit: "items wait",
-    calm: `${sum(queues, ({ claimed }) => claimed.length)} in hand`,
+    unit: "items queued",
+    calm: `${sum(queues, ({ claimed }) => claimed.length)} claimed`,
   })),
   tileOf("schedule", "Schedules", (schedules) => {
     const next = Math.min(...schedules.flatMap(({ nextMs }) => nextMs));
     return {
       number: schedules.length,
       unit: schedules.length === 1 ? "schedule" : "schedules",
-      calm: Number.isFinite(next) ? `next in ${duration(next - now.value)}` : "none is due",
+      calm: Number.isFinite(next) ? `next in ${duration(next - now.value)}` : "no upcoming runs",
     };
   }),
   tileOf("shards", "Shards", (shards) => ({
     number: sum(shards, ({ owners }) => Object.keys(owners).length),
-    unit: `of ${sum(shards, ({ count }) => count)} run`,
-    calm: `by ${counted(
+    unit: `of ${sum(shards, ({ count }) => count)} assigned`,
+    calm: `to ${counted(
       sum(shards, ({ members }) => members.length),
       "member",
     )}`,

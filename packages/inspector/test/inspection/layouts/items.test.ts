@@ -12,7 +12,7 @@ function itemsIn(znodes: ConstructorParameters<typeof GivenTree>[0]): Readonly<R
 
 const persistent = { session: 0n };
 
-test("the znodes of Apache Curator", () => {
+test("Items recognizes the znodes of Apache Curator", () => {
   const entry = { name: "orders", id: "i1", address: "10.0.0.1", port: null, sslPort: 443, registrationTimeUTC: 1 };
   const found = itemsIn({
     "/lock/_c_1f-lock-0000000002": "10.0.0.8",
@@ -36,7 +36,7 @@ test("the znodes of Apache Curator", () => {
   expect(Object.keys(found)).toHaveLength(6);
 });
 
-test("the znodes of Spring Cloud Zookeeper", () => {
+test("Items recognizes the znodes of Spring Cloud Zookeeper", () => {
   const payload = {
     "@class": "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance",
     id: "orders-1",
@@ -56,7 +56,7 @@ test("the znodes of Spring Cloud Zookeeper", () => {
   expect(Object.keys(found)).toHaveLength(2);
 });
 
-test("the znodes of kazoo", () => {
+test("Items recognizes the znodes of kazoo", () => {
   const found = itemsIn({
     "/lock/ab__lock__0000000000": "worker@py",
     "/party/ab__party__": "anna",
@@ -74,7 +74,7 @@ test("the znodes of kazoo", () => {
   expect(Object.keys(found)).toHaveLength(4);
 });
 
-test("nonsense is no item, or one without the nonsense", () => {
+test("Items ignores malformed znodes, or omits their invalid parts", () => {
   const fires = { settledUntil: "2026-01-01T00:00:00.000Z", fires: [] };
   const found = itemsIn({
     "/a/state": { data: '{"settledUntil":1,"fires":{}}', ...persistent },
@@ -98,14 +98,14 @@ test("nonsense is no item, or one without the nonsense", () => {
   expect(Object.keys(found)).toHaveLength(4);
 });
 
-test("of a crowd the first 500 are listed and the others counted", () => {
+test("a lock lists its first 500 waiters and counts the rest", () => {
   const names = Array.from({ length: 1_200 }, (_, index) => `/lock/x-lock-${String(index).padStart(10, "0")}`);
   const found = itemsIn(Object.fromEntries(names.map((path) => [path, "me"])));
   const { holders, waiting, more } = found["lock /lock"] as { holders: []; waiting: []; more: number };
   expect([holders.length, waiting.length, more]).toEqual([1, 500, 699]);
 });
 
-test("only items whose znodes have changed are looked at again", () => {
+test("refresh() recomputes only the items whose znodes have changed", () => {
   const tree = new GivenTree({ "/locks/a/x-lock-0000000000": "anna", "/locks/b/x-lock-0000000000": "boris" });
   const asked: string[] = [];
   const items = new Items({

@@ -10,7 +10,7 @@ interface Given {
   readonly unreadable?: true;
 }
 
-/** A tree of these znodes. A text alone is the data of an ephemeral one. */
+/** An in-memory tree of the given znodes. A string stands for an ephemeral znode with that data. */
 export class GivenTree implements ZnodeTree {
   readonly #nodes = new Map<string, CachedNode>();
 

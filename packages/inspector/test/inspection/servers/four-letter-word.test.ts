@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { fourLetterWord } from "../../../src/inspection/servers/four-letter-word.ts";
 import { parseSrvr } from "../../../src/inspection/servers/server-report.ts";
 
-test("servers asked at the same time are each told apart", async () => {
+test("concurrent fourLetterWord() calls do not mix up the servers' responses", async () => {
   const servers = await Promise.all(Array.from({ length: 6 }, () => EmbeddedServer.start()));
   try {
     for (const [index, server] of servers.entries()) {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseMntr, parseSrvr, quorumOf, type ServerReport } from "../../../src/inspection/servers/server-report.ts";
 
-test("srvr of a server of version 3.8", () => {
+test("parseSrvr() parses the response of a 3.8 server", () => {
   const text = `Zookeeper version: 3.8.0-5a02a05eddb59aee6ac762f7ea82e92a68eb9c0f, built on 2022-02-25 08:49 UTC
 Latency min/avg/max: 0/1.5/12
 Received: 30
@@ -24,11 +24,11 @@ Proposal sizes last/min/max: 36/36/84
   });
 });
 
-test("srvr of a server without a quorum", () => {
+test("parseSrvr() returns not-serving for a server without a quorum", () => {
   expect(parseSrvr("This ZooKeeper instance is not currently serving requests\n")).toEqual({ mode: "not-serving" });
 });
 
-test("mntr, as far as it tells", () => {
+test("parseMntr() returns only the fields that are present", () => {
   const text = "zk_watch_count\t3\nzk_global_sessions\t4\nzk_quorum_size\t3\nzk_synced_followers\t2\n";
   expect(parseMntr(text)).toEqual({ watches: 3, sessions: 4, voters: 3, syncedFollowers: 2 });
   expect(parseMntr("")).toEqual({});
@@ -42,7 +42,7 @@ test.each([
   ["yes", [report("leader"), report("unreachable")]],
   ["yes", [report("follower"), report("unreachable"), report("unreachable")]],
   ["yes", [report("leader", { voters: 3, syncedFollowers: 1 })]],
-  // Who tells only half of it is not taken for deserted.
+  // A leader that reports only one of the two counts is assumed to have its quorum.
   ["yes", [report("leader", { syncedFollowers: 0 }), report("follower")]],
   ["yes", [report("leader", { voters: 3 }), report("follower")]],
   ["yes", [report("standalone")]],
@@ -51,6 +51,6 @@ test.each([
   ["no", [report("not-serving"), report("read-only"), report("unreachable")]],
   ["unknown", [report("silent"), report("unreachable")]],
   ["yes", [report("silent"), report("follower")]],
-] as const)("a quorum: %s, by what %j say", (quorum, reports) => {
+] as const)("quorumOf() returns %s for %j", (quorum, reports) => {
   expect(quorumOf(reports)).toBe(quorum);
 });

@@ -1,7 +1,7 @@
 import type { Inspection } from "../../../src/inspection/inspection.ts";
 import type { Item, ItemKind, Tenure, Update } from "../../../src/view.ts";
 
-/** Keeps what the updates tell, as the page does. */
+/** Applies updates to a local state, as the page does. */
 export class Reader implements AsyncDisposable {
   readonly updates: Update[] = [];
   readonly #items = new Map<string, Item>();

@@ -1,25 +1,31 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { type Contender, sortContenders } from "@quorate/core/recipe";
 
-/** A lock, as the names of its znodes show it. They may not show the name of its holder, but they always show that it is held. */
-export interface LockLine {
+/**
+ * The state of a lock, derived from the names of its znodes. The names show that the lock is held, but not the holder's
+ * id.
+ */
+export interface LockState {
   readonly path: string;
   readonly kind: "mutex" | "read-write" | "semaphore";
-  /** Paths of the holders' znodes, the oldest first. */
+  /** Paths of the holders' znodes, oldest first. */
   readonly holders: readonly string[];
-  /** Paths of the waiting contenders' znodes, the next holder first. */
+  /** Paths of the waiting contenders' znodes, in queue order. */
   readonly waiting: readonly string[];
 }
 
 /** Names of the children. */
 type ChildrenOf = (path: string) => readonly string[];
 
-/** Readers' names have these before the sequence number: Apache Curator's and ours the first, kazoo's the second. */
+/** The marker before a reader's sequence number. Quorate and Apache Curator use the first, kazoo the second. */
 const readers = ["__READ__", "__rlock__"];
 const writer = "__WRIT__";
-/** The same for mutexes: ours, Apache Curator's and Go's have the first; kazoo's have the second, and so do its writers. */
+/**
+ * The markers of mutexes. Quorate, Apache Curator and the Go client use the first. kazoo uses the second, also for
+ * writers.
+ */
 const mutexes = ["lock-", "__lock__"];
-/** The same for the permits of a semaphore. */
+/** The marker of a semaphore's permits. */
 const permit = "lease-";
 
 /** Contenders are ephemeral, so they have no children. */
@@ -28,11 +34,11 @@ export function isContender(name: string): boolean {
 }
 
 /**
- * The locks that use this very path. There is more than one only if programs do not agree on the kind of lock: these locks do not exclude
- * each other.
+ * The locks at exactly this path. There is more than one only if programs disagree about the kind of lock, and such
+ * locks do not exclude each other.
  */
-export function locksAt(path: string, childrenOf: ChildrenOf): readonly LockLine[] {
-  const found: LockLine[] = [];
+export function locksAt(path: string, childrenOf: ChildrenOf): readonly LockState[] {
+  const found: LockState[] = [];
   const line = contendersAt(path, childrenOf, writer, ...readers, ...mutexes);
   if (line.length > 0 && !isLineOfSemaphore(path, childrenOf)) {
     const isShared = line.some(({ marker }) => marker === writer || readers.includes(marker));
@@ -56,14 +62,14 @@ function pathsOf(directory: string, line: readonly Contender[]): readonly string
   return line.map(({ name }) => joinPath(directory, name));
 }
 
-/** The queue of a semaphore is beside its permits, and is no lock of its own. */
+/** A semaphore's wait queue is a sibling of its permits, and is not a lock in itself. */
 function isLineOfSemaphore(path: string, childrenOf: ChildrenOf): boolean {
   return nodeName(path) === "locks" && childrenOf(parentPath(path)).includes("leases");
 }
 
 /**
- * Counts all readers before the first writer, or else one writer. An owner may hold more znodes than that of its writing; they have the same
- * sequence number.
+ * Counts the readers before the first writer, or else one writer. A writer may also hold read znodes, which have the
+ * same sequence number.
  */
 function countOfHolders(line: readonly Contender[]): number {
   const [first] = line;

@@ -1,24 +1,25 @@
 import type { Stat } from "@quorate/protocol";
-import { bytesOf, type Data } from "../arguments/arguments.ts";
-import { ignoreNoNode, NodeExistsError, ServerError } from "../errors/server-errors.ts";
-import type { TransactionResult } from "../operations/transaction.ts";
-import type { Session } from "../session/session.ts";
-import { joinPath } from "../znode/path.ts";
-import { isStoredIn } from "./compare-and-set.ts";
-import { catchNoAuth, retryOnConnectionLoss } from "./in-session.ts";
-import { type Creation, isSessionBound } from "./keep-options.ts";
+import { bytesOf, type Data } from "../../arguments/arguments.ts";
+import { ignoreNoNode, NodeExistsError, ServerError } from "../../errors/server-errors.ts";
+import type { TransactionResult } from "../../operations/transaction.ts";
+import type { Session } from "../../session/session.ts";
+import { joinPath } from "../../znode/path.ts";
+import { isStoredIn } from "../compare-and-set.ts";
+import { catchNoAuth, retryOnConnectionLoss } from "../in-session.ts";
+import { type Creation, isSessionBound } from "./options.ts";
 
-/** The owner of the znode at a keeper's path. `other`: a later process, or a znode of another kind. */
+/** The owner of the znode at a keeper's path. `other` means a newer process, or a znode of another kind. */
 type Owner = "self" | "predecessor" | "other";
 
 /** The number of fingerprints that a keeper remembers. A container adds one with each write, other znodes with each creation or takeover. */
 const maxFingerprints = 256;
 
 /**
- * Decides which of several processes that keep one path owns it: the one that started later.
+ * Decides which of several processes that keep the same path owns it: the one that started last.
  *
- * An ephemeral znode names its session. Other znodes name no owner, and their data is the application's. A process that takes one over therefore
- * creates and deletes a child together with its first write. That advances `pzxid`, which tells the takeover from an operator's edit.
+ * An ephemeral znode records its session. Other znodes record no owner, and their data belongs to the application. A
+ * process that takes one over therefore creates and deletes a child along with its first write. That advances `pzxid`,
+ * which distinguishes a takeover from an operator's edit.
  */
 export class Ownership {
   readonly #creation: Creation;
@@ -43,12 +44,12 @@ export class Ownership {
     return this.#isStarting;
   }
 
-  /** Whether a later process has had the path. */
+  /** Whether a newer process has ever owned the path. */
   get hasYielded(): boolean {
     return this.#hasYielded;
   }
 
-  enter(session: Session): void {
+  addSession(session: Session): void {
     this.#sessions.add(session.id);
   }
 
@@ -56,8 +57,11 @@ export class Ownership {
     return this.#sessions.has(ephemeralOwner);
   }
 
-  /** Records the znode at the path, if any, as that of an earlier process. From now on, an unknown znode belongs to a later one. */
-  follow(predecessor: Stat | undefined): void {
+  /**
+   * Records the znode at the path, if any, as an older process's. From now on, an unknown znode belongs to a newer
+   * process.
+   */
+  setPredecessor(predecessor: Stat | undefined): void {
     this.#isStarting = false;
     this.#predecessor = predecessor;
   }
@@ -112,7 +116,7 @@ export class Ownership {
 
   async #identify(session: Session, stat: Stat): Promise<Owner> {
     const { ephemeralOwner } = stat;
-    // Servers do not tell persistent znodes, containers and TTL nodes apart (org.apache.zookeeper.server.DataNode).
+    // The stat does not distinguish persistent, container and TTL znodes (org.apache.zookeeper.server.DataNode).
     if (isSessionBound(this.#creation) !== (ephemeralOwner !== 0n)) return "other";
     if (ephemeralOwner === session.id) return "self";
     if (this.#isStarting) return "predecessor";
@@ -122,7 +126,7 @@ export class Ownership {
       return isEarlier ? "predecessor" : "other";
     }
     if (await this.isOwn(session, stat)) return "self";
-    // A restore has brought it back. If there is a later process, that one takes it over.
+    // A restore from a backup has brought the znode back. A newer process, if there is one, will take it over.
     if (!this.#hasYielded && this.#fingerprints.has(this.#fingerprintOf(stat))) return "predecessor";
     const isEarlier =
       (this.#predecessor !== undefined && this.#isUnchanged(this.#predecessor, stat)) || this.#precedesClaim(stat);
@@ -154,7 +158,10 @@ export class Ownership {
   }
 }
 
-/** The servers would remove a container that has had a child. Any write by another process takes it over instead. */
+/**
+ * A container cannot be marked, because the servers remove one that has had a child. Any write by another process
+ * counts as a takeover instead.
+ */
 function isMarkable(creation: Creation): boolean {
   return !isSessionBound(creation) && creation.mode !== "container";
 }
@@ -165,11 +172,11 @@ function isProvisional({ ephemeralOwner, version, cversion, czxid, mzxid, pzxid 
 }
 
 /**
- * Creates the znode for a process that has yielded to a later one. It is marked, so that the later process takes it back: that one may only be
- * unhealthy or disconnected.
+ * Creates the znode for a process that has yielded to a newer one. The znode is marked so that the newer process
+ * reclaims it, because that process may only be unhealthy or disconnected.
  *
  * @returns undefined if the znode cannot be created with the mark
- * @throws NodeExistsError; the loss of the connection or the session
+ * @throws NodeExistsError; connection loss or session expiry
  */
 export async function createProvisional(session: Session, creation: Creation, data: Data): Promise<Stat | undefined> {
   if (creation.mode === "container" || !session.capabilities.has("transactions")) return undefined;
@@ -188,7 +195,11 @@ export async function createProvisional(session: Session, creation: Creation, da
   }
 }
 
-/** Writes over this version of another process's persistent, container or TTL znode, so that the process notices. @throws as any write */
+/**
+ * Overwrites this version of another process's persistent, container or TTL znode, in a way that the process detects.
+ *
+ * @throws the errors of any write
+ */
 export async function takeOver(session: Session, creation: Creation, data: Data, { version }: Stat): Promise<Stat> {
   const { path } = creation;
   const mark = markOf(session, path);

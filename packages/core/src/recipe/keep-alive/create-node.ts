@@ -1,0 +1,127 @@
+import type { Stat } from "@quorate/protocol";
+import type { Data } from "../../arguments/arguments.ts";
+import { unknownStat } from "../../cache/cached-node.ts";
+import { ConnectionLossError } from "../../errors/client-errors.ts";
+import {
+  BadVersionError,
+  NoAuthError,
+  NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
+  ServerError,
+} from "../../errors/server-errors.ts";
+import { type Session } from "../../session/session.ts";
+import { isPermanentError } from "../in-session.ts";
+import { type Creation, isSessionBound } from "./options.ts";
+import { isOwnEphemeral, statOrNoAuth } from "./own-node.ts";
+import { createProvisional, Ownership, takeOver } from "./ownership.ts";
+
+export type CreateResult =
+  | {
+      readonly kind: "present";
+      readonly path: string;
+      readonly stat: Stat;
+      /** Whether the node existed already, so that its data may differ from the given data. */
+      readonly isAdopted: boolean;
+      /** The server's error, if the node was taken over without the mark that its previous keeper looks for. */
+      readonly unmarked?: Error;
+    }
+  | {
+      readonly kind: "occupied";
+      /** Undefined if the session has no read permission. */
+      readonly stat: Stat | undefined;
+      readonly error: NodeExistsError;
+    };
+
+/**
+ * Creates the node in this session, and retries on connection loss. If a znode exists at the path, the result depends
+ * on its owner:
+ *
+ * - The session's own znode, left by a lost response, is adopted.
+ * - An older process's znode is replaced or taken over in one transaction.
+ * - Another session's unreadable znode is never replaced.
+ *
+ * @throws the server's error, or the error that ended the session
+ */
+export async function createNode(
+  session: Session,
+  creation: Creation,
+  data: Data,
+  ownership: Ownership,
+): Promise<CreateResult> {
+  const { path, options } = creation;
+  let isReplaced = false;
+  for (;;) {
+    try {
+      const provisional = ownership.hasYielded ? await createProvisional(session, creation, data) : undefined;
+      if (provisional !== undefined) return { kind: "present", path, stat: provisional, isAdopted: false };
+      return { kind: "present", ...(await session.create(path, data, options)), isAdopted: false };
+    } catch (error) {
+      // The next attempt finds out whether the create was applied.
+      if (!(error instanceof ServerError)) ownership.unconfirmed(data);
+      if (error instanceof ConnectionLossError) continue;
+      if (!(error instanceof NodeExistsError)) throw error;
+      const stat = await statOrNoAuth(session, path);
+      if (stat === undefined) continue;
+      if (stat instanceof NoAuthError) {
+        const isAdopted = isSessionBound(creation) && (await isOwnEphemeral(session, path));
+        if (isAdopted) return { kind: "present", path, stat: unknownStat, isAdopted };
+        const occupied = new NodeExistsError(error.serverCode, { op: "keep", path, cause: stat });
+        return { kind: "occupied", stat: undefined, error: occupied };
+      }
+      const owner = await ownership.ownerOf(session, stat);
+      if (owner === "self") return { kind: "present", path, stat, isAdopted: !isReplaced };
+      if (owner === "other") return { kind: "occupied", stat, error };
+      if (isSessionBound(creation)) {
+        isReplaced = await replace(session, creation, data, stat, ownership);
+        ownership.replaced(stat);
+        // The next attempt finds either our own znode or that of a faster client.
+        continue;
+      }
+      try {
+        return { kind: "present", path, stat: await takeOver(session, creation, data, stat), isAdopted: false };
+      } catch (failure) {
+        if (!(failure instanceof ServerError)) ownership.unconfirmed(data);
+        if (needsRetry(failure)) continue;
+        if (!isPermanentError(failure)) throw failure;
+        return { kind: "present", path, stat, isAdopted: true, unmarked: failure as Error };
+      }
+    }
+  }
+}
+
+/** Whether the next attempt has to read the path again. */
+function needsRetry(error: unknown): boolean {
+  return [NoNodeError, BadVersionError, NotEmptyError, ConnectionLossError].some((type) => error instanceof type);
+}
+
+/**
+ * Deletes and creates in one transaction, so that no client sees the path empty. If the driver has no transactions,
+ * this only deletes, and the next attempt creates.
+ *
+ * @returns whether the replacement is confirmed
+ */
+async function replace(
+  session: Session,
+  { path, options }: Creation,
+  data: Data,
+  stat: Stat,
+  ownership: Ownership,
+): Promise<boolean> {
+  const { parents: _, ...nodeOptions } = options;
+  try {
+    if (!session.capabilities.has("transactions")) {
+      await session.delete(path, { version: stat.version });
+      return false;
+    }
+    const swap = session.transaction().delete(path, { version: stat.version }).create(path, data, nodeOptions);
+    // The server checks versions but not czxids. A write or delete that the predecessor has in flight must not match
+    // the new znode.
+    if (stat.version === 0 && !ownership.isOfOwnSession(stat)) swap.set(path, data);
+    await swap.commit();
+    return true;
+  } catch (error) {
+    if (!needsRetry(error)) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,371 @@
+import type { Stat } from "@quorate/protocol";
+import type { Data } from "../../arguments/arguments.ts";
+import { onAbort, pause } from "../../async/abort.ts";
+import { LatestValue } from "../../async/latest-value.ts";
+import { Notifier } from "../../async/notifier.ts";
+import type { Client } from "../../client/client.ts";
+import { ClosedError, ConnectionLossError, SessionExpiredError } from "../../errors/client-errors.ts";
+import { NoAuthError, NotEmptyError } from "../../errors/server-errors.ts";
+import { coreOf, type Session } from "../../session/session.ts";
+import { clampDelay, timers } from "../../time/timers.ts";
+import { isPermanentError } from "../in-session.ts";
+import { transientRetryDelayMs } from "../retry.ts";
+import { createNode } from "./create-node.ts";
+import { type HealthCheck, HealthGate } from "./health-check.ts";
+import { type Creation, isSessionBound, type NodeState } from "./options.ts";
+import { type OwnNode, removeOwn, statOrNoAuth, writeOwn } from "./own-node.ts";
+import { Ownership } from "./ownership.ts";
+import { type WatchedNode, watchExistence } from "./watch-node.ts";
+
+/**
+ * A newer process's head start after its container is removed. Needed because a container cannot be marked as
+ * provisional.
+ */
+const headStartMs = 100;
+
+/** The result of the latest write, successful or not. */
+interface RevisionResult {
+  readonly revision: number;
+  readonly error?: Error;
+}
+
+/**
+ * Reconciles one znode with its desired state across sessions: present with the latest data, unless it is unhealthy or
+ * closed. A single loop does all the work. Every event wakes the loop, which then checks what is due.
+ */
+export class Keeper {
+  readonly state: LatestValue<NodeState> = new LatestValue<NodeState>({ kind: "absent", reason: "starting" });
+  #written: RevisionResult = { revision: 0 };
+  /** Callers waiting for a write, with their revisions in ascending order. */
+  readonly #writers = new Map<(outcome: RevisionResult | undefined) => void, number>();
+  readonly #client: Client;
+  readonly #creation: Creation;
+  readonly #gate: HealthGate | undefined;
+  readonly #wakeup = new Notifier();
+  readonly #stop = new AbortController();
+  readonly #ended: Promise<void>;
+  readonly #ownership: Ownership;
+  #node: OwnNode | undefined;
+  #desired: { readonly data: Data; readonly revision: number };
+  /** The data of the last successful write. */
+  #accepted: Data;
+  #wasCreated = false;
+  /** Whether a newer process owned the path at the last attempt to create the node. */
+  #isSuperseded = false;
+  /** When an unreadable znode was first seen at the path, by `performance.now()`. */
+  #unreadableSince: number | undefined;
+  #touchTimer: ReturnType<typeof setTimeout> | undefined;
+  #isTouchDue = false;
+  #leaveNode = false;
+
+  /** @throws InvalidArgumentError */
+  constructor(client: Client, creation: Creation, data: Data, healthCheck: HealthCheck | undefined) {
+    this.#client = client;
+    this.#creation = creation;
+    this.#ownership = new Ownership(creation);
+    this.#desired = { data, revision: 0 };
+    this.#accepted = data;
+    this.#gate = healthCheck && new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger);
+    this.#ended = this.#run();
+  }
+
+  get data(): Data {
+    return this.#desired.data;
+  }
+
+  /** Whether the node is certain to exist. Checks the session's deadline against the clock. */
+  get isPresent(): boolean {
+    if (this.state.value.kind !== "present") return false;
+    return !isSessionBound(this.#creation) || timers.performance.now() < (this.#node?.session.validUntil ?? 0);
+  }
+
+  /** @returns the revision for `whenWritten()` */
+  update(data: Data): number {
+    const revision = this.#desired.revision + 1;
+    this.#desired = { data, revision };
+    this.#wakeup.notify();
+    return revision;
+  }
+
+  /**
+   * Call this right after `update()`. Resolves when this revision or a later one is written, or with undefined when the
+   * keeper ends or the signal aborts.
+   */
+  whenWritten(revision: number, signal: AbortSignal | undefined): Promise<RevisionResult | undefined> {
+    return new Promise((resolve) => {
+      const settle = (outcome?: RevisionResult): void => {
+        this.#writers.delete(settle);
+        removeListener();
+        resolve(outcome);
+      };
+      const removeListener = onAbort(signal, settle);
+      this.#writers.set(settle, revision);
+    });
+  }
+
+  /** @param options with `leaveNode`, the znode is not deleted */
+  close({ leaveNode = false }: { readonly leaveNode?: boolean } = {}): Promise<void> {
+    this.#leaveNode ||= leaveNode;
+    this.#stop.abort();
+    this.#wakeup.notify();
+    return this.#ended;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted && this.#client.state !== "closed") {
+      try {
+        const session = await this.#client.whenConnected({ signal });
+        await this.#runSession(session);
+      } catch (error) {
+        await this.#handleError(error as Error);
+      }
+    }
+    this.#gate?.stop();
+    this.#setState({ kind: "closed" });
+    this.state.end();
+    for (const settle of this.#writers.keys()) settle(undefined);
+  }
+
+  /** Resolves when the keeper is closed. Rejects when the session ends or the server returns an error. */
+  async #runSession(session: Session): Promise<void> {
+    const wake = (): void => this.#wakeup.notify();
+    const removeListener = onAbort(session.signal, wake);
+    // A session can outlive a restore from a backup, and no watch reports data that was rolled back.
+    const stopChecking = coreOf(session).onSuspended(() => void session.whenConnected().then(wake, () => {}));
+    this.#ownership.addSession(session);
+    if (this.#node !== undefined && this.#node.session !== session) {
+      // Non-ephemeral znodes outlive their session, so the new session may have to delete them.
+      this.#node = isSessionBound(this.#creation) ? undefined : { ...this.#node, session };
+      this.#isTouchDue = true;
+    }
+    try {
+      if (this.#gate !== undefined && this.#ownership.isStarting) await this.#notePredecessor(session);
+      for (;;) {
+        session.signal.throwIfAborted();
+        if (this.#stop.signal.aborted || this.#gate?.isHealthy === false) {
+          const leaveNode = this.#stop.signal.aborted && this.#leaveNode;
+          if (this.#node !== undefined && !leaveNode) await this.#remove(this.#node);
+          if (this.#stop.signal.aborted) return;
+          this.#setState({ kind: "absent", reason: "unhealthy" });
+          this.#skipWriteIfSuperseded();
+          await this.#wakeup.wait();
+        } else if (this.#node !== undefined) {
+          await this.#maintain(this.#node);
+        } else if (this.#gate !== undefined && this.#gate.isHealthy === undefined) {
+          await this.#wakeup.wait();
+        } else {
+          await this.#create(session);
+        }
+      }
+    } finally {
+      removeListener();
+      stopChecking();
+      timers.clearTimeout(this.#touchTimer);
+    }
+  }
+
+  /**
+   * The health check may delay the first create. A process that starts during that delay is newer, and must not be
+   * replaced.
+   */
+  async #notePredecessor(session: Session): Promise<void> {
+    const stat = await statOrNoAuth(session, this.#creation.path);
+    this.#ownership.setPredecessor(stat instanceof NoAuthError ? undefined : stat);
+  }
+
+  /** Creates the node, or waits while another znode occupies the path. */
+  async #create(session: Session): Promise<void> {
+    const { data, revision } = this.#desired;
+    const result = await createNode(session, this.#creation, data, this.#ownership);
+    if (result.kind === "occupied") {
+      const { stat, error } = result;
+      const waitMs = stat === undefined ? this.#unreadableWaitMs(session) : undefined;
+      // An ephemeral znode disappears with its session. Other znodes stay until they are deleted.
+      const isPermanent = stat === undefined ? waitMs === 0 : stat.ephemeralOwner === 0n;
+      const isNewer = stat !== undefined && isSessionBound(this.#creation) === (stat.ephemeralOwner !== 0n);
+      if (isNewer) this.#yield();
+      const isError = isPermanent && !(isNewer && this.#wasCreated);
+      this.#setState({ kind: "absent", reason: "occupied", error: isError ? error : undefined });
+      this.#skipWriteIfSuperseded();
+      const timer = waitMs ? timers.setTimeout(() => this.#wakeup.notify(), waitMs) : undefined;
+      const occupant = { isSame: ({ czxid }: Stat) => czxid === stat?.czxid, isOwn: false };
+      await this.#waitWhile(session, this.#creation.path, occupant).finally(() => timers.clearTimeout(timer));
+      if (isNewer && this.#creation.mode === "container") await pause(headStartMs, this.#stop.signal, session.signal);
+      return;
+    }
+    this.#isSuperseded = false;
+    this.#unreadableSince = undefined;
+    const { path, stat } = result;
+    this.#node = { session, path };
+    this.#wasCreated = true;
+    this.#ownership.wrote(stat);
+    if (result.unmarked !== undefined) {
+      const message = `cannot mark the takeover of ${path}: an older process that is still running may overwrite it`;
+      this.#client.logger.warn(message, { error: result.unmarked });
+    }
+    // An adopted node may hold older data.
+    this.#isTouchDue = result.isAdopted;
+    if (!result.isAdopted) {
+      this.#accepted = data;
+      this.#recordWrite({ revision });
+    }
+    this.#scheduleTouch();
+    this.#setState({ kind: "present", path, czxid: stat.czxid });
+  }
+
+  /** The successor's znode may never be deleted unless it is ephemeral, and a drain before shutdown must not wait forever. */
+  #skipWriteIfSuperseded(): void {
+    if (this.#isSuperseded && !isSessionBound(this.#creation)) this.#recordWrite({ revision: this.#desired.revision });
+  }
+
+  #yield(): void {
+    if (!this.#isSuperseded) {
+      this.#client.logger.warn(
+        `a newer process has taken over ${this.#creation.path}; waiting until its znode is deleted`,
+      );
+    }
+    this.#isSuperseded = true;
+    this.#ownership.yield();
+  }
+
+  /**
+   * How much longer to wait for an unreadable znode to disappear; 0 once it is overdue. Its owner is unknown, but if
+   * the owner has crashed, the znode is removed within one session timeout.
+   */
+  #unreadableWaitMs({ negotiatedTimeoutMs }: Session): number {
+    if (this.#unreadableSince === undefined) {
+      this.#unreadableSince = timers.performance.now();
+      const { path } = this.#creation;
+      this.#client.logger.warn(
+        `cannot create ${path}: a znode exists there and the client has no read permission; waiting until it is deleted`,
+      );
+    }
+    return Math.max(0, this.#unreadableSince + negotiatedTimeoutMs - timers.performance.now());
+  }
+
+  /** Performs any pending write to the existing node, or waits for the next event. */
+  async #maintain(node: OwnNode): Promise<void> {
+    const isStale = this.#desired.revision > this.#written.revision;
+    const exists =
+      isStale || this.#isTouchDue
+        ? await this.#write(node)
+        : await this.#waitWhile(node.session, node.path, {
+            isSame: (stat) => this.#inspect(stat),
+            isOwn: true,
+          });
+    if (exists) return;
+    // The older process may have started a newer keeper in its session. The two must not keep replacing each other's
+    // znode.
+    this.#ownership.setPredecessor(undefined);
+    this.#node = undefined;
+    this.#setState({ kind: "absent", reason: "deleted" });
+  }
+
+  /** Whether this is still the keeper's znode. Schedules a write if its data was rolled back. */
+  #inspect(stat: Stat): boolean {
+    if (this.#ownership.isRolledBack(stat)) {
+      this.#isTouchDue = true;
+      this.#wakeup.notify();
+    }
+    return this.#ownership.isIntact(stat);
+  }
+
+  /**
+   * Waits for the next event while this znode is at the path.
+   *
+   * @returns false if the znode is gone
+   */
+  async #waitWhile(session: Session, path: string, watched: WatchedNode): Promise<boolean> {
+    const { exists, cancel } = watchExistence(session, path, watched, () => this.#wakeup.notify());
+    try {
+      // A znode that was deleted and recreated in the meantime is a different znode.
+      if (!(await exists)) return false;
+      await this.#wakeup.wait();
+    } catch (error) {
+      if (!(error instanceof ConnectionLossError)) throw error;
+      await session.whenConnected();
+    } finally {
+      cancel();
+    }
+    return true;
+  }
+
+  /** @returns false if the node is gone */
+  async #write(node: OwnNode): Promise<boolean> {
+    const { data, revision } = this.#desired;
+    try {
+      if (!(await writeOwn(node, this.#ownership, data))) return false;
+      this.#isTouchDue = false;
+      this.#accepted = data;
+      this.#recordWrite({ revision });
+    } catch (error) {
+      if (!isPermanentError(error)) throw error;
+      this.#isTouchDue = false;
+      // Discard the rejected data, or the next session could not create the node at all.
+      if (this.#desired.revision === revision) this.#desired = { data: this.#accepted, revision };
+      this.#recordWrite({ revision, error: error as Error });
+    }
+    this.#scheduleTouch();
+    return true;
+  }
+
+  #recordWrite(written: RevisionResult): void {
+    if (written.revision <= this.#written.revision) return;
+    this.#written = written;
+    for (const [settle, revision] of this.#writers) {
+      if (revision > written.revision) break;
+      settle(written);
+    }
+  }
+
+  #scheduleTouch(): void {
+    const { ttlMs } = this.#creation;
+    if (ttlMs === undefined) return;
+    timers.clearTimeout(this.#touchTimer);
+    this.#touchTimer = timers.setTimeout(
+      () => {
+        this.#isTouchDue = true;
+        this.#wakeup.notify();
+      },
+      clampDelay(ttlMs / 3),
+    );
+    this.#touchTimer.unref();
+  }
+
+  async #remove(node: OwnNode): Promise<void> {
+    await removeOwn(node, this.#ownership).catch((error: unknown) => {
+      // The children of a container or TTL node belong to other clients, so the node has to stay.
+      if (!(error instanceof NotEmptyError)) throw error;
+    });
+    this.#node = undefined;
+  }
+
+  async #handleError(error: Error): Promise<void> {
+    const { logger } = this.#client;
+    const isSessionOver = error instanceof SessionExpiredError || error instanceof ClosedError;
+    if (isSessionOver) {
+      if (isSessionBound(this.#creation)) this.#node = undefined;
+      const isGone = isSessionBound(this.#creation) && this.state.value.kind === "present";
+      if (isGone) this.#setState({ kind: "absent", reason: "session-lost" });
+      return;
+    }
+    logger.warn(`failed to maintain ${this.#creation.path}; retrying`, { error });
+    if (this.#node === undefined) this.#setState({ kind: "absent", reason: "refused", error });
+    await pause(transientRetryDelayMs, this.#stop.signal);
+  }
+
+  #setState(state: NodeState): void {
+    if (!isSame(this.state.value, state)) this.state.set(state);
+  }
+}
+
+function isSame(before: NodeState, after: NodeState): boolean {
+  if (before.kind === "present") return after.kind === "present" && after.czxid === before.czxid;
+  return (
+    before.kind === "absent" &&
+    after.kind === "absent" &&
+    after.reason === before.reason &&
+    after.error === before.error
+  );
+}

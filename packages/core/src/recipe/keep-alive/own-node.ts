@@ -1,0 +1,70 @@
+import type { Stat } from "@quorate/protocol";
+import type { Data } from "../../arguments/arguments.ts";
+import { ConnectionLossError } from "../../errors/client-errors.ts";
+import { BadVersionError, NoAuthError, NoNodeError, ServerError } from "../../errors/server-errors.ts";
+import { type Session } from "../../session/session.ts";
+import { retryOnConnectionLoss } from "../in-session.ts";
+import { Ownership } from "./ownership.ts";
+
+/** The keeper's znode. Other processes may take over its path, so `Ownership` has to verify it before each change. */
+export interface OwnNode {
+  readonly session: Session;
+  readonly path: string;
+}
+
+/** @returns false, without writing, if the znode is gone or now belongs to another process */
+export function writeOwn(node: OwnNode, ownership: Ownership, data: Data): Promise<boolean> {
+  return changeOwn(node, ownership, async (version) => {
+    try {
+      ownership.wrote(await node.session.set(node.path, data, { version }));
+    } catch (error) {
+      if (!(error instanceof ServerError)) ownership.unconfirmed(data);
+      throw error;
+    }
+  });
+}
+
+/** @returns false if the znode is gone or now belongs to another process */
+export function removeOwn(node: OwnNode, ownership: Ownership): Promise<boolean> {
+  return changeOwn(node, ownership, (version) => node.session.delete(node.path, { version }));
+}
+
+/**
+ * Reads the stat first, because the server can check a version but not a czxid. Without read permission, the session's
+ * list of ephemerals identifies the znode. Retries on connection loss and on version conflicts.
+ *
+ * @throws the server's error, or the error that ended the session
+ */
+async function changeOwn(
+  { session, path }: OwnNode,
+  ownership: Ownership,
+  change: (version: number | undefined) => Promise<unknown>,
+): Promise<boolean> {
+  for (;;) {
+    const stat = await statOrNoAuth(session, path);
+    if (stat === undefined) return false;
+    const isUnreadable = stat instanceof NoAuthError;
+    if (!(await (isUnreadable ? isOwnEphemeral(session, path) : ownership.isOwn(session, stat)))) return false;
+    try {
+      await change(isUnreadable ? undefined : stat.version);
+      return true;
+    } catch (error) {
+      if (error instanceof NoNodeError) return false;
+      if (!(error instanceof BadVersionError || error instanceof ConnectionLossError)) throw error;
+    }
+  }
+}
+
+/** Resolves with the NoAuthError if the znode exists but the session has no read permission. */
+export function statOrNoAuth(session: Session, path: string): Promise<Stat | NoAuthError | undefined> {
+  return retryOnConnectionLoss(() => session.exists(path)).catch((error: unknown) => {
+    if (error instanceof NoAuthError) return error;
+    throw error;
+  });
+}
+
+/** Whether this session created the znode. This works without read permission. */
+export async function isOwnEphemeral(session: Session, path: string): Promise<boolean> {
+  if (!session.capabilities.has("ephemerals")) return false;
+  return (await retryOnConnectionLoss(() => session.ephemerals(path))).includes(path);
+}
