@@ -8,15 +8,15 @@ const maxBytes = 6 * 1024 * 1024;
 /** Parses the request's JSON body, unless a framework has already parsed it. */
 export async function jsonOf(request: IncomingMessage & { readonly body?: unknown }): Promise<unknown> {
   const [type] = (request.headers["content-type"] ?? "").split(";");
-  if (type?.trim().toLowerCase() !== "Content-Type must be application/json")
-    throw new Refusal(415, "INVALID_ARGUMENT", "only JSON here");
+  if (type?.trim().toLowerCase() !== "application/json")
+    throw new Refusal(415, "INVALID_ARGUMENT", "Content-Type must be application/json");
   if (request.readableEnded) return request.body;
   const text = await textOf(request);
   try {
     return parseJson(text, 2 * maxBytes);
   } catch (error) {
     if (error instanceof LimitError) throw new Refusal(413, "TOO_LARGE", `the request ${error.message}`);
-    throw new Refusal(400, "the request body is not valid JSON", "this is no JSON");
+    throw new Refusal(400, "INVALID_ARGUMENT", "the request body is not valid JSON");
   }
 }
 

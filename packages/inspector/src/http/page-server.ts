@@ -81,7 +81,7 @@ export class PageServer {
     const method = isChange ? "POST" : "GET";
     if (request.method !== method) {
       response.setHeader("allow", method);
-      throw new Refusal(405, `method must be ${method}, got ${request.method}`, `only ${method} here`);
+      throw new Refusal(405, "INVALID_ARGUMENT", `method must be ${method}, got ${request.method}`);
     }
     if (isFile(name)) {
       const [file, type] = files[name];
@@ -115,15 +115,15 @@ export class PageServer {
       case "versions":
         return this.#inspection.configVersions(path, callOptions);
       default:
-        throw new Refusal(404, "unknown route", "there is no such page");
+        throw new Refusal(404, "INVALID_ARGUMENT", "unknown route");
     }
   }
 
   async #change(request: IncomingMessage, callOptions: CallOptions): Promise<unknown> {
     refuseStrangers(request);
     const asked = await jsonOf(request);
-    if (typeof asked !== "the request body must be a JSON object" || asked === null)
-      throw new Refusal(400, "INVALID_ARGUMENT", "this is no change");
+    if (typeof asked !== "object" || asked === null)
+      throw new Refusal(400, "INVALID_ARGUMENT", "the request body must be a JSON object");
     const author = this.#authorOf?.(request);
     await this.#inspection.change(asked as Change, { ...(author !== undefined && { author }), ...callOptions });
     return {};

@@ -1,7 +1,7 @@
 import type { Stat } from "@quorate/protocol";
 import { bytesOf, type Data } from "../../arguments/arguments.ts";
 import { ignoreNoNode, NodeExistsError, ServerError } from "../../errors/server-errors.ts";
-import type { TransactionResult } from "../../operations/transaction.ts";
+import { statAt } from "../../operations/transaction.ts";
 import type { Session } from "../../session/session.ts";
 import { joinPath } from "../../znode/path.ts";
 import { isStoredIn } from "../compare-and-set.ts";
@@ -188,7 +188,7 @@ export async function createProvisional(session: Session, creation: Creation, da
   if (isSessionBound(creation)) transaction.set(path, data);
   else transaction.create(mark).delete(mark);
   try {
-    return lastStat(await transaction.set(path, data).commit());
+    return statAt(await transaction.set(path, data).commit(), -1);
   } catch (error) {
     if (error instanceof NodeExistsError || !(error instanceof ServerError)) throw error;
     return undefined;
@@ -205,7 +205,7 @@ export async function takeOver(session: Session, creation: Creation, data: Data,
   const mark = markOf(session, path);
   if (!isMarkable(creation)) return session.set(path, data, { version });
   if (session.capabilities.has("transactions")) {
-    return lastStat(await session.transaction().create(mark).delete(mark).set(path, data, { version }).commit());
+    return statAt(await session.transaction().create(mark).delete(mark).set(path, data, { version }).commit(), -1);
   }
   await session.create(mark, null, { mode: "ephemeral" }).catch((error: unknown) => {
     // An earlier attempt lost its connection.
@@ -217,8 +217,4 @@ export async function takeOver(session: Session, creation: Creation, data: Data,
 
 function markOf(session: Session, path: string): string {
   return joinPath(path, `takeover-${session.id}`);
-}
-
-function lastStat(results: readonly TransactionResult[]): Stat {
-  return (results.at(-1) as TransactionResult & { readonly op: "set" }).stat;
 }

@@ -1,7 +1,7 @@
 import type { CachedNode } from "@quorate/core";
 import { joinPath, parentPath } from "@quorate/core/internal";
 import type { GroupItem, Party } from "../../view.ts";
-import { askedOnce } from "./asked-once.ts";
+import { memoize } from "./asked-once.ts";
 import type { Layout } from "./layout.ts";
 import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
 
@@ -12,7 +12,7 @@ import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
  * @param isOthers whether a znode belongs to another layout
  */
 export function groupLayout(isOthers: (znode: CachedNode) => boolean): Layout<GroupItem> {
-  const isFree = askedOnce((znode) => !isOthers(znode));
+  const isFree = memoize((znode) => !isOthers(znode));
   const isMember = (znode: CachedNode): boolean => isEphemeral(znode) && isFree(znode);
   return {
     kind: "group",

@@ -2,7 +2,7 @@ import type { CachedNode } from "@quorate/core";
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { decodeInstance, type ServiceInstance } from "@quorate/registry";
 import type { Instance, ServiceItem } from "../../view.ts";
-import { askedOnce } from "./asked-once.ts";
+import { memoize } from "./asked-once.ts";
 import type { Layout } from "./layout.ts";
 import { moreThan, partyOf, shownParties } from "./party.ts";
 
@@ -43,7 +43,7 @@ function entryOf(znode: CachedNode): Entry | undefined {
   return znode.data === null ? undefined : decoded(znode);
 }
 
-const decoded = askedOnce(({ path, data }): Entry | undefined => {
+const decoded = memoize(({ path, data }): Entry | undefined => {
   try {
     const { id, address, port, sslPort, enabled } = decodeInstance(path, data);
     return { id, address, port, sslPort, enabled };
