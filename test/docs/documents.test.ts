@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
-import { anchors, codeBlocks, documents, externalLinks, links } from "./documents.ts";
+import { anchors, documents, externalLinks, links } from "./documents.ts";
 
 test("every link to a file of the repository, and to a heading in it, leads somewhere", () => {
   const leads = (from: string, file: string, anchor: string): boolean => {
@@ -45,9 +45,14 @@ test("every error code has its place in the troubleshooting page", () => {
   expect([...codes].filter((code) => !described.includes(code))).toEqual([]);
 });
 
-test("the README's example is the one that is run as a test", () => {
-  const [example] = documents()
-    .filter(({ path }) => path === "README.md")
-    .flatMap((document) => codeBlocks(document));
-  expect(readFileSync("examples/exclusive-job/src/main.ts", "utf8")).toContain(example?.code ?? "no example");
+test("Getting started quotes examples/exclusive-job in full", () => {
+  const example = readFileSync("examples/exclusive-job/src/main.ts", "utf8");
+  expect(readFileSync("docs/getting-started.md", "utf8")).toContain(example);
+});
+
+test("the manual's index links to every page", () => {
+  const index = documents().find(({ path }) => path === "docs/README.md");
+  const linked = (index === undefined ? [] : links(index)).map(({ file }) => `docs/${file}`);
+  const pages = documents().filter(({ path }) => /^docs\/(?!README|internals\/adr\/)/.test(path));
+  expect(pages.map(({ path }) => path).filter((path) => !linked.includes(path))).toEqual([]);
 });

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { codeBlocks } from "../docs/documents.ts";
+
 import { Consumer, runIn } from "./consumer.ts";
 
 /** This repository as it stands, as somebody has it who has just cloned it. */
@@ -33,8 +33,7 @@ const withoutCompiler = { CC: "false", CXX: "false" };
 
 test("npm installs the packages and the command from a git URL", async () => {
   await using consumer = await Consumer.install({ "quorate-workspace": `git+file://${clone}` }, withoutCompiler);
-  const [example] = codeBlocks({ path: "README.md", text: await readFile("README.md", "utf8") });
-  await consumer.write("example.ts", example?.code ?? "no example");
+  await consumer.write("example.ts", await readFile("examples/exclusive-job/src/main.ts", "utf8"));
   await using server = await EmbeddedServer.start();
   const environment = { QUORATE_CONNECT: server.connectString };
   const tsx = join(process.cwd(), "node_modules/tsx/dist/cli.mjs");

@@ -87,7 +87,7 @@ describe("the lock and the core, as a user installs them", () => {
       await using server = await EmbeddedServer.start();
       const environment = { QUORATE_CONNECT: server.connectString };
       const output = await consumer.runWith(environment, join(folderOf(runtime), "bin/node"), "out/example.js");
-      expect(output).toMatch(/holding the lock, fencing token \d+\n\[ 'report-0000000000' \]\n/);
+      expect(output).toMatch(/holding the lock, fencing token \d+\n/);
       expect(server.leaks()).toMatchObject({ sessions: [], ephemerals: [] });
     });
   });

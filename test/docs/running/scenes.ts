@@ -76,7 +76,10 @@ const vitest = [
 
 /** By the block's name. */
 export const scenes: Readonly<Record<string, Scene>> = {
-  "README.md#a-lock": { shows: /^holding the lock, fencing token \d+\n\[ 'report-0000000000' \]\n$/ },
+  "README.md#a-lock": { shows: /^holding the lock, fencing token \d+\n$/ },
+  "docs/getting-started.md#write-under-a-lock": {
+    shows: /^holding the lock, fencing token \d+\n\[ 'report-0000000000' \]\n$/,
+  },
   "docs/concepts/client.md#servers-that-join-and-leave": { shows: /^\[ '[\w.:]+'/ },
   "docs/concepts/client.md#following-changes": {
     meanwhile: async ({ client }, running) => {
