@@ -32,7 +32,7 @@ for (const step of steps) {
       fail(`${relative(".", name)} did not load or its hooks failed`);
     }
   }
-  // Failed tests have been counted; an exit status without any is a failure of its own.
+  // Failed tests are already counted. A non-zero exit status without a failed test counts as one more failure.
   if (step.exitStatus !== "0" && counts.failed === failedBefore)
     fail(`${step.name} ended with status ${step.exitStatus}`);
 }

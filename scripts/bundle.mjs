@@ -137,7 +137,8 @@ async function replaceOutput(dist, files) {
 }
 
 /**
- * The page of a package, for browsers: a module that has its files as texts, so that the page goes along when a service is bundled into one file.
+ * Builds a package's web page. The files are embedded in a module as strings, so the page survives when a service is
+ * bundled into one file.
  *
  * @param {string} directory
  */

@@ -1,5 +1,7 @@
 // @ts-check
-/** Runs every static check, several side by side, and prints what each one says when it has ended. `npm run check` calls it. */
+/**
+ * Runs the static checks concurrently, and prints the output of each when it ends. `npm run check` calls this script.
+ */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
@@ -7,7 +9,7 @@ import { text } from "node:stream/consumers";
 /** @type {{ scripts: Record<string, string> }} */
 const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
 
-/** What stands in one line runs one after the other: packages are looked at with the declarations that `tsc` has written. */
+/** The checks in one row run sequentially, because the package check needs the declarations that `tsc` writes. */
 const lines = [
   ["check:types", "check:packages"],
   ["docs:api", "check:release"],

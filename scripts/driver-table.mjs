@@ -1,10 +1,10 @@
 // @ts-check
 /**
- * Prints how the suites fare by each driver on the real cluster, and on which Node.js versions each driver runs.
+ * Prints the results of the test suites for each driver on the real cluster, and the Node.js versions that each driver supports.
  *
  *   node scripts/in-test-environment.mjs node scripts/driver-table.mjs [folder]
  *
- * The folder, if given, keeps the suites' reports, the Node.js versions and the compiled bindings; what it has is not made again.
+ * The optional folder caches the test reports, the Node.js versions and the compiled bindings between runs.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -32,7 +32,7 @@ function suiteTable() {
   /** @type {Map<string, { wire: Count, native: Count }>} */
   const suites = new Map();
   const byNative = run("native");
-  // Only what both drivers run: on the real cluster, or by the default driver on simulated servers.
+  // Only the suites that both drivers run. The default driver runs some of them on simulated servers.
   const shared = byNative.testResults.map(({ name }) => name).filter((name) => !name.includes("/test/native/"));
   const reports = [
     { project: "native", report: byNative },
@@ -59,7 +59,7 @@ function suiteTable() {
     .filter(([, { wire, native: second }]) => total(wire) + total(second) > 0)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([suite, { wire, native: second }]) => [suite, told(wire), told(second), [...second.needs].sort().join(", ")]);
-  return table(["Suite", "wire", "native", "Skipped by native for want of"], rows);
+  return table(["Suite", "wire", "native", "Capabilities that native lacks"], rows);
 }
 
 /** @returns {Count} */
@@ -89,7 +89,7 @@ function told({ passed, failed, skipped }) {
   return parts.join(", ");
 }
 
-/** @param {string} project @param {readonly string[]} [files] default all of it @returns {Report} */
+/** @param {string} project @param {readonly string[]} [files] default: all files @returns {Report} */
 function run(project, files = []) {
   const file = join(scratch, `${project}.json`);
   if (existsSync(file)) return JSON.parse(readFileSync(file, "utf8"));
@@ -112,13 +112,13 @@ function versionTable() {
 }
 
 /**
- * Compiles the binding for that Node.js.
+ * Compiles the binding for one Node.js version.
  *
- * @param {string} folder @param {string} node @returns {string | undefined} why not
+ * @param {string} folder @param {string} node @returns {string | undefined} the reason if it failed
  */
 function compile(folder, node) {
   if (existsSync(join(folder, "node_modules/zookeeper/build/zookeeper.node"))) return undefined;
-  // The package brings the headers too, so that none need be fetched, and none of another version are taken.
+  // The package includes the headers, so node-gyp neither downloads them nor uses those of another version.
   const distribution = join(node, "../../node_modules", `node-${process.platform}-${process.arch}`);
   const env = {
     ...process.env,

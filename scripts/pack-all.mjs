@@ -2,7 +2,7 @@
 /**
  * Packs every package as npm would publish it, for use in other projects.
  *
- *   node scripts/pack-all.mjs [directory]    packed/ unless told otherwise
+ *   node scripts/pack-all.mjs [directory]    default: packed/
  */
 import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";

@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * Installs what is missing or out of date, and nothing otherwise. npm compiles the packages then, by the script `prepare`.
+ * Installs the npm packages if they are missing or out of date. npm then builds the workspace through the `prepare` script.
  *
  *   node scripts/set-up.mjs        what the demo and the unit tests need
  *   node scripts/set-up.mjs all    also the native driver, containers, and the tools of the other commands
@@ -19,11 +19,11 @@ const hasAll = changedAt("node_modules/quorate-checks") > 0;
 const wantsAll = hasAll || process.argv[2] === "all";
 
 if (!isCurrent || wantsAll !== hasAll) {
-  // Optional peers, as `zookeeper` and `testcontainers` are, come with the workspaces that use them.
+  // Optional peers such as `zookeeper` and `testcontainers` are installed with the workspaces that use them.
   const some = ["--workspace", "packages", "--include-workspace-root", "--legacy-peer-deps"];
-  console.error(wantsAll ? "installing all that the tests need" : "installing what the demo needs");
+  console.error(wantsAll ? "installing all dependencies" : "installing the minimal dependencies");
   const { status } = spawnSync("npm", ["ci", ...(wantsAll ? [] : some)], {
-    // What npm prints is no output of the command that follows.
+    // npm prints to stderr, so that stdout has only the output of the next command.
     stdio: ["ignore", 2, 2],
     // See docs/reference/drivers.md.
     env: { ...process.env, with_sock_cloexec: "yes" },

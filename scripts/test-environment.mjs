@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * Makes this machine ready for the tests that need a ZooKeeper cluster, and tidies up after them.
+ * Prepares this machine for the tests that need a ZooKeeper cluster, and cleans up after them.
  *
  *   node scripts/test-environment.mjs up     prints KEY=VALUE lines (and nothing else) on stdout for the tests' environment;
  *                                            with --docker-only it prepares Docker and the image, but no other releases or clients

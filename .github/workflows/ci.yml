@@ -22,7 +22,7 @@ jobs:
         with: { node-version: "${{ matrix.node }}", cache: npm }
       # `npm test`, the static checks, then the remaining tiers: see test/README.md.
       - run: .ci/run
-  # For information: a build that costs more processor time than the last release fails this job and nothing else.
+  # Informational: a CPU regression against the last release fails only this job.
   speed:
     runs-on: ubuntu-latest
     timeout-minutes: 20

@@ -1,5 +1,5 @@
-# Asks whether the pages are there that the documents link to. Not part of .ci/run, which may have no network; links within the
-# repository are checked there, by test/docs.
+# Checks the external links of the documents. It is not part of .ci/run, which may run without a network;
+# test/docs checks the links within the repository.
 name: Links
 
 on:

@@ -1,5 +1,5 @@
 // @ts-check
-/** Packs every package once, and looks at it as those who install it will: what it exports, and whether its types are found. */
+/** Packs every package, and checks the tarball's exports and the resolution of its types. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

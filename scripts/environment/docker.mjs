@@ -20,25 +20,25 @@ function isDockerd(pid) {
   return /^\d+ \(dockerd\) [^Z]/.test(readIfPresent(`/proc/${pid}/stat`));
 }
 
-/** A second dockerd beside a running one would take the first one's bridge away. */
+/** Starting a second dockerd would remove the bridge of the running one. */
 function dockerdRuns() {
   return readdirSync("/proc").some((entry) => /^\d+$/.test(entry) && isDockerd(entry));
 }
 
-/** Resolves when Docker answers, after installing and starting it where that is possible. */
+/** Resolves when Docker responds. Installs and starts Docker first if that is necessary and possible. */
 export async function prepareDocker() {
   if (await dockerAnswers()) return;
   await installDocker();
   if (!dockerdRuns()) startDockerd();
   if (!(await until(dockerAnswers, startBoundMs))) {
     throw new EnvironmentError(
-      `dockerd does not answer within ${startBoundMs / 1000} s; its log is ${logFile}:\n${lastLines(logFile)}`,
+      `dockerd did not respond within ${startBoundMs / 1000} s; its log is ${logFile}:\n${lastLines(logFile)}`,
     );
   }
 }
 
 function startDockerd() {
-  if (process.getuid?.() !== 0) throw new EnvironmentError("No Docker answers, and only root can start dockerd");
+  if (process.getuid?.() !== 0) throw new EnvironmentError("Docker is not running, and only root can start dockerd");
   say(`starting dockerd, log in ${logFile}`);
   const log = openSync(logFile, "a");
   const daemon = spawn("dockerd", [], { detached: true, stdio: ["ignore", log, log] });

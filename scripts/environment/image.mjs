@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 import { installImageParts } from "./packages.mjs";
 import { EnvironmentError, run, say } from "./shell.mjs";
 
-/** Newer releases run as processes beside it: see releases.mjs. */
+/** Newer releases run as local processes: see releases.mjs. */
 const hubImage = "zookeeper:3.8";
 const reaperImage = "testcontainers/ryuk";
 const sources = fileURLToPath(new URL("../zookeeper-image/", import.meta.url));
-/** Tagged by what it is made with, so that a change to the sources makes a new image. */
+/** The tag is a hash of the sources, so that a change to them builds a new image. */
 const localImage = `quorate/zookeeper:debian-${hashOf(sources)}`;
 
 const registryBoundMs = 15_000;
@@ -46,12 +46,12 @@ async function buildLocalImage() {
   if (!ok) throw new EnvironmentError(`building ${localImage} failed:\n${stderr.trim()}`);
 }
 
-/** The image the tests shall use: the one asked for, Docker Hub's, or one built here. */
+/** The image for the tests: ZK_IMAGE, Docker Hub's image, or a locally built one. */
 async function chooseImage() {
   const wanted = process.env["ZK_IMAGE"];
   if (wanted !== undefined && wanted !== localImage) {
     if ((await isPresent(wanted)) || (await pull(wanted))) return wanted;
-    throw new EnvironmentError(`ZK_IMAGE names ${wanted}, which is neither here nor can be pulled`);
+    throw new EnvironmentError(`ZK_IMAGE must name an image that is present or can be pulled, got ${wanted}`);
   }
   if (wanted === undefined && (await isPresent(hubImage))) return hubImage;
   if (await isPresent(localImage)) return localImage;
@@ -66,7 +66,7 @@ async function chooseImage() {
  */
 export async function prepareImage() {
   const image = await chooseImage();
-  // Testcontainers' reaper comes from a registry too; without it `down` cleans up by label.
+  // Testcontainers' reaper also comes from a registry. Without it, `down` removes the containers by label.
   const hasReaper = (await isPresent(reaperImage)) || (image === hubImage && (await canBePulled(reaperImage)));
   return { ZK_IMAGE: image, ...(hasReaper ? {} : { TESTCONTAINERS_RYUK_DISABLED: "true" }) };
 }

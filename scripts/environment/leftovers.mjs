@@ -2,8 +2,8 @@
 import { run, say } from "./shell.mjs";
 
 /**
- * Removes the ensembles that tests left behind, by the labels @quorate/testing's tests put on them.
- * @param {string | undefined} runId only that run's; all of them when undefined
+ * Removes the containers and networks that tests have leaked, identified by their labels.
+ * @param {string | undefined} runId removes only those of this run; undefined removes all
  */
 export async function removeLeftovers(runId) {
   const filter = [

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, run, say } from "./shell.mjs";
 
-/** Whether this is Debian itself: its mirrors have all of Debian's suites, those of its descendants do not. */
+/** Whether the system is Debian itself. The mirrors of derived distributions do not have Debian's suites. */
 export function isDebian() {
   try {
     return /^ID="?debian"?$/m.test(readFileSync("/etc/os-release", "utf8"));
@@ -13,9 +13,9 @@ export function isDebian() {
 }
 
 /**
- * Unpacks packages of any of Debian's suites, installing nothing: apt works with lists and a state of its own.
- * @param {Readonly<Record<string, readonly string[]>>} packages their names by suite
- * @param {string} directory an empty one; the files of the packages of a suite go below its name
+ * Unpacks packages from any Debian suite without installing them: apt runs with its own lists and state.
+ * @param {Readonly<Record<string, readonly string[]>>} packages package names by suite
+ * @param {string} directory an empty directory, which gets a subdirectory for each suite
  */
 export async function unpackPackages(packages, directory) {
   const suites = Object.keys(packages);
@@ -28,7 +28,7 @@ export async function unpackPackages(packages, directory) {
     "Dir::Etc::SourceParts": "/dev/null",
     "Dir::State::Lists": join(directory, "lists"),
     "Dir::Cache": join(directory, "cache"),
-    // Nothing counts as installed: apt would take a newer package for the one asked for.
+    // With an empty status file, apt does not accept an installed newer version in place of the requested one.
     "Dir::State::status": "/dev/null",
     "APT::Sandbox::User": "root",
     "Acquire::Languages": "none",
@@ -45,13 +45,13 @@ export async function unpackPackages(packages, directory) {
   }
 }
 
-/** The mirror of this machine's own packages. */
+/** The Debian mirror that this machine uses. */
 async function findMirror() {
-  if (!isDebian()) throw new EnvironmentError("only Debian's mirrors have them");
+  if (!isDebian()) throw new EnvironmentError("the packages are only available on Debian");
   const { stdout } = await run("apt-get", ["indextargets", "--format", "$(REPO_URI) $(COMPONENT) $(RELEASE)"]);
-  // Updates and security fixes, whose releases have a dash in their names, are kept apart from the suites.
+  // Skips the update and security repositories, whose release names contain a dash.
   const mirror = /^(\S+) main [a-z]+$/m.exec(stdout)?.[1];
-  if (mirror === undefined) throw new EnvironmentError("apt has no mirror of Debian configured");
+  if (mirror === undefined) throw new EnvironmentError("apt has no Debian mirror configured");
   return mirror;
 }
 

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { EnvironmentError, run, say } from "./shell.mjs";
 
-/** What has to be there, a program or a file, and the package of Debian and Ubuntu that brings it. @typedef {readonly [string, string]} Need */
+/** A required program or file, and the Debian or Ubuntu package that provides it. @typedef {readonly [string, string]} Need */
 
 /** @type {readonly Need[]} */
 const docker = [
@@ -11,16 +11,16 @@ const docker = [
   ["iptables", "iptables"],
   ["/etc/ssl/certs/ca-certificates.crt", "ca-certificates"],
 ];
-/** Comes with docker.io in some releases, by itself in others. @type {readonly Need[]} */
+/** Part of docker.io in some releases, and a separate package in others. @type {readonly Need[]} */
 const dockerClient = [["docker", "docker-cli"]];
-/** The command completes in these shells, `script` gives the tests a terminal to type on, and one example is a compose file. @type {readonly Need[]} */
+/** The shells for the completion tests, `script` for a pseudo-terminal, and docker-compose for one example. @type {readonly Need[]} */
 const testTools = [
   ["zsh", "zsh"],
   ["fish", "fish"],
   ["script", "bsdutils"],
   ["docker-compose", "docker-compose"],
 ];
-/** What the local image is made of. @type {readonly Need[]} */
+/** The packages from which the local image is built. @type {readonly Need[]} */
 const imageParts = [
   ["java", "default-jre-headless"],
   ["/usr/share/java/zookeeper.jar", "libzookeeper-java"],
@@ -36,9 +36,9 @@ export function isHere(need) {
 }
 
 /**
- * Installs the packages of what is missing.
+ * Installs the missing packages.
  * @param {readonly Need[]} needs
- * @param {string} purpose told to the user where we cannot install
+ * @param {string} purpose the error message if the packages cannot be installed
  */
 export async function install(needs, purpose) {
   const packages = needs.filter(([need]) => !isHere(need)).map(([, name]) => name);
@@ -55,7 +55,7 @@ export async function install(needs, purpose) {
 }
 
 export async function installDocker() {
-  const purpose = "No Docker answers: start it (`docker info` must work) or install it";
+  const purpose = "Docker is not running: start it (`docker info` must work) or install it";
   await install(docker, purpose);
   await install(dockerClient, purpose);
 }
@@ -63,18 +63,18 @@ export async function installDocker() {
 export async function installImageParts() {
   await install(
     imageParts,
-    "No image registry can be reached, so the ZooKeeper image must be built from packages that are missing here; or name an image at hand by ZK_IMAGE",
+    "No image registry is reachable, and the packages for building a ZooKeeper image are missing; alternatively, set ZK_IMAGE to a local image",
   );
 }
 
 export async function installJava() {
-  await install([["java", "default-jre-headless"]], "No Java, which ZooKeeper's servers run on");
+  await install([["java", "default-jre-headless"]], "Java is missing, and ZooKeeper servers need it");
 }
 
 export async function installTestTools() {
-  await install(testTools, "Some of the shells the command completes in, or docker-compose, are missing");
+  await install(testTools, "docker-compose or a shell for the completion tests is missing");
 }
 
 export async function installBrowser() {
-  await install([["chromium", "chromium"]], "No Chromium, which the tests of the inspector's page drive");
+  await install([["chromium", "chromium"]], "Chromium is missing, and the inspector's browser tests need it");
 }

@@ -11,7 +11,7 @@ const javaClient = [
   ["/usr/share/java/slf4j-simple.jar", "libslf4j-java"],
 ];
 
-/** Other people's clients that test/interop runs, from the distribution's packages. @satisfies {Record<string, readonly Need[]>} */
+/** The third-party clients that test/interop runs, and their system packages. @satisfies {Record<string, readonly Need[]>} */
 const peers = {
   "ZooKeeper's command line": javaClient,
   "Apache Curator": [
@@ -20,7 +20,7 @@ const peers = {
     ["/usr/share/java/curator-recipes.jar", "libcurator-recipes-java"],
     ["/usr/share/java/curator-x-discovery.jar", "libcurator-discovery-java"],
   ],
-  // The package is for the distribution's own interpreter, whatever `python3` the PATH finds first.
+  // The package is installed for the system's interpreter, which may not be the first `python3` in PATH.
   kazoo: [
     ["/usr/bin/python3", "python3"],
     ["/usr/lib/python3/dist-packages/kazoo/client.py", "python3-kazoo"],
@@ -32,14 +32,14 @@ const peers = {
 export const peerNames = /** @type {readonly PeerName[]} */ (Object.keys(peers));
 
 /**
- * The packages that are missing for this client to run here.
+ * The packages that this client needs and that are not installed.
  * @param {PeerName} name
  */
 export function missingPackages(name) {
   return peers[name].filter(([need]) => !isHere(need)).map(([, packageName]) => packageName);
 }
 
-/** Installs clients and tools where that is possible; the tests of those that are missing are skipped and say so. */
+/** Installs the clients and tools if possible. Tests of a missing client are skipped, with the reason. */
 export async function installPeers() {
   /** @type {readonly Need[]} */
   const needs = [...new Set(Object.values(peers).flat())];

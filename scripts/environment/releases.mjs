@@ -8,7 +8,10 @@ import { isDebian, unpackPackages } from "./other-suites.mjs";
 import { installJava } from "./packages.mjs";
 import { EnvironmentError, say } from "./shell.mjs";
 
-/** ZooKeeper's releases that tests run as local processes: the suite of Debian that carries each, and ZooKeeper's jars there. */
+/**
+ * The ZooKeeper releases that tests run as local processes, each with the Debian suite that has it and the names of its
+ * jars.
+ */
 const releases = {
   3.4: { suite: "bullseye", jars: ["zookeeper"] },
   3.8: { suite: "bookworm", jars: ["zookeeper", "zookeeper-jute"] },
@@ -16,7 +19,10 @@ const releases = {
 };
 const serverPackage = "libzookeeper-java";
 
-/** What a server loads beside them, by package. One suite serves all: the libraries of the newest need a newer Java than the others have. */
+/**
+ * The suite of the servers' libraries. All releases share it, because the libraries of the newest suite need a newer
+ * Java.
+ */
 const librarySuite = "bookworm";
 const libraries = {
   "libslf4j-java": ["slf4j-api", "slf4j-simple"],
@@ -39,7 +45,7 @@ const libraries = {
 };
 
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate");
-/** Named by this file, so that a change to it unpacks them anew. */
+/** The name includes a hash of this file, so that a change to it unpacks the releases again. */
 const unpacked = join(cache, `zookeeper-${hashOf(fileURLToPath(import.meta.url))}`);
 
 /** @param {string} file */
@@ -48,9 +54,10 @@ function hashOf(file) {
 }
 
 /**
- * Makes the releases available without installing them: a directory with an unpacked ZooKeeper for each, named `3.4` and so on. One that the
- * environment names already is taken as it is.
- * @returns {Promise<Record<string, string>>} the environment variable by which the tests find it; none where the releases cannot be had
+ * Unpacks each release into a directory named `3.4` and so on, without installing it. Uses ZOOKEEPER_RELEASES unchanged
+ * if it is set.
+ * @returns {Promise<Record<string, string>>} the environment variable that points to the releases, or nothing if they
+ *   are unavailable
  */
 export async function prepareReleases() {
   const given = process.env["ZOOKEEPER_RELEASES"];
@@ -59,10 +66,10 @@ export async function prepareReleases() {
     if (!existsSync(unpacked)) await unpackReleases();
     return { ZOOKEEPER_RELEASES: unpacked };
   } catch (error) {
-    // Where they can be had, continuous integration must not pass without them.
+    // On Debian the releases are available, so CI must not pass without them.
     if (!(error instanceof EnvironmentError) || (process.env["CI"] && isDebian())) throw error;
     say(
-      `The tests on ${Object.keys(releases).join(", ")} of ZooKeeper are skipped: ${error.message}. Or unpack these releases, each into a directory of its number, and name the one above by ZOOKEEPER_RELEASES`,
+      `Skipping the tests on ZooKeeper ${Object.keys(releases).join(", ")}: ${error.message}. To run them, unpack each release into a directory named after its version, and set ZOOKEEPER_RELEASES to the parent directory`,
     );
     return {};
   }
@@ -98,6 +105,7 @@ async function unpackReleases() {
  */
 function copyJar(files, jar, lib, name) {
   const content = readFileSync(join(files, "usr/share/java", `${jar}.jar`), "latin1");
-  // Debian's manifests name the jars installed on the machine, which are those of another release: Java shall find no manifest.
+  // Debian's manifests refer to the jars installed on the machine, which belong to another release. Renaming the
+  // manifest hides it from Java.
   writeFileSync(join(lib, `${name}.jar`), content.replaceAll("META-INF/MANIFEST.MF", "META-INF/MANIFEST.NO"), "latin1");
 }

@@ -1,7 +1,7 @@
 // @ts-check
 import { spawn } from "node:child_process";
 
-/** Something about the machine that its owner has to put right; the message says what. */
+/** A problem with the machine that the user has to fix. The message says how. */
 export class EnvironmentError extends Error {}
 
 /** Messages go to stderr: stdout carries the KEY=VALUE lines only. @param {string} message */
@@ -10,7 +10,7 @@ export function say(message) {
 }
 
 /**
- * Runs a program to its end. A program that does not exist counts as failed.
+ * Runs a program until it exits. A program that does not exist counts as failed.
  * @param {string} program
  * @param {readonly string[]} args
  * @param {{ timeoutMs?: number, show?: boolean, env?: NodeJS.ProcessEnv, cwd?: string }} [options] `show` passes its output on to stderr
@@ -46,7 +46,7 @@ export function run(program, args, { timeoutMs, show = false, env = process.env,
  * Polls until the condition holds.
  * @param {() => Promise<boolean>} condition
  * @param {number} boundMs
- * @returns {Promise<boolean>} false when the bound passed first
+ * @returns {Promise<boolean>} false on timeout
  */
 export async function until(condition, boundMs) {
   const deadline = performance.now() + boundMs;

@@ -34,7 +34,7 @@ copy_jars() {
   done
 }
 
-# What the copied programs and libraries load, as ldd tells; it fails on those that load nothing.
+# Copies the shared libraries that ldd reports for the copied files. ldd fails on files that load none.
 copy_shared_libraries() {
   local library
   { find "$root/opt/java" "$root/bin" -type f -exec ldd {} \; 2>/dev/null || true; } |
@@ -69,7 +69,7 @@ tar -C "$root" --numeric-owner --owner=0 --group=0 --exclude=./conf --exclude=./
 tar -C "$root" --numeric-owner --owner=1000 --group=1000 -rf "$archive" conf data datalog logs
 docker import --change "$(cat "$here/image-config")" "$archive" "$tag" >/dev/null
 
-# Runs a server once, and keeps the classes that it loads as the JVM maps them into memory: each start takes a third less processor time.
+# Runs a server once to create a class data sharing archive, which cuts the CPU time of each start by a third.
 share_classes() {
   local server
   server=$(docker run -d --user 0 --tmpfs /tmp -e ZOO_CONF_DIR=/tmp \

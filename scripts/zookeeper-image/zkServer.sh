@@ -1,5 +1,5 @@
 #!/bin/sh
-# The verb the image runs and the one people ask a member for, with the variables of Apache's script.
+# Implements the `start-foreground` and `status` commands of Apache's script, with the same variables.
 set -eu
 
 case ${1:-} in

@@ -1,6 +1,7 @@
 /**
- * Whether the packages at hand cost their process more time than those of the last release: by processor time for each operation, in alternating
- * rounds on one embedded server. Fails if a scenario costs over a tenth more. Other work on the machine disturbs both alike: takes half a minute.
+ * Compares the CPU time per operation of the current build with that of the last release, in alternating rounds on one
+ * embedded server. Fails on a regression of more than 10%. Other load on the machine affects both builds equally. Takes
+ * half a minute.
  *
  *     npm run bench:check [-- --base <directory, tag or commit>] [--rounds 15]
  */
@@ -14,7 +15,7 @@ import { buildOf } from "./check/release.ts";
 import { median, type Sample } from "./measure.ts";
 import { Host } from "./recipes/host.ts";
 
-/** What counts as the last release. */
+/** The commit of the last release. */
 const lastRelease = "eb968f9";
 const allowedLoss = 0.1;
 
@@ -42,14 +43,14 @@ interface Result {
   readonly name: string;
   readonly before: number;
   readonly now: number;
-  /** What one operation costs now, by what it cost. */
+  /** The current cost of one operation, divided by its cost in the base build. */
   readonly ratio: number;
 }
 
 const here = fileURLToPath(new URL("../..", import.meta.url));
 const hostModule = fileURLToPath(new URL("check/build-host.ts", import.meta.url));
 
-/** By the medians of both, which take turns at going first. */
+/** Compares the medians of the two builds, which alternate in running first. */
 async function compare(hosts: readonly Host[], servers: string, scenario: Scenario, rounds: number): Promise<Result> {
   const { name, command, count, inFlight } = scenario;
   const costs = hosts.map((): number[] => []);
@@ -64,7 +65,7 @@ async function compare(hosts: readonly Host[], servers: string, scenario: Scenar
   return { name, before, now, ratio: now / before };
 }
 
-/** The compilers' time is none of an operation's. */
+/** Excludes the JIT compiler's work from the measurement. */
 const warmUpRounds = 4;
 
 const rounds = Number(values.rounds);
@@ -78,7 +79,7 @@ for (const { name } of [released, current]) await client.create(`/${name}`);
 const results: Result[] = [];
 for (const scenario of scenarios) {
   const result = await compare([released, current], server.connectString, scenario, rounds);
-  // A loss has to show twice: the machine may have other work.
+  // A regression must appear twice, because other load on the machine can cause one.
   const isLoss = result.ratio > 1 + allowedLoss;
   results.push(isLoss ? await compare([released, current], server.connectString, scenario, 2 * rounds) : result);
 }

@@ -1,6 +1,7 @@
 /**
- * The wire driver beside the npm packages `zookeeper` and `node-zookeeper-client`, on the same server, in alternating rounds. Prints a table
- * and writes driver-bench.json. `QUORATE_CONNECT` names the server; without it a standalone one is started.
+ * Compares the wire driver with the npm packages `zookeeper` and `node-zookeeper-client`, on one server, in alternating
+ * rounds. Prints a table and writes driver-bench.json. Uses the server in `QUORATE_CONNECT`, or starts a standalone
+ * one.
  *
  *     npm run bench:driver [-- rounds]
  */
@@ -25,7 +26,7 @@ class PeerProcess {
   constructor(name: PeerName, servers: string) {
     this.name = name;
     this.#child = fork(fileURLToPath(new URL("peer-process.ts", import.meta.url)), [name, servers], {
-      // The built packages: what users run.
+      // Loads the built packages, as users do.
       execArgv: ["--import", "tsx"],
     });
   }
@@ -41,7 +42,7 @@ class PeerProcess {
     return sample;
   }
 
-  /** Nobody waits for a clean end: the native binding's close may block. */
+  /** Kills the process, because the native binding's close() can block. */
   close(): void {
     this.#child.kill("SIGKILL");
   }

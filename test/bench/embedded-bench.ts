@@ -1,7 +1,8 @@
 /**
- * The embedded server beside Curator's TestingServer (start) and a standalone ZooKeeper (throughput), in alternating rounds; its memory and
- * its punctuality. Prints a table and writes embedded-bench.json. Needs Docker, and for Curator Debian's
- * libcurator-test-java and a JDK; without those that row is left out.
+ * Compares the embedded server with Curator's TestingServer (startup) and a standalone ZooKeeper (throughput), in
+ * alternating rounds. Also measures its memory and the accuracy of session expiry. Prints a table and writes
+ * embedded-bench.json. Needs Docker. The Curator row needs a JDK and Debian's libcurator-test-java, and is omitted
+ * without them.
  *
  *     npm run bench:embedded [-- rounds]
  */
@@ -33,7 +34,7 @@ function lastNumber(output: string): number {
   return Number(output.trim().split("\n").at(-1));
 }
 
-/** A fresh process, from being started to its first create. */
+/** Measures a new process from its start until its first create. */
 async function fresh(command: string, args: readonly string[]): Promise<number> {
   const start = performance.now();
   await run(command, args);

@@ -1,9 +1,9 @@
-/** What one run of a scenario cost its client. */
+/** The client's cost for one run of a scenario. */
 export interface Sample {
   readonly opsPerSecond: number;
   readonly p50Us: number;
   readonly p99Us: number;
-  /** User and system time of the whole client process for each operation. */
+  /** The user and system time of the client process, per operation. */
   readonly cpuUsPerOp: number;
 }
 
@@ -29,7 +29,7 @@ export async function measure(
   return sampleOf(latenciesUs, performance.now() - start, cpuMsSince(cpu));
 }
 
-/** Of this process. */
+/** The CPU time that this process has used since `before`. */
 export function cpuMsSince(before: NodeJS.CpuUsage): number {
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1000;
@@ -53,7 +53,7 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? upper) + upper) / 2;
 }
 
-/** Figure by figure. */
+/** The median of each figure. */
 export function medianOf(samples: readonly Sample[]): Sample {
   const of = (figure: keyof Sample): number => median(samples.map((sample) => sample[figure]));
   return { opsPerSecond: of("opsPerSecond"), p50Us: of("p50Us"), p99Us: of("p99Us"), cpuUsPerOp: of("cpuUsPerOp") };

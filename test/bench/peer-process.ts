@@ -1,4 +1,6 @@
-/** A process with one client: runs the scenarios it is told by its parent, which takes turns among the clients. */
+/**
+ * A process with one client. It runs the scenarios that its parent requests; the parent alternates between the clients.
+ */
 import { argv } from "node:process";
 import type { Peer, PeerName } from "./peers/peer.ts";
 import { type ScenarioName, scenarios } from "./scenarios.ts";

@@ -1,9 +1,10 @@
 /**
- * The recipes beside Curator's and kazoo's on one ensemble of three, in alternating rounds; what they cost on the wire; ten thousand
- * waiters; shards of 200 members. Prints tables and writes recipes-bench.json. Needs Docker (or local ZooKeeper), and for the peers Debian's libcurator-recipes-java,
- * a JDK and python3-kazoo. `QUORATE_CONNECT` names the servers of an ensemble that runs already, one for each client in turn.
+ * Compares the recipes with Curator's and kazoo's on one ensemble of three servers, in alternating rounds. Also
+ * measures round trips, 10,000 waiters, and shards with 200 members. Prints tables and writes recipes-bench.json. Needs
+ * Docker or a local ZooKeeper; the other clients need a JDK and Debian's libcurator-recipes-java and python3-kazoo.
+ * `QUORATE_CONNECT` selects a running ensemble, whose servers are assigned to the clients round-robin.
  *
- *     npm run bench:recipes [-- --rounds 5] [--only <a scenario's name, or a part of some>]
+ *     npm run bench:recipes [-- --rounds 5] [--only <part of a scenario's name>]
  */
 import { writeFile } from "node:fs/promises";
 import { env } from "node:process";
@@ -50,7 +51,7 @@ else {
   await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3, tickTimeMs: 2000 });
   const leader = await ensemble.leader();
   const servers = (await ensemble.directConnectString()).split(",");
-  // The first client's server is a follower, as most clients' is.
+  // Connects the first client to a follower, like most clients in production.
   if (leader?.id === 1) servers.reverse();
   await bench(servers.join(","));
 }

@@ -4,7 +4,7 @@ import type { Peer } from "./peers/peer.ts";
 /** Runs against a fresh subtree `base` whose children `0`..`99` exist with 100 bytes of data each. */
 export type Scenario = (peer: Peer, base: string) => Promise<Sample>;
 
-// A Buffer: one of the clients takes nothing else.
+// A Buffer, because one of the clients accepts no other type.
 const data = Buffer.alloc(100, "x");
 
 export const scenarios = {
@@ -22,7 +22,10 @@ export const scenarios = {
 
 export type ScenarioName = keyof typeof scenarios;
 
-/** Arms 10,000 one-shot watches, changes every znode and waits for every event; an operation is one watch from arming to event. */
+/**
+ * Sets 10,000 one-shot watches, changes every znode, and waits for every event. One operation is one watch, from its
+ * registration to its event.
+ */
 async function watches(peer: Peer, base: string): Promise<Sample> {
   const count = 10_000;
   const path = (index: number): string => `${base}/w-${index}`;

@@ -1,6 +1,6 @@
 /**
- * How many minutes of a cluster the simulation gets through in a second of one core: three clients contend for a lock on three members, while
- * something fails every six seconds.
+ * Measures how many virtual minutes the simulation completes per CPU second. Three clients contend for a lock on three
+ * servers, with a fault every six seconds.
  *
  *     npm run bench:simulation [-- rounds]
  */
@@ -37,14 +37,14 @@ async function contention(world: World): Promise<void> {
   await world.run("1m");
 }
 
-/** @returns milliseconds of a core for each run of a round */
+/** @returns the CPU milliseconds per run */
 async function measured(seed: number): Promise<number> {
   const startMs = cpuMs();
   await simulate({ runs: roundRuns, seed }, contention);
   return (cpuMs() - startMs) / roundRuns;
 }
 
-// The compiler works through the first few hundred runs, and its threads count as processor time too.
+// The JIT compiler is busy during the first few hundred runs, and its threads count as CPU time.
 const coldStartMs = cpuMs();
 await simulate({ runs: coldRuns, seed: 1_000_001 }, contention);
 const coldRate = (1000 * coldRuns) / (cpuMs() - coldStartMs);

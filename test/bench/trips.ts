@@ -1,5 +1,5 @@
 /**
- * Which source files run for one call, once everything is warm: how much of the code somebody reads who follows it.
+ * Lists the source files that one call executes after warm-up: the code that a reader has to follow.
  *
  *     npx tsx --conditions=@quorate/source test/bench/trips.ts
  */
@@ -13,7 +13,7 @@ import { connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 
-/** The server and the writer, in a process of their own: what they run does not count. */
+/** Runs the server and the writer in a separate process, so that their code is not counted. */
 async function serve(): Promise<never> {
   const server = await EmbeddedServer.start({ port: 0 });
   const writer = await connect(server.connectString);

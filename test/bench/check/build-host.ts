@@ -1,4 +1,4 @@
-/** Measures the build in the directory that it is given: the first argument. Uses nothing that the first release does not have. */
+/** Measures the build in the directory given as the first argument. Uses only APIs of the first release. */
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { argv } from "node:process";
@@ -17,7 +17,7 @@ type Work = (index: number) => Promise<unknown>;
 
 let connecting: ReturnType<typeof connect> | undefined;
 
-/** @param prepare gives what is measured */
+/** @param prepare returns the operation to measure */
 function scenario(prepare: (client: Awaited<ReturnType<typeof connect>>, base: string) => Work): Run {
   return async (servers, base, count, inFlight) => {
     connecting ??= connect(servers);

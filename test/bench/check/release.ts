@@ -10,9 +10,10 @@ const run = promisify(execFile);
 const builds = join(env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate/builds");
 
 /**
- * The directory of an earlier build. One that is named by a tag or a commit is made once, which takes a minute or two, and kept in `~/.cache/quorate`.
+ * Returns the directory of an earlier build. A tag or commit is built once, which takes a minute or two, and is cached
+ * in `~/.cache/quorate`.
  *
- * @param base a directory in which the packages are built or installed, or what git knows
+ * @param base a directory with built or installed packages, or a git revision
  */
 export async function buildOf(base: string): Promise<string> {
   if (existsSync(join(base, "node_modules"))) return resolve(base);
@@ -22,14 +23,14 @@ export async function buildOf(base: string): Promise<string> {
   if (existsSync(directory)) return directory;
   console.error(`building ${base} in ${directory}`);
   await mkdir(builds, { recursive: true });
-  // Under its own name only once it is whole.
+  // The directory gets its final name only when the build is complete.
   const checkout = await mkdtemp(join(builds, "unfinished-"));
   try {
     await run("git", ["archive", "--output", join(checkout, "source.tar"), commit]);
     await run("tar", ["-xf", "source.tar"], { cwd: checkout });
     const packagesAlone = ["--workspace", "packages", "--include-workspace-root", "--legacy-peer-deps"];
     await run("npm", ["ci", ...packagesAlone, "--ignore-scripts"], { cwd: checkout });
-    // The examples are compiled too, without the modules that they need.
+    // The build includes the examples, whose dependencies are not installed, so it skips type checking.
     await run("npm", ["run", "build", "--", "--noCheck"], { cwd: checkout });
     await rename(checkout, directory);
   } finally {

@@ -4,14 +4,16 @@ import { EmbeddedServer } from "@quorate/testing";
 export interface ExpiryResult {
   readonly sessions: number;
   readonly tickTimeMs: number;
-  /** From the moment a session's time is up to the deletion of its ephemeral znode being seen. */
+  /** The longest time from a session's timeout until a watcher sees its ephemeral znode deleted. */
   readonly worstLatenessMs: number;
   readonly earliestMs: number;
 }
 
 const silent: ByteStream = { queuedBytes: 0, write() {}, destroy() {} };
 
-/** Opens sessions with an ephemeral znode each, cuts them all off for good and sees when the znodes go. */
+/**
+ * Opens sessions with one ephemeral znode each, disconnects them permanently, and records when the znodes are deleted.
+ */
 export async function measureExpiry(sessions: number): Promise<ExpiryResult> {
   const tickTimeMs = 500;
   const sessionTimeoutMs = 2000;
@@ -33,7 +35,7 @@ export async function measureExpiry(sessions: number): Promise<ExpiryResult> {
       return client;
     }),
   );
-  // Every session has just been heard of: its time is up one timeout from now at the earliest.
+  // Every session sends a request now, so none can expire before one timeout from now.
   await Promise.all(clients.map((client) => client.get("/alive")));
   const lastHeardAt = performance.now();
   cutOff = true;

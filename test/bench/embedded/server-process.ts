@@ -1,4 +1,4 @@
-/** An embedded server in a process of its own; tells its connect string, and its memory when asked. */
+/** Runs an embedded server in its own process. Reports its connect string, and its memory use on request. */
 import { EmbeddedServer } from "@quorate/testing";
 
 const server = await EmbeddedServer.start({ tickTimeMs: 2000 });

@@ -1,5 +1,5 @@
-// Starts the embedded server and creates a znode, as often as told; prints the milliseconds of each time on a line. Plain JavaScript over the
-// built packages: what a fresh process costs a user.
+// Starts the embedded server and creates a znode, for the given number of rounds, and prints the milliseconds of each
+// round. It is plain JavaScript on the built packages, so it measures the startup that users see.
 import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 

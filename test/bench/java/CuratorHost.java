@@ -22,7 +22,7 @@ import org.apache.curator.framework.recipes.leader.LeaderLatchListener;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
-/** Measures Curator's recipes as it is told: see ../recipes/host.ts for the protocol, ../recipes/quorate-host.ts for the scenarios. */
+/** Runs the requested scenarios with Curator's recipes: see ../recipes/host.ts for the protocol, ../recipes/quorate-host.ts for the scenarios. */
 public final class CuratorHost {
     private static final OperatingSystemMXBean SYSTEM =
         (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
@@ -138,7 +138,7 @@ public final class CuratorHost {
         void run(int index, int lane) throws Exception;
     }
 
-    /** Runs the operation `count` times, in so many threads. */
+    /** Runs the operation `count` times, in `lanes` threads. */
     static void inLanes(int lanes, int count, Operation operation) throws Exception {
         AtomicInteger next = new AtomicInteger();
         List<Callable<Void>> work = IntStream.range(0, lanes).mapToObj(lane -> (Callable<Void>) () -> {
@@ -148,7 +148,7 @@ public final class CuratorHost {
         for (Future<Void> done : THREADS.invokeAll(work)) done.get();
     }
 
-    /** Of time and of the whole process's CPU time. */
+    /** Measures elapsed time and the process's CPU time. */
     static final class Stopwatch {
         private final long cpu = SYSTEM.getProcessCpuTime();
         private final long start = System.nanoTime();

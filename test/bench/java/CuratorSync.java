@@ -41,13 +41,13 @@ final class CuratorSync {
         return result;
     }
 
-    /** Its member may lag behind those that served the others. */
+    /** Syncs first, because this client's server may lag. */
     private static long newest(String servers, String path) throws Exception {
         CuratorHost.client(servers, 0).sync().forPath(path);
         return counter(servers, 0, path).get().postValue();
     }
 
-    /** Its attempts without the lock are as many as Quorate's. */
+    /** Makes as many optimistic attempts as Quorate does. */
     private static DistributedAtomicLong counter(String servers, int session, String path) {
         return COUNTERS.computeIfAbsent(servers + " " + session + " " + path, key -> {
             PromotedToLock lock = PromotedToLock.builder()

@@ -55,7 +55,7 @@ final class CuratorViews {
                 @Override
                 public void stateChanged(CuratorFramework client, ConnectionState state) {}
             });
-            // What is left of the first view's own events.
+            // Waits for the remaining events of the initial load.
             Thread.sleep(500);
             CuratorHost.Stopwatch watch = new CuratorHost.Stopwatch();
             for (int index = 0; index < count; index++) {

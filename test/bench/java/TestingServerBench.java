@@ -3,7 +3,7 @@ import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
 
-/** Starts Curator's TestingServer and creates a znode, as often as told; prints the milliseconds of each time on a line. */
+/** Starts Curator's TestingServer and creates a znode, for the given number of rounds, and prints the milliseconds of each round. */
 public final class TestingServerBench {
     public static void main(String[] args) throws Exception {
         for (int round = 0; round < Integer.parseInt(args[0]); round++) {

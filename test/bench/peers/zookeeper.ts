@@ -13,7 +13,7 @@ interface NativeClient {
   w_get(path: string, watcher: (type: number, state: number, path: string) => void): Promise<unknown>;
 }
 
-/** Through its promise API, one stable watcher for all paths: a new function for each watch leaks in the binding. */
+/** Uses the binding's promise API, with one watcher for all paths: the binding leaks a new function for each watch. */
 export async function openPeer(servers: string): Promise<Peer> {
   const { Promise: NativeZooKeeper } = createRequire(import.meta.url)("zookeeper") as {
     Promise: new (config: object) => NativeClient;

@@ -1,4 +1,4 @@
-"""Sessions, threads and the answer: what the scenarios of all recipes have in common."""
+"""Sessions, threads and result reporting, shared by the scenarios of all recipes."""
 
 import itertools
 from concurrent.futures import ThreadPoolExecutor

@@ -1,4 +1,4 @@
-"""Measures kazoo's recipes as it is told: see ../recipes/host.ts for the protocol, ../recipes/quorate-host.ts for the scenarios."""
+"""Runs the requested scenarios with kazoo's recipes: see ../recipes/host.ts for the protocol, ../recipes/quorate-host.ts for the scenarios."""
 
 import json
 import queue

@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline";
 
-/** The protocol of a host: see `host.ts`. Ends the process with its input. */
+/** Implements the protocol of `host.ts`. Exits at the end of its input. */
 export async function answer(
   commands: Readonly<Record<string, (servers: string, base: string, ...numbers: number[]) => Promise<object>>>,
 ): Promise<never> {

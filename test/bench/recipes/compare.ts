@@ -13,23 +13,26 @@ export interface Result {
 }
 
 export interface CompareOptions {
-  /** One address for each client in turn. */
+  /** The addresses, assigned to the clients round-robin. */
   readonly servers: string;
   readonly rounds: number;
-  /** Everything happens below it. */
+  /** The znode below which all scenarios run. */
   readonly base: string;
 }
 
-/** Rounds that do not count: the compilers of all three take thousands of operations to get through. */
+/** Warm-up rounds, which are not counted: all three runtimes need thousands of operations to warm up. */
 const usualWarmUp = 4;
 
-/** Every scenario by every host, taking turns round by round. Each has new processes: a compiler's work for one scenario may harm the next. */
+/**
+ * Runs every scenario on every host, in alternating rounds. Each scenario gets new processes, because JIT optimizations
+ * for one can slow down the next.
+ */
 export async function compare(scenarios: readonly Scenario[], options: CompareOptions): Promise<Result[]> {
   await using client = await connect(options.servers);
   const results: Result[] = [];
   for (const scenario of scenarios) {
     const compared = await compareOne(scenario, options, client);
-    // The rest may take half an hour.
+    // Prints early results, because the remaining scenarios can take half an hour.
     console.warn(`${resultTable(compared)}\n`);
     results.push(...compared);
   }
@@ -65,7 +68,7 @@ async function compareOne(
   });
 }
 
-/** Ours in relation to theirs. */
+/** Quorate's figure relative to the other client's. */
 function ratioOf(figure: Target["figure"], ours: Sample, theirs: Sample): number {
   if (figure === "rate") return ours.opsPerSecond / theirs.opsPerSecond;
   return figure === "p50" ? ours.p50Us / theirs.p50Us : ours.cpuUsPerOp / theirs.cpuUsPerOp;

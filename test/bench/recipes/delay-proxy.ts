@@ -1,6 +1,6 @@
 /**
- * Told servers and milliseconds, it answers with addresses behind which those servers' bytes arrive that much later: a longer round trip.
- * Without timers, whose millisecond may be two; so it keeps a processor busy while it holds something.
+ * Given servers and a delay, starts proxies that delay the servers' responses, and returns their addresses. It
+ * busy-waits while it holds data, because a timer of one millisecond can take two.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";

@@ -3,18 +3,18 @@ import { createInterface, type Interface } from "node:readline";
 import { PeerProcess } from "../../interop/support/peer-process.ts";
 import { type Sample, sampleOf } from "../measure.ts";
 
-/** What a host tells of one run of a scenario. */
+/** A host's result for one run of a scenario. */
 interface Measured {
   readonly elapsedMs: number;
   /** User and system time of the whole process. */
   readonly cpuMs: number;
-  /** Of each operation. */
+  /** The latency of each operation. */
   readonly latenciesUs: readonly number[];
 }
 
 /**
- * A process with one client library, measured one scenario at a time: a line of words in (the scenario, the servers, the path to work at,
- * numbers), a line of JSON out ({@link Measured}, or `error`). It ends with its input.
+ * A process with one client library, which runs one scenario at a time. It reads a line (scenario, servers, base path,
+ * numbers), and writes a line of JSON ({@link Measured} or `error`). It exits at the end of its input.
  */
 export class Host<Name extends string = string> implements AsyncDisposable {
   readonly name: Name;

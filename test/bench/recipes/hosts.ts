@@ -17,7 +17,7 @@ const curatorJars = ["curator-recipes", "curator-x-discovery", "slf4j-simple"]
   .map((name) => `/usr/share/java/${name}.jar`)
   .join(":");
 
-/** A module of this directory in a process of its own, with the built packages: what users run. */
+/** Runs a module of this directory in its own process, on the built packages. */
 export function nodeHost<Name extends string>(name: Name, module: string, ...flags: readonly string[]): Host<Name> {
   return new Host(name, execPath, [...flags, "--import", "tsx", here(module)]);
 }
@@ -34,7 +34,7 @@ let curatorClasses: Promise<string> | undefined;
 
 const starts: Readonly<Record<LibraryName, () => Promise<Host<LibraryName>>>> = {
   quorate: async () => nodeHost("quorate", "quorate-host.ts"),
-  // As anybody would run it: the JVM's own choice of compiler and collector.
+  // Uses the JVM's default compiler and garbage collector, as most users do.
   async curator() {
     curatorClasses ??= compileCuratorHost();
     const flags = ["-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-Dzookeeper.sasl.client=false"];
@@ -50,13 +50,13 @@ export interface Hosts extends AsyncDisposable {
   readonly all: readonly Host<LibraryName>[];
 }
 
-/** Starts those that are installed here, and prints a line about each that is not. */
+/** Starts the hosts whose libraries are installed, and prints a warning for each of the others. */
 export async function startHosts(names: readonly LibraryName[] = libraryNames): Promise<Hosts> {
   const all: Host<LibraryName>[] = [];
   for (const name of names) {
     const remedy = packaged[name] && missing(packaged[name]);
     if (remedy === undefined) all.push(await starts[name]());
-    else console.warn(`${name} is missing and left out; ${remedy}`);
+    else console.warn(`${name} is not installed and is skipped; ${remedy}`);
   }
   return {
     all,

@@ -1,4 +1,4 @@
-/** Keeps views of a service in memory, and tells what an instance takes there. */
+/** Discovers a service, and reports the memory per instance. */
 import { connect } from "@quorate/core";
 import { type Service, ServiceRegistry } from "@quorate/registry";
 import { answer } from "./answering.ts";
@@ -8,7 +8,7 @@ async function keep(servers: string, basePath: string, instances: number): Promi
   await using client = await connect(servers);
   const viewOf = (directory: string): Promise<Service> =>
     new ServiceRegistry(client, { basePath: `${basePath}/${directory}` }).discover("orders");
-  // What the first view brings besides its instances, such as code that is compiled.
+  // A small service first, to exclude one-time costs such as compiled code.
   await using few = await viewOf("few");
   const before = memory();
   await using many = await viewOf("many");

@@ -9,7 +9,7 @@ export interface CachedInstances extends Memory {
   readonly count: number;
 }
 
-/** The memory of each of many instances in a view that is read. */
+/** Measures the memory per instance of a large discovered service. */
 export async function measureInstances(servers: string, basePath: string, count: number): Promise<CachedInstances> {
   await using client = await connect(servers);
   for (const [directory, instances] of Object.entries({ few: 1, many: count })) {

@@ -3,7 +3,7 @@ import { median } from "../measure.ts";
 import type { CompareOptions } from "./compare.ts";
 import { nodeHost } from "./hosts.ts";
 
-/** The client's processor time until all waiters of one line have had their turn. */
+/** The client's CPU time until every waiter of one lock has acquired it. */
 export interface LineCost {
   readonly waiters: number;
   readonly cpuMs: number;
@@ -11,7 +11,7 @@ export interface LineCost {
 
 const lengths = [500, 5_000];
 
-/** A short line and a long one through one client, in turns. The first round only warms up. */
+/** Alternates between a short and a long wait queue on one client. The first round is a warm-up. */
 export async function measureLineGrowth({ servers, base, rounds }: CompareOptions): Promise<LineCost[]> {
   await using host = nodeHost("quorate", "quorate-host.ts");
   const lines = lengths.map((waiters) => ({ waiters, samplesMs: [] as number[] }));

@@ -1,17 +1,17 @@
 export interface Memory {
-  /** The collector's heap and what it keeps outside, bytes. */
+  /** The JavaScript heap plus external memory. */
   readonly heapBytes: number;
   readonly rssBytes: number;
 }
 
-/** Of this process, after a collection where `--expose-gc` allows one. */
+/** This process's memory use, after a garbage collection if `--expose-gc` is set. */
 export function memory(): Memory {
   globalThis.gc?.();
   const { heapUsed, external, rss } = process.memoryUsage();
   return { heapBytes: heapUsed + external, rssBytes: rss };
 }
 
-/** What came to be between the two, for each of `count`. */
+/** The growth between two measurements, divided by `count`. */
 export function growthOfEach(before: Memory, after: Memory, count: number): Memory {
   return {
     heapBytes: (after.heapBytes - before.heapBytes) / count,

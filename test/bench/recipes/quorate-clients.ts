@@ -3,7 +3,7 @@ import { cpuMsSince } from "../measure.ts";
 
 const clients = new Map<string, Promise<Client>>();
 
-/** One session for each number; the first is with the first of the servers, and so on. */
+/** Returns the session with this index. Sessions are assigned to the servers round-robin. */
 export function clientOf(servers: string, index: number): Promise<Client> {
   const key = `${servers} ${index}`;
   const all = servers.split(",");
@@ -12,7 +12,7 @@ export function clientOf(servers: string, index: number): Promise<Client> {
   return known;
 }
 
-/** For as many sessions as are asked for. */
+/** Returns the first `count` sessions. */
 export function clientsOf(servers: string, count: number): Promise<Client[]> {
   return Promise.all(Array.from({ length: count }, (_, index) => clientOf(servers, index)));
 }

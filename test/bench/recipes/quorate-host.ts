@@ -1,4 +1,7 @@
-/** Measures Quorate's recipes as it is told. What the scenarios are is said here; the other hosts do the same with theirs. */
+/**
+ * Runs the requested scenarios with Quorate's recipes. This file defines the scenarios; the other hosts implement the
+ * same ones.
+ */
 import type { Client } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
@@ -18,7 +21,7 @@ function mutexOf(client: Client, path: string, handOffs: number): Mutex {
   return mutex;
 }
 
-/** Acquires and releases: `lanes` at a time, each through one of the clients, in turn on each of the locks. */
+/** Acquires and releases locks in `lanes` concurrent loops, which use the clients and the locks round-robin. */
 async function cycles(
   servers: string,
   base: string,
@@ -41,7 +44,10 @@ async function cycles(
   );
 }
 
-/** Two contend; the leader resigns, as often as told: from that moment to the other's knowing that it leads. */
+/**
+ * Two candidates contend, and the leader resigns `count` times. Measures the time until the other candidate is
+ * notified.
+ */
 async function handOvers(servers: string, base: string, count: number): Promise<object> {
   const path = `${base}/latch`;
   const observer = await clientOf(servers, 2);

@@ -8,7 +8,7 @@ interface Member {
 
 const groups = new Map<string, Member[]>();
 
-/** Lets members join or leave at once until there are so many, and waits until all shards are shared out evenly. */
+/** Adds or removes members concurrently until there are `members`, and waits until the shards are balanced. */
 export async function share(servers: string, path: string, members: number, count: number): Promise<object> {
   const clients = await clientsOf(servers, members);
   const group = groups.get(path) ?? [];

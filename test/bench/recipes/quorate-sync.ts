@@ -1,4 +1,4 @@
-/** Counters and queues. Measured as the locks are. */
+/** The scenarios for counters and queues. */
 import type { Client } from "@quorate/core";
 import { AtomicCounter, Queue } from "@quorate/sync";
 import { clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
@@ -12,7 +12,10 @@ function counterOf(client: Client, path: string): AtomicCounter {
   return counter;
 }
 
-/** Adds 1 to one number: so many callers at a time, in turn through the sessions, each of which has one object for it. */
+/**
+ * Increments one counter from concurrent callers, which use the sessions round-robin. Each session has one counter
+ * object.
+ */
 export async function increments(
   servers: string,
   base: string,
@@ -37,9 +40,9 @@ export async function increments(
 }
 
 /**
- * Items through a queue, each put once the servers have the one before it of the same lane and a consumer has that in hand: so many lanes,
- * in turn through the producers' sessions. Each consumer has a session of its own and is done with an item before it takes the next. The
- * latency is from before the put until the item is in hand.
+ * Sends items through a queue in concurrent lanes, which use the producers' sessions round-robin. A lane puts its next
+ * item after a consumer has claimed the previous one. Each consumer has its own session and finishes an item before it
+ * takes the next. The latency is the time from the put until the claim.
  */
 export async function queued(
   servers: string,

@@ -1,11 +1,11 @@
-/** What follows znodes: a service's instances, one znode by many sessions. Measured as the locks are. */
+/** The scenarios for watching znodes: the instances of a service, and one znode that many sessions watch. */
 import type { Client } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";
 import { clientOf, clientsOf, measured, pause } from "./quorate-clients.ts";
 
 const serviceName = "orders";
 
-/** A connected client gets the full view of a service, as often as told. */
+/** A connected client loads all instances of a service, `count` times. */
 export async function views(servers: string, base: string, count: number, instances: number): Promise<object> {
   const client = await clientOf(servers, 0);
   const latenciesUs = new Float64Array(count);
@@ -21,7 +21,9 @@ export async function views(servers: string, base: string, count: number, instan
   });
 }
 
-/** One more instance appears, as often as told: from before it is created until the view's follower has it. */
+/**
+ * Adds `count` instances one by one. Measures the time from each create until the discovering client has the instance.
+ */
 export async function arrivals(servers: string, base: string, count: number): Promise<object> {
   const [client, other] = (await clientsOf(servers, 2)) as [Client, Client];
   await using registry = new ServiceRegistry(client, { basePath: base });
@@ -44,7 +46,9 @@ export async function arrivals(servers: string, base: string, count: number): Pr
   });
 }
 
-/** Many sessions follow one znode: from before it is set until the last of them has the new data, as often as told. */
+/**
+ * Many sessions watch one znode, which is set `count` times. Measures the time until the last session has the new data.
+ */
 export async function fanOut(servers: string, base: string, sessions: number, count: number): Promise<object> {
   const path = `${base}/config`;
   const [writer, ...readers] = (await clientsOf(servers, sessions + 1)) as [Client, ...Client[]];

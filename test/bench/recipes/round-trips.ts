@@ -8,16 +8,16 @@ import { startKazoo } from "../../interop/support/kazoo.ts";
 import { missing, type PeerName } from "../../interop/support/peers.ts";
 import type { LibraryName } from "./hosts.ts";
 
-/** What a lock costs on the wire, as a proxy between client and server sees it. */
+/** The round trips of a lock, counted by a proxy between the client and the server. */
 export interface RoundTrips {
   readonly library: LibraryName;
   readonly acquire: number;
   readonly release: number;
-  /** Of a second client, from lining up to waiting. */
+  /** The round trips of a second client, from its create until it waits. */
   readonly wait: number;
-  /** Of the second client, from the first one's release to its own lock. */
+  /** The round trips of the second client, from the first client's release until it holds the lock. */
   readonly handOff: number;
-  /** That the second client gets at the hand-off. */
+  /** The watch events that the second client receives at the hand-off. */
   readonly handOffEvents: number;
 }
 
@@ -26,7 +26,7 @@ interface Contender {
   release(): Promise<unknown>;
 }
 
-/** Opens one contender behind each of the addresses. */
+/** Opens one contender on each address. */
 type Open = (servers: readonly string[], path: string) => Promise<{ contenders: Contender[]; close(): Promise<void> }>;
 
 async function quorate(servers: readonly string[], path: string): ReturnType<Open> {
@@ -93,7 +93,7 @@ async function countOne(server: string, path: string, open: Open, observer: Clie
     return proxy.stats().roundTrips - before;
   };
   try {
-    // The first times also make the lock's directory.
+    // The first acquisitions also create the lock's directory.
     for (const contender of contenders) {
       await contender.acquire();
       await contender.release();
@@ -125,6 +125,6 @@ function pause(delayMs: number): Promise<void> {
 
 export function roundTripTable(all: readonly RoundTrips[]): string {
   const rows = all.map(({ library, ...figures }) => [library, ...Object.values(figures).map(String)]);
-  const head = ["round trips of a lock", "acquire", "release", "line up and wait", "hand-off", "hand-off's events"];
+  const head = ["round trips of a lock", "acquire", "release", "enqueue and wait", "hand-off", "events per hand-off"];
   return markdownTable([head, ...rows], { align: ["l", "r", "r", "r", "r", "r"] });
 }

@@ -1,20 +1,20 @@
-/** What is asked of every host alike. */
+/** A scenario, which every host runs in the same way. */
 export interface Scenario {
   readonly name: string;
   readonly command: "cycles" | "handOvers" | "views" | "arrivals" | "fanOut" | "increments" | "queued";
   readonly numbers: readonly number[];
-  /** So many instances of a service are there. */
+  /** The number of registered instances. */
   readonly instances?: number;
-  /** The round trip is made longer by this, milliseconds. */
+  /** The latency that a proxy adds to each round trip. */
   readonly delayMs?: number;
-  /** Whether a bare socket takes part, which shows what no client can do without. */
+  /** Whether a bare socket also runs the scenario, as a lower bound for any client. */
   readonly hasFloor?: true;
-  /** More than the usual ones where a round has few operations. */
+  /** Overrides the default for scenarios with few operations per round. */
   readonly warmUpRounds?: number;
   readonly targets: readonly Target[];
 }
 
-/** At least (`rate`), or at most (`p50`, `cpu`), this much of the other library's figure. */
+/** A bound on Quorate's figure, relative to another library's: a minimum for `rate`, a maximum for `p50` and `cpu`. */
 export interface Target {
   readonly figure: "rate" | "p50" | "cpu";
   readonly library: "curator" | "kazoo";
@@ -26,7 +26,7 @@ interface Cycles {
   readonly locks: number;
   readonly inFlight: number;
   readonly count: number;
-  /** Quorate's option of that name; 0 for none. The others have none. */
+  /** Quorate's option `handOffs`, or 0 for none. The other libraries have no equivalent. */
   readonly handOffs?: number;
 }
 
@@ -49,7 +49,7 @@ interface Queued {
   readonly consumers: number;
   readonly inFlight: number;
   readonly count: number;
-  /** Whether the others lease their items too; ours always do. */
+  /** Whether the other libraries also lease their items. Quorate always does. */
   readonly isLeased: boolean;
 }
 
@@ -122,7 +122,7 @@ export const scenarios: readonly Scenario[] = [
     ],
   },
   {
-    name: "2,000 instances, a new one seen",
+    name: "2,000 instances, new instance seen",
     command: "arrivals",
     numbers: [50],
     instances: 2000,

@@ -8,7 +8,7 @@ export interface Shared {
   readonly members: number;
   readonly shards: number;
   readonly change: string;
-  /** Until every shard is run, by loads within one. */
+  /** The time until every shard has an owner and the members' loads differ by at most one. */
   readonly elapsedMs: number;
   /** Transactions that the servers applied meanwhile. */
   readonly writes: number;
@@ -19,7 +19,7 @@ const sizes = [
   { members: 200, shards: 1_000, libraries: ["quorate"] },
 ] as const;
 
-/** Members that start at once, one more, and one less: how long it takes to share out the shards, and how much is written for it. */
+/** Starts all members, adds one, and removes one. Measures the time and the writes of each rebalance. */
 export async function measureShards({
   servers,
   base,
@@ -40,7 +40,7 @@ export async function measureShards({
         const share = (path: string, number: number): Promise<{ elapsedMs: number }> =>
           host.ask("share", servers, path, number, shards);
         const path = `${base}/${host.name}-${members}-${round}`;
-        // Sessions are opened before.
+        // Opens the sessions before the measurement.
         await share(`${path}-before`, members + 1);
         await share(`${path}-before`, 0);
         const steps: Steps = new Map();
@@ -72,7 +72,7 @@ export async function measureShards({
 type Step = Pick<Shared, "elapsedMs" | "writes">;
 type Steps = Map<string, Step>;
 
-/** The number of a transaction that is made for it. */
+/** Makes a write, and returns its zxid. */
 async function newestWrite(client: Client, base: string): Promise<bigint> {
   const path = `${base}/mark`;
   if ((await client.exists(path)) === undefined) await client.create(path, null, { parents: true });

@@ -1,6 +1,6 @@
 /**
- * The floor of a lock's cost in Node.js, and of a hand-over from one leader to the next: the bytes that these have to send, on bare sockets. The
- * requests are encoded once, and of the answers only the path of the new znode is read. No client can cost less.
+ * The lower bound for the cost of a lock, and of a leader hand-over, in Node.js: only the necessary bytes, on bare
+ * sockets. The requests are encoded once, and only the new znode's path is read from the responses.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -32,7 +32,7 @@ function request<Name extends OperationName>(operation: Operation<Name>): Buffer
   });
 }
 
-/** Sends bytes, and resolves with so many answers in one piece. The next read overwrites them. */
+/** Sends bytes, and resolves with the given number of responses in one buffer. The next read overwrites that buffer. */
 type Ask = (bytes: Buffer, answers: number) => Promise<Buffer>;
 
 function open(host: string, port: number): { readonly socket: Socket; readonly ask: Ask } {
@@ -56,7 +56,7 @@ function open(host: string, port: number): { readonly socket: Socket; readonly a
     }
     return true;
   };
-  // It reads past the stream, as the client does: a floor must not pay for more than that.
+  // Bypasses the stream API, as the client does, so that the lower bound includes no avoidable cost.
   const onread = { buffer: () => (length === 0 ? received : received.subarray(length)), callback };
   const socket = connect({ host, port, noDelay: true, onread });
   const ask: Ask = (bytes, answers) =>
@@ -68,7 +68,7 @@ function open(host: string, port: number): { readonly socket: Socket; readonly a
   return { socket, ask };
 }
 
-/** Opens a session with the server whose turn it is. */
+/** Opens a session with the server at this index, round-robin. */
 async function session(servers: string, index: number): Promise<{ readonly ask: Ask; close(): void }> {
   const all = servers.split(",");
   const [host = "", port] = (all[index % all.length] ?? "").split(":");
@@ -79,7 +79,7 @@ async function session(servers: string, index: number): Promise<{ readonly ask: 
     frame((writer) => ConnectRequest.write(writer, { ...hello, readOnly: false })),
     1,
   );
-  // A proxy may drop the answer, because the server hangs up behind it.
+  // A proxy may drop the response, because the server closes the connection right after it.
   return { ask, close: () => socket.end(request({ op: "closeSession" })) };
 }
 
@@ -111,10 +111,13 @@ async function cycles(servers: string, base: string, _clients: number, _locks: n
 const nothing = Buffer.alloc(0);
 let rounds = 0;
 
-/** Two sessions, of which each has a znode and watches the other's: from the request that deletes one until the other session hears of it. */
+/**
+ * Each of two sessions has a znode and watches the other's. Measures the time from a delete request until the other
+ * session is notified.
+ */
 async function handOvers(servers: string, base: string, count: number): Promise<object> {
   const sessions = await Promise.all([0, 1].map((index) => session(servers, index)));
-  // The servers may still hold the znodes of the sessions of the round before.
+  // The znodes of the previous round's sessions may still exist.
   const round = rounds++;
   const paths = [0, 1].map((index) => `${base}/leader-${round}-${index}`);
   const lineUp = paths.map((path, index) =>

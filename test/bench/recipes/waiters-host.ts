@@ -1,4 +1,4 @@
-/** Holds up a long line for one lock: waits many times over, tells what that takes, and passes the lock on from one to the next. */
+/** Enqueues many waiters for one lock, reports their cost, and passes the lock from each to the next. */
 import { type Client, connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { answer } from "./answering.ts";
@@ -7,7 +7,7 @@ import { growthOfEach, memory } from "./memory.ts";
 let held: Lease | undefined;
 let onTurn: (lease: Lease) => void = () => {};
 
-/** One session for each of the servers; returns once everyone is in line and has its watches. */
+/** Opens one session per server. Returns when every waiter is enqueued and has set its watches. */
 async function wait(servers: string, path: string, count: number): Promise<object> {
   const clients = await Promise.all(
     servers.split(",").map((server) => connect(server, { operationTimeoutMs: 120_000 })),
@@ -19,7 +19,7 @@ async function wait(servers: string, path: string, count: number): Promise<objec
     const mutex = new Mutex(clients[index % clients.length] as Client, path);
     void mutex.acquire().then((lease) => onTurn(lease));
   }
-  // The one who holds meanwhile is in line too.
+  // The current holder has a znode too.
   while (((await first.exists(path))?.numChildren ?? 0) <= count) await pause(50);
   await Promise.all(clients.map((client) => client.sync(path)));
   await pause(500);
@@ -27,7 +27,7 @@ async function wait(servers: string, path: string, count: number): Promise<objec
   return { elapsedMs, ...growthOfEach(before, memory(), count) };
 }
 
-/** Releases what is held, if anything, and returns once the next in line holds. */
+/** Releases the current lease, if any, and returns when the next waiter holds the lock. */
 async function pass(): Promise<object> {
   const next = new Promise<Lease>((resolve) => {
     onTurn = resolve;

@@ -7,22 +7,25 @@ import { nodeHost } from "./hosts.ts";
 
 export interface Waiters {
   readonly count: number;
-  /** Until all are in line and watch whom they wait for. */
+  /** The time until all waiters are enqueued and watch their predecessors. */
   readonly linedUpMs: number;
-  /** Of each waiter. */
+  /** The heap per waiter. */
   readonly heapBytes: number;
   readonly rssBytes: number;
-  /** Of each release, to all sessions together: two where the next in line is in another session, as a holder watches its own znode too. */
+  /**
+   * The watch events per release, over all sessions. There are two if the next waiter is in another session, because a
+   * holder also watches its own znode.
+   */
   readonly watchEvents: number;
   readonly mostWatchEvents: number;
-  /** From a release to the next one's lease, median. */
+  /** The median time from a release until the next waiter has its lease. */
   readonly handOffMs: number;
 }
 
 const sessions = 10;
 const releases = 100;
 
-/** Many waiters in one process, through ten sessions, each behind a proxy that counts. */
+/** Runs many waiters in one process on ten sessions, each through a proxy that counts events. */
 export async function measureWaiters(server: string, path: string, count: number): Promise<Waiters> {
   const { hostname: host, port } = new URL(`tcp://${server}`);
   const listen = (): Promise<FaultProxy> => FaultProxy.listen({ target: { host, port: Number(port) } });
@@ -47,7 +50,7 @@ export async function measureWaiters(server: string, path: string, count: number
   for (let index = 0; index < releases; index++) {
     const before = eventsSoFar();
     const { elapsedMs } = await waiting.ask<{ elapsedMs: number }>("pass", servers, path);
-    // Whatever else comes of this release.
+    // Waits for any further events of this release.
     await client.sync(path);
     await new Promise((resolve) => setTimeout(resolve, 10));
     events.push(eventsSoFar() - before);
@@ -68,7 +71,7 @@ export function waiterTable(waiters: Waiters): string {
   const rows = [
     ["heap of each, bytes", waiters.heapBytes.toFixed(0)],
     ["resident memory of each, bytes", waiters.rssBytes.toFixed(0)],
-    ["until all are in line, ms", waiters.linedUpMs.toFixed(0)],
+    ["until all are enqueued, ms", waiters.linedUpMs.toFixed(0)],
     ["watch events of a release, to all sessions together", waiters.watchEvents.toFixed(2)],
     ["of any release, at most", String(waiters.mostWatchEvents)],
     ["hand-off, p50, ms", waiters.handOffMs.toFixed(2)],
