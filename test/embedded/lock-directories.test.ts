@@ -4,7 +4,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { checkTree } from "../../packages/quorate/src/servers/check-tree.ts";
+import { checkTree } from "../../packages/quorate/src/commands/doctor/check-tree.ts";
 
 const max = 2 ** 31 - 1;
 

@@ -24,7 +24,7 @@ const assignments: Readonly<Record<string, Assignment>> = {
       "packages/config/test/limits/bad-writes.test.ts",
       "packages/testing/test/embedded/vitest-fixture.test.ts",
       // Need openssl and git.
-      "packages/quorate/test/shared/text.test.ts",
+      "packages/quorate/test/cli/text.test.ts",
       "test/docs/documents.test.ts",
     ],
   },

@@ -1,8 +1,9 @@
-import { run } from "./program.ts";
-import { endWithoutReader, readerGone } from "./shared/broken-pipe.ts";
-import { ExitStatus } from "./shared/exit-status.ts";
+import { endWithoutReader, readerGone } from "./cli/broken-pipe.ts";
+import { commandGroups } from "./cli/command-table.ts";
+import { ExitStatus } from "./cli/exit-status.ts";
+import { run } from "./cli/program.ts";
 
 endWithoutReader();
-const status = await run(process.argv.slice(2));
+const status = await run(process.argv.slice(2), { groups: commandGroups });
 // The answer is lost, whatever it was.
 process.exitCode = readerGone.reason === ExitStatus.failed ? ExitStatus.failed : status;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseVersion } from "../shared/duration.ts";
-import { safeLine } from "../shared/safe-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { parseVersion } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
   readonly set?: string;
@@ -28,7 +28,7 @@ export function acl(): Command {
         .option("--version <number>", "only if the list still has this version", parseVersion),
   );
   return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
-    const { aclText, parseAcl } = await import("../shared/acl-text.ts");
+    const { aclText, parseAcl } = await import("../cli/acl-text.ts");
     const { set, version } = options;
     if (set !== undefined) {
       await client.setAcl(path, parseAcl(set), { signal, ...(version === undefined ? {} : { version }) });

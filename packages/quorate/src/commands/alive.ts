@@ -2,13 +2,13 @@ import type { Client } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseDuration, shownDuration } from "../shared/duration.ts";
-import { ExitStatus } from "../shared/exit-status.ts";
-import type { Run } from "../shared/run.ts";
-import { dataInBrief, jsonData, safeLine } from "../shared/safe-text.ts";
-import { kindOf } from "../shared/stat-text.ts";
-import { isoTime, timeOfDay, wallClockMs } from "../shared/time.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { ExitStatus } from "../cli/exit-status.ts";
+import { parseDuration } from "../cli/option-values.ts";
+import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { kindOf } from "../cli/stat.ts";
+import { isoTime, shownDuration, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
   readonly watch?: true;
@@ -42,7 +42,7 @@ export function alive(): Command {
 }
 
 async function show({ client, out, signal }: Connected, path: string): Promise<number> {
-  const { readSubtree } = await import("../shared/subtree.ts");
+  const { readSubtree } = await import("../cli/subtree.ts");
   await client.sync(path, { signal });
   const isThere = (await client.exists(path, { signal })) !== undefined;
   const onForbidden = (hidden: string): void => out.warn(`${safeLine(hidden)} may not be read`);

@@ -1,12 +1,10 @@
 import type { Client } from "@quorate/core";
 import type { AtomicCounter, CounterChange, CounterLayout } from "@quorate/sync";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { addExamples } from "../shared/examples.ts";
-import { ExitStatus } from "../shared/exit-status.ts";
-import type { Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { written } from "../shared/written.ts";
+import type { Run } from "../cli/command.ts";
+import { addExamples, doingConnected, serverCommand, written } from "../cli/command.ts";
+import { ExitStatus } from "../cli/exit-status.ts";
+import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
   readonly layout: CounterLayout;

@@ -1,15 +1,15 @@
 import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseDuration } from "../shared/duration.ts";
-import { enclosingShell } from "../shared/enclosing-shell.ts";
-import { CommandError, codeOf, ExitStatus } from "../shared/exit-status.ts";
-import { type DataOptions, inputData } from "../shared/input-data.ts";
-import type { Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { statJson } from "../shared/stat-text.ts";
-import { untilAborted } from "../shared/until-aborted.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { enclosingShell } from "../cli/enclosing-shell.ts";
+import { CommandError, codeOf, ExitStatus } from "../cli/exit-status.ts";
+import { type DataOptions, inputData } from "../cli/input.ts";
+import { untilAborted } from "../cli/interrupt.ts";
+import { parseDuration } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { statJson } from "../cli/stat.ts";
 
 interface Options extends DataOptions {
   readonly ephemeral?: true;
@@ -80,7 +80,7 @@ export function create(): Command {
 
 async function createOptions(options: Options): Promise<CreateOptions> {
   const { parents, acl, ttl } = options;
-  const { parseAcl } = await import("../shared/acl-text.ts");
+  const { parseAcl } = await import("../cli/acl-text.ts");
   return {
     mode: modeOf(options),
     ...(parents === true ? { parents: true } : {}),

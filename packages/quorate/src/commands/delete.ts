@@ -1,9 +1,9 @@
 import { NoNodeError } from "@quorate/core";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseVersion } from "../shared/duration.ts";
-import { CommandError, codeOf, ExitStatus, UsageError } from "../shared/exit-status.ts";
-import { safeLine } from "../shared/safe-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { CommandError, codeOf, ExitStatus, UsageError } from "../cli/exit-status.ts";
+import { parseVersion } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
   readonly recursive?: true;

@@ -1,17 +1,16 @@
 import { reportOf } from "@quorate/inspector/parts";
 import type { EmbeddedServer } from "@quorate/testing";
 import type { Command } from "commander";
-import { runChild } from "../shared/child.ts";
-import { doing, plainCommand } from "../shared/command.ts";
-import { parsePort } from "../shared/duration.ts";
-import { codeOf, UsageError } from "../shared/exit-status.ts";
-import { type ExportedTree, exportLimit, parseExportedTree } from "../shared/exported-tree.ts";
-import { readNamedText } from "../shared/given-text.ts";
-import { asNotRun } from "../shared/holding.ts";
-import { loadTesting } from "../shared/load-testing.ts";
-import { putTree } from "../shared/put-tree.ts";
-import type { Run } from "../shared/run.ts";
-import { untilAborted } from "../shared/until-aborted.ts";
+import { asNotRun, runChild } from "../cli/child.ts";
+import type { Run } from "../cli/command.ts";
+import { doing, plainCommand } from "../cli/command.ts";
+import { codeOf, UsageError } from "../cli/exit-status.ts";
+import { type ExportedTree, exportLimit, parseExportedTree } from "../cli/export-format.ts";
+import { putTree } from "../cli/import-tree.ts";
+import { readNamedText } from "../cli/input-text.ts";
+import { untilAborted } from "../cli/interrupt.ts";
+import { loadTesting } from "../cli/load-testing.ts";
+import { parsePort } from "../cli/option-values.ts";
 
 interface Options {
   readonly port: number;

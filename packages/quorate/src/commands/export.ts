@@ -1,10 +1,10 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { type ExportedNode, type ExportedTree, exportFormat } from "../shared/exported-tree.ts";
-import { toJson } from "../shared/output.ts";
-import { jsonData } from "../shared/safe-text.ts";
-import { kindOf } from "../shared/stat-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { type ExportedNode, type ExportedTree, exportFormat } from "../cli/export-format.ts";
+import { toJson } from "../cli/output.ts";
+import { jsonData } from "../cli/safe-text.ts";
+import { kindOf } from "../cli/stat.ts";
 
 interface Options {
   readonly output?: string;
@@ -32,8 +32,8 @@ export function exportTree(): Command {
         .option("--ephemeral", "ephemeral znodes too; import makes them persistent"),
   );
   return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [root = "/"], options) => {
-    const { inBatches, readSubtree } = await import("../shared/subtree.ts");
-    const { aclText } = await import("../shared/acl-text.ts");
+    const { inBatches, readSubtree } = await import("../cli/subtree.ts");
+    const { aclText } = await import("../cli/acl-text.ts");
     const found = await out.progress(`reading ${root}`, readSubtree(client, root, { signal }));
     const kept = found.filter(
       ({ path, stat }) =>

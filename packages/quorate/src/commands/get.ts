@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { jsonData, shownData } from "../shared/safe-text.ts";
-import { statJson, statRows } from "../shared/stat-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { jsonData, shownData } from "../cli/safe-text.ts";
+import { statJson, statRows } from "../cli/stat.ts";
 
 interface Options {
   readonly raw?: true;

@@ -1,10 +1,10 @@
 import { type Command, Option } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { exportLimit, parseExportedTree } from "../shared/exported-tree.ts";
-import { givenText, readNamedText } from "../shared/given-text.ts";
-import { readStdin } from "../shared/input-data.ts";
-import { type Done, putTree } from "../shared/put-tree.ts";
-import { safeLine } from "../shared/safe-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { exportLimit, parseExportedTree } from "../cli/export-format.ts";
+import { type Done, putTree } from "../cli/import-tree.ts";
+import { readStdin } from "../cli/input.ts";
+import { givenText, readNamedText } from "../cli/input-text.ts";
+import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
   readonly overwrite?: true;

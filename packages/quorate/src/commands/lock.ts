@@ -1,12 +1,12 @@
 import type { Client, Lease } from "@quorate/core";
 import { type Command, Option } from "commander";
-import { doing, serverCommand } from "../shared/command.ts";
-import { type ConnectionOptions, withClient } from "../shared/connection.ts";
-import { parseDuration, parsePositive } from "../shared/duration.ts";
-import { CommandError, ExitStatus } from "../shared/exit-status.ts";
-import { addHoldingOptions, asNotRun, type HoldingOptions, holdingDetails, runHolding } from "../shared/holding.ts";
-import type { CommonOptions, Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
+import { addHoldingOptions, asNotRun, type HoldingOptions, holdingDetails, runHolding } from "../cli/child.ts";
+import type { CommonOptions, Run } from "../cli/command.ts";
+import { doing, serverCommand } from "../cli/command.ts";
+import { type ConnectionOptions, withClient } from "../cli/connection.ts";
+import { CommandError, ExitStatus } from "../cli/exit-status.ts";
+import { parseDuration, parsePositive } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
 
 interface Options extends HoldingOptions, ConnectionOptions, CommonOptions {
   readonly timeout?: number;

@@ -1,11 +1,11 @@
 import type { Client, Stat } from "@quorate/core";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import type { Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { kindOf, statJson } from "../shared/stat-text.ts";
-import { childPath, inBatches, readSubtree } from "../shared/subtree.ts";
-import { isoTime } from "../shared/time.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { kindOf, statJson } from "../cli/stat.ts";
+import { childPath, inBatches, readSubtree } from "../cli/subtree.ts";
+import { isoTime } from "../cli/time.ts";
 
 interface Options {
   readonly long?: true;

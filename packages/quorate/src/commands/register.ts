@@ -1,13 +1,12 @@
 import type { Client } from "@quorate/core";
 import type { Command } from "commander";
-import { runChild } from "../shared/child.ts";
-import { doing, serverCommand } from "../shared/command.ts";
-import { type ConnectionOptions, withClient } from "../shared/connection.ts";
-import { parseDuration, parsePort } from "../shared/duration.ts";
-import { UsageError } from "../shared/exit-status.ts";
-import { asNotRun } from "../shared/holding.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { untilAborted } from "../shared/until-aborted.ts";
+import { asNotRun, runChild } from "../cli/child.ts";
+import { doing, serverCommand } from "../cli/command.ts";
+import { type ConnectionOptions, withClient } from "../cli/connection.ts";
+import { UsageError } from "../cli/exit-status.ts";
+import { untilAborted } from "../cli/interrupt.ts";
+import { parseDuration, parsePort } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
 
 interface Options extends ConnectionOptions {
   readonly port?: number;

@@ -1,13 +1,13 @@
 import type { Client } from "@quorate/core";
 import type { MisfirePolicy, ScheduledRun, ScheduleSpec } from "@quorate/schedule";
 import { type Command, Option } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { shownDuration } from "../shared/duration.ts";
-import { CommandError, ExitStatus, UsageError } from "../shared/exit-status.ts";
-import { addHoldingOptions, type HoldingOptions, runHolding } from "../shared/holding.ts";
-import { messageOf } from "../shared/output.ts";
-import type { Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
+import { addHoldingOptions, type HoldingOptions, runHolding } from "../cli/child.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
+import { messageOf } from "../cli/output.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { shownDuration } from "../cli/time.ts";
 
 interface Options extends HoldingOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
 

@@ -1,13 +1,12 @@
 import type { Client } from "@quorate/core";
 import type { Service, ServiceInstance } from "@quorate/registry";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { shownDuration } from "../shared/duration.ts";
-import { ExitStatus } from "../shared/exit-status.ts";
-import type { Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { inBatches } from "../shared/subtree.ts";
-import { isoTime, timeOfDay, wallClockMs } from "../shared/time.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { ExitStatus } from "../cli/exit-status.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { inBatches } from "../cli/subtree.ts";
+import { isoTime, shownDuration, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
   readonly watch?: true;

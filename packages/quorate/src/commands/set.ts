@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseVersion } from "../shared/duration.ts";
-import { type DataOptions, inputData } from "../shared/input-data.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { statJson } from "../shared/stat-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { type DataOptions, inputData } from "../cli/input.ts";
+import { parseVersion } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { statJson } from "../cli/stat.ts";
 
 interface Options extends DataOptions {
   readonly version?: number;

@@ -1,10 +1,10 @@
 import type { Ownership } from "@quorate/shards";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { ExitStatus } from "../shared/exit-status.ts";
-import type { Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { isoTime, timeOfDay, wallClockMs } from "../shared/time.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { ExitStatus } from "../cli/exit-status.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
   readonly watch?: true;

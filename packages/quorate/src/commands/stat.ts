@@ -1,8 +1,7 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { existing } from "../shared/existing.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { statJson, statRows } from "../shared/stat-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { existing, statJson, statRows } from "../cli/stat.ts";
 
 export function stat(): Command {
   const command = serverCommand({

@@ -1,14 +1,13 @@
 import { hex } from "@quorate/core/internal";
 import type { QuorumState, ServerReport } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
-import { doing, serverCommand } from "../shared/command.ts";
-import { type ConnectionOptions, withClient } from "../shared/connection.ts";
-import { parseDuration } from "../shared/duration.ts";
-import { ExitStatus } from "../shared/exit-status.ts";
-import { namedServers } from "../shared/named-servers.ts";
-import type { CommonOptions, Run } from "../shared/run.ts";
-import { safeLine } from "../shared/safe-text.ts";
-import { tlsOptionsOf } from "../shared/tls-files.ts";
+import type { CommonOptions, Run } from "../cli/command.ts";
+import { doing, serverCommand } from "../cli/command.ts";
+import { type ConnectionOptions, namedServers, withClient } from "../cli/connection.ts";
+import { ExitStatus } from "../cli/exit-status.ts";
+import { parseDuration } from "../cli/option-values.ts";
+import { safeLine } from "../cli/safe-text.ts";
+import { tlsOptionsOf } from "../cli/tls-files.ts";
 
 interface Options extends ConnectionOptions, CommonOptions {
   readonly timeout: number;

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import { parseCount } from "../shared/duration.ts";
-import { dataInBrief, jsonData, safeLine } from "../shared/safe-text.ts";
-import { kindOf } from "../shared/stat-text.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { parseCount } from "../cli/option-values.ts";
+import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { kindOf } from "../cli/stat.ts";
 
 interface Options {
   readonly depth?: number;
@@ -27,7 +27,7 @@ export function tree(): Command {
         .option("--data", "the beginning of each znode's data"),
   );
   return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
-    const { readSubtree } = await import("../shared/subtree.ts");
+    const { readSubtree } = await import("../cli/subtree.ts");
     const onForbidden = (hidden: string): void => out.warn(`${safeLine(hidden)} may not be read`);
     const reading = readSubtree(client, path, { maxDepth: options.depth, onForbidden, signal });
     const nodes = await out.progress(`reading ${path}`, reading);

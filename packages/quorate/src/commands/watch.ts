@@ -1,9 +1,9 @@
 import { type Client, NoAuthError, NoNodeError, type WatchMode, type Znode, type ZnodeEvent } from "@quorate/core";
 import { type Command, Option } from "commander";
-import { doingConnected, serverCommand } from "../shared/command.ts";
-import type { Run } from "../shared/run.ts";
-import { dataInBrief, jsonData, safeLine } from "../shared/safe-text.ts";
-import { isoTime, timeOfDay, wallClockMs } from "../shared/time.ts";
+import type { Run } from "../cli/command.ts";
+import { doingConnected, serverCommand } from "../cli/command.ts";
+import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
   readonly mode: WatchMode;

@@ -2,8 +2,7 @@ import { AbortedError, connect } from "@quorate/core";
 import { AtomicCounter } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { doing, plainCommand } from "../../src/shared/command.ts";
-import { written } from "../../src/shared/written.ts";
+import { doing, plainCommand, written } from "../../src/cli/command.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;

@@ -1,6 +1,6 @@
 import { Command } from "commander";
-import { commandGroups } from "../../src/command-table.ts";
-import { programFor } from "../../src/program.ts";
+import { commandGroups } from "../../src/cli/command-table.ts";
+import { programFor } from "../../src/cli/program.ts";
 
 /** A command with all commands below it. */
 export function family(command: Command): Command[] {
@@ -15,7 +15,7 @@ export function fullName(command: Command): string {
 export async function allCommands(): Promise<Command[]> {
   const names = commandGroups.flatMap(({ commands }) => commands.map(({ name }) => name));
   const called = names.map(async (name) => {
-    const program = await programFor([name]);
+    const program = await programFor([name], { groups: commandGroups });
     return family(program.commands.find((one) => one.name() === name) ?? new Command());
   });
   return (await Promise.all(called)).flat();

@@ -1,7 +1,8 @@
 import type { EmbeddedServer } from "@quorate/testing";
 import { type MockInstance, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { run } from "../../src/program.ts";
+import { commandGroups } from "../../src/cli/command-table.ts";
+import { run } from "../../src/cli/program.ts";
 
 /** Told of what takes longer than a second, which on a busy machine anything may. */
 const progressLines = /^.* \.\.\.\n/gm;
@@ -25,7 +26,7 @@ export class Call {
       captured(process.stdout, (text) => (this.stdout += text)),
       captured(process.stderr, (text) => (this.stderr += text)),
     ];
-    this.result = run(args)
+    this.result = run(args, { groups: commandGroups })
       .then((status) => ({ status, stdout: this.stdout, stderr: this.stderr.replace(progressLines, "") }))
       .finally(() => {
         for (const spy of spies) spy.mockRestore();

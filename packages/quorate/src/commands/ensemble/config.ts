@@ -1,9 +1,11 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { clockWarnings } from "../../ensemble/clock.ts";
-import { shareDisk, sharedDiskWarning } from "../../ensemble/disks.ts";
-import { limitWarnings } from "../../ensemble/limits.ts";
+import type { Run } from "../../cli/command.ts";
+import { doing, plainCommand } from "../../cli/command.ts";
+import { UsageError } from "../../cli/exit-status.ts";
+import { loadTesting } from "../../cli/load-testing.ts";
+import { parseCount, parsePort } from "../../cli/option-values.ts";
 import {
   checkDistinct,
   isPort,
@@ -12,13 +14,8 @@ import {
   parseServers,
   planWarnings,
   productionFiles,
-} from "../../ensemble/production-files.ts";
-import { voterWarnings } from "../../ensemble/voters.ts";
-import { doing, plainCommand } from "../../shared/command.ts";
-import { parseCount, parsePort } from "../../shared/duration.ts";
-import { UsageError } from "../../shared/exit-status.ts";
-import { loadTesting } from "../../shared/load-testing.ts";
-import type { Run } from "../../shared/run.ts";
+} from "./production-files.ts";
+import { clockWarnings, limitWarnings, shareDisk, sharedDiskWarning, voterWarnings } from "./warnings.ts";
 
 interface Options {
   readonly server?: readonly string[];

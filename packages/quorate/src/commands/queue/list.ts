@@ -1,11 +1,11 @@
 import { hex } from "@quorate/core/internal";
 import type { ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../../shared/command.ts";
-import { parseCount, shownDuration } from "../../shared/duration.ts";
-import { dataInBrief, jsonData, safeLine } from "../../shared/safe-text.ts";
-import { isoTime, wallClockMs } from "../../shared/time.ts";
-import { noteIfMissing } from "./missing.ts";
+import { doingConnected, serverCommand } from "../../cli/command.ts";
+import { parseCount } from "../../cli/option-values.ts";
+import { dataInBrief, jsonData, safeLine } from "../../cli/safe-text.ts";
+import { isoTime, shownDuration, wallClockMs } from "../../cli/time.ts";
+import { noteIfMissing } from "./dead-letters.ts";
 
 interface Options {
   readonly limit: number;

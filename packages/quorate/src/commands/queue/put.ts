@@ -1,12 +1,11 @@
 import { LimitError, parseJson } from "@quorate/core/internal";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { doingConnected, serverCommand } from "../../shared/command.ts";
-import { parseDuration, parsePositive } from "../../shared/duration.ts";
-import { UsageError } from "../../shared/exit-status.ts";
-import { givenText } from "../../shared/given-text.ts";
-import { inputData } from "../../shared/input-data.ts";
-import { safeLine } from "../../shared/safe-text.ts";
-import { written } from "../../shared/written.ts";
+import { doingConnected, serverCommand, written } from "../../cli/command.ts";
+import { UsageError } from "../../cli/exit-status.ts";
+import { inputData } from "../../cli/input.ts";
+import { givenText } from "../../cli/input-text.ts";
+import { parseDuration, parsePositive } from "../../cli/option-values.ts";
+import { safeLine } from "../../cli/safe-text.ts";
 
 /** More items do not fit into one request unless the servers' limit is ten times the default. */
 const maxLines = 100_000;

@@ -1,0 +1,82 @@
+import { getHeapStatistics } from "node:v8";
+import { LimitError, parseJson } from "@quorate/core/internal";
+import { parseAclEntry } from "./acl-text.ts";
+import { UsageError } from "./exit-status.ts";
+import type { InputLimit } from "./input.ts";
+
+export const exportFormat = "quorate-tree-1";
+
+export interface ExportedNode {
+  /** Relative to the root, without a leading slash; empty for the root itself. */
+  readonly path: string;
+  readonly data: string | null;
+  /** The encoding of `data`; undefined for UTF-8 text. */
+  readonly encoding?: "base64";
+  /** ACL entries in the form that the command `acl` shows. */
+  readonly acl?: readonly string[];
+}
+
+export interface ExportedTree {
+  readonly format: typeof exportFormat;
+  readonly root: string;
+  /** Parents before their children. */
+  readonly nodes: readonly ExportedNode[];
+}
+
+const advice = "import it in parts, or raise --max-old-space-size in NODE_OPTIONS";
+/** Below the length of the longest string. */
+const maxTextBytes = 500 * 1024 * 1024;
+/** The client's limit for a request. */
+const maxZnodeBytes = 1_048_575;
+
+/** An export can be as large as a tree, so its limit follows the heap: an eighth of it. */
+export function exportLimit(): InputLimit {
+  return { bytes: Math.min(maxTextBytes, Math.floor(getHeapStatistics().heap_size_limit / 8)), advice };
+}
+
+/** @throws UsageError that names the mistake */
+export function parseExportedTree(text: string): ExportedTree {
+  let tree: Partial<ExportedTree> | null;
+  try {
+    tree = parseJson(text, Math.floor(getHeapStatistics().heap_size_limit / 6)) as Partial<ExportedTree> | null;
+  } catch (cause) {
+    if (cause instanceof LimitError) throw new UsageError(`the export ${cause.message}: ${advice}`, { cause });
+    throw new UsageError("what is to be imported is not JSON", { cause });
+  }
+  if (tree?.format !== exportFormat || !Array.isArray(tree.nodes)) {
+    throw new UsageError(`what is to be imported was not written by export: its format is not ${exportFormat}`);
+  }
+  for (const [index, node] of tree.nodes.entries()) checkNode(node, index);
+  return tree as ExportedTree;
+}
+
+function checkNode(node: Partial<ExportedNode> | null, index: number): void {
+  const isPath = typeof node?.path === "string" && !node.path.startsWith("/");
+  const isData = node?.data === null || typeof node?.data === "string";
+  const isEncoded = node?.encoding === undefined || node.encoding === "base64";
+  const isAcl =
+    node?.acl === undefined || (Array.isArray(node.acl) && node.acl.every((entry) => typeof entry === "string"));
+  if (!(isPath && isData && isEncoded && isAcl))
+    throw new UsageError(`node ${index} of what is to be imported is malformed`);
+  const dataBytes = Buffer.byteLength(node.data ?? "", node.encoding ?? "utf8");
+  // The length of base64 counts line breaks too. The client applies the exact limit.
+  if ((node.path ?? "").length + dataBytes > (node.encoding === undefined ? 1 : 1.1) * maxZnodeBytes) {
+    throw new UsageError(`node ${index} of the export exceeds the size limit of ${maxZnodeBytes} bytes`);
+  }
+  if (node.encoding === "base64" && typeof node.data === "string" && !isBase64(node.data))
+    throw new UsageError(
+      `node ${index} of what is to be imported (${JSON.stringify(node.path)}): its data are not base64`,
+    );
+  for (const entry of node.acl ?? []) parseAclEntry(entry);
+}
+
+/** Node.js skips characters that are not base64, so this looks for them. Line breaks, padding and the alphabet for URLs are up to the writer. */
+function isBase64(text: string): boolean {
+  const bare = text.replace(/[\r\n]/g, "").replace(/={0,2}$/, "");
+  const urlSafe = bare.replaceAll("+", "-").replaceAll("/", "_");
+  return Buffer.from(bare, "base64").toString("base64url") === urlSafe;
+}
+
+export function dataOf({ data, encoding }: ExportedNode): Uint8Array | null {
+  return data === null ? null : Buffer.from(data, encoding === "base64" ? "base64" : "utf8");
+}

@@ -1,0 +1,178 @@
+import { type Client, NodeExistsError } from "@quorate/core";
+import { joinPath, nodeName, parentPath, validatePath } from "@quorate/core/internal";
+import { parseAclEntry } from "./acl-text.ts";
+import { CommandError, codeOf, ExitStatus } from "./exit-status.ts";
+import { dataOf, type ExportedNode, type ExportedTree } from "./export-format.ts";
+import { safeLine } from "./safe-text.ts";
+import { childPath, inBatches } from "./subtree.ts";
+
+export type Done = "created" | "updated" | "unchanged" | "skipped";
+
+export interface PutOptions {
+  /** Default: the path from which the tree was exported. */
+  readonly root?: string | undefined;
+  /** Overwrites znodes whose data differ. Otherwise they stay as they are (`skip`), or are an error. */
+  readonly overwrite?: true | undefined;
+  readonly skip?: true | undefined;
+  readonly dryRun?: true | undefined;
+  readonly signal: AbortSignal;
+  /** Receives each difference from the original tree that the user has to know about. */
+  readonly warn: (message: string) => void;
+}
+
+/**
+ * Creates and updates znodes to match an export.
+ *
+ * @returns the changes, made or planned, znode by znode
+ * @throws InvalidArgumentError on an invalid path, before anything is written; CommandError on a znode with other data
+ */
+export async function putTree(
+  client: Client,
+  { root: exportedFrom, nodes }: ExportedTree,
+  options: PutOptions,
+): Promise<readonly { readonly done: Done; readonly path: string }[]> {
+  const { root = exportedFrom } = options;
+  const pathOf = (node: ExportedNode): string => (node.path === "" ? root : childPath(root, node.path));
+  for (const node of nodes) validatePath(pathOf(node));
+  const changes: { readonly done: Done; readonly path: string }[] = [];
+  const put = async (node: ExportedNode): Promise<void> => {
+    const path = pathOf(node);
+    changes.push({ done: path === "/" ? "unchanged" : await written(client, path, node, options), path });
+  };
+  for (const level of levelsOf(nodes)) await inBatches(level, put);
+  const created = changes.filter(({ done }) => done === "created").map(({ path }) => path);
+  await continueNumbering(client, created, options);
+  return changes;
+}
+
+/** Znodes of one depth do not depend on each other, only on those above them. */
+function levelsOf(nodes: readonly ExportedNode[]): ExportedNode[][] {
+  const levels = new Map<number, ExportedNode[]>();
+  for (const node of nodes) {
+    const depth = node.path === "" ? 0 : node.path.split("/").length;
+    const level = levels.get(depth);
+    if (level === undefined) levels.set(depth, [node]);
+    else level.push(node);
+  }
+  return [...levels].sort(([a], [b]) => a - b).map(([, level]) => level);
+}
+
+async function written(
+  client: Client,
+  path: string,
+  node: ExportedNode,
+  { overwrite, skip, dryRun, signal }: PutOptions,
+): Promise<Done> {
+  const data = dataOf(node);
+  const before = await client.exists(path, { signal });
+  if (before === undefined) {
+    if (dryRun === true) return "created";
+    const acl = node.acl === undefined ? {} : { acl: node.acl.map(parseAclEntry) };
+    try {
+      await client.create(path, data, { signal, parents: true, ...acl });
+      return "created";
+    } catch (error) {
+      if (!(error instanceof NodeExistsError)) throw error;
+    }
+  }
+  const { data: current, stat } = await client.get(path, { signal });
+  if (isSame(current, data)) return "unchanged";
+  if (skip === true) return "skipped";
+  if (overwrite !== true) {
+    throw new CommandError(`${safeLine(path)} has other data: --overwrite or --skip`, ExitStatus.conflict);
+  }
+  if (dryRun !== true) await client.set(path, data, { version: stat.version, signal });
+  return "updated";
+}
+
+function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a === null || b === null ? a === b : Buffer.from(a).equals(b);
+}
+
+interface Options {
+  readonly dryRun?: true | undefined;
+  readonly signal: AbortSignal;
+  readonly warn: (message: string) => void;
+}
+
+/** ZooKeeper cannot set a sequence counter, only count creates. Each step costs one create and one delete. */
+const maxSteps = 100_000;
+const stepsPerTransaction = 250;
+/** The names that Quorate, Curator and kazoo give to ephemeral sequential znodes. */
+const contenderName = /^_c_.*\d{10}$|__r?lock__\d{10}$/;
+
+/**
+ * Sequence counters and versions restart at 0 in imported znodes. This advances those that other imported data refers to, and warns where it
+ * cannot.
+ *
+ * @param created the paths that the import has created, or would create
+ */
+export async function continueNumbering(client: Client, created: readonly string[], options: Options): Promise<void> {
+  const { dryRun, signal, warn } = options;
+  const contender = created.find((path) => contenderName.test(nodeName(path)));
+  if (contender !== undefined) {
+    warn(
+      `${safeLine(contender)} was ephemeral and is persistent now: delete such znodes, or they hold their locks forever`,
+    );
+  }
+  for (const [parent, next] of nextSequenceNumbers(created)) {
+    const isContinued =
+      dryRun === true ? next <= maxSteps : await advanceCounter(client, parent, next, signal).catch(falseIfRejected);
+    if (isContinued) continue;
+    warn(
+      `the sequence counter of ${safeLine(parent)} restarts below ${next}: new sequential znodes will sort before imported ones, and may fail with NODE_EXISTS`,
+    );
+  }
+  const configs = dryRun === true ? [] : configsWithHistory(created);
+  if (configs.length === 0) return;
+  const { restoreConfigVersion } = await import("@quorate/config");
+  for (const path of configs) {
+    if (await restoreConfigVersion(client, path, { signal }).catch(falseIfRejected)) continue;
+    warn(`the version of ${safeLine(path)} restarts below the numbers in its history`);
+  }
+}
+
+/** For each parent of znodes that look sequential, the number after the highest. */
+function nextSequenceNumbers(paths: readonly string[]): Map<string, number> {
+  const next = new Map<string, number>();
+  for (const path of paths) {
+    const number = Number(/\d{10}$/.exec(path)?.[0]);
+    const parent = parentPath(path);
+    // A longer number, such as a timestamp, is unlikely to be a prefix and a sequence number.
+    const isSequential = /\d{11}$/.test(path) ? number < maxSteps : number < 2 ** 31;
+    // A history numbers its entries itself.
+    if (!isSequential || isHistory(parent)) continue;
+    next.set(parent, Math.max(number + 1, next.get(parent) ?? 0));
+  }
+  return next;
+}
+
+async function advanceCounter(client: Client, parent: string, next: number, signal: AbortSignal): Promise<boolean> {
+  const stat = await client.exists(parent, { signal });
+  if (stat === undefined) return true;
+  // The counter counts creates, and `cversion` counts deletes too.
+  const steps = next - ((stat.cversion + stat.numChildren) >>> 0) / 2;
+  if (steps > maxSteps) return false;
+  const filler = joinPath(parent, ".quorate-import");
+  for (let left = steps; left > 0; left -= stepsPerTransaction) {
+    const transaction = client.transaction();
+    for (let step = 0; step < Math.min(left, stepsPerTransaction); step++)
+      transaction.create(filler, null).delete(filler);
+    await transaction.commit({ signal });
+  }
+  return true;
+}
+
+function isHistory(path: string): boolean {
+  return path !== "/" && nodeName(parentPath(path)) === ".history";
+}
+
+function configsWithHistory(paths: readonly string[]): string[] {
+  return paths.filter(isHistory).map((head) => joinPath(parentPath(parentPath(head)), nodeName(head)));
+}
+
+/** The data is imported all the same if an ACL, a quota or another writer prevents this. */
+function falseIfRejected(error: unknown): false {
+  if (["NO_AUTH", "BAD_VERSION", "NODE_EXISTS", "QUOTA_EXCEEDED"].includes(codeOf(error) ?? "")) return false;
+  throw error;
+}

@@ -1,0 +1,32 @@
+import { decompress, TextError, utf8 } from "@quorate/core/internal";
+import { UsageError } from "./exit-status.ts";
+import { type InputLimit, readNamedFile } from "./input.ts";
+
+/**
+ * Reads the text of a file, of stdin or of a znode, in any form in which it was saved: UTF-8 with or without a byte order mark, UTF-16 with
+ * one, or either of them compressed by gzip.
+ *
+ * @param what the name of the text in messages
+ * @throws UsageError on anything else, because text that is written again has to be read without loss
+ */
+export function givenText(bytes: Uint8Array, what: string): string {
+  try {
+    const data = decompress(bytes);
+    // The bytes are valid UTF-8, but nobody means that: there are zeros between the letters.
+    if (isUnmarkedUtf16(data)) throw new TextError("is not UTF-8, but UTF-16 without a byte order mark");
+    return utf8(data);
+  } catch (cause) {
+    if (!(cause instanceof TextError)) throw cause;
+    throw new UsageError(`${what} ${cause.message}`, { cause });
+  }
+}
+
+/** @throws UsageError if the file cannot be read, or is no text */
+export async function readNamedText(path: string, what: string, limit?: InputLimit): Promise<string> {
+  return givenText(await readNamedFile(path, what, limit), `${what} ${path}`);
+}
+
+function isUnmarkedUtf16(data: Uint8Array): boolean {
+  const start = Buffer.from(data.subarray(0, 4)).toString("latin1");
+  return /^(?:[^\0]\0){2}$|^(?:\0[^\0]){2}$/.test(start);
+}

@@ -1,0 +1,77 @@
+import { constants } from "node:os";
+import { readerGone } from "./broken-pipe.ts";
+import { enclosingShell } from "./enclosing-shell.ts";
+import { statusOfSignal } from "./exit-status.ts";
+
+const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/**
+ * Turns Ctrl-C and similar signals into an AbortSignal, so that every holder can release its locks. A second signal ends the process at once,
+ * in case a release hangs; then the servers release everything once the session has expired. That is different in a shell, which lives on:
+ * there Ctrl-\\ ends the process.
+ */
+export class Interrupt {
+  readonly #controller = new AbortController();
+  readonly #handlers: ReadonlyMap<NodeJS.Signals, () => void>;
+  readonly #onReaderGone = (): void => this.#abort(readerGone.reason as number, "nobody reads the output");
+  readonly #spared = new Set<NodeJS.Signals>();
+  readonly #isInShell = enclosingShell.getStore() !== undefined;
+  #status: number | undefined;
+  /** The signal that came. */
+  received: NodeJS.Signals | undefined;
+
+  constructor() {
+    this.#handlers = new Map(signals.map((name) => [name, () => this.#onSignal(name)]));
+    for (const [name, handler] of this.#handlers) process.on(name, handler);
+    readerGone.addEventListener("abort", this.#onReaderGone, { once: true });
+    if (readerGone.aborted) this.#onReaderGone();
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  /** The exit status; undefined while nothing has happened. */
+  get status(): number | undefined {
+    return this.#status;
+  }
+
+  /** While `work` runs, the signal is meant for another process: terminals send Ctrl-C to every process in their foreground group. */
+  async sparing<T>(name: NodeJS.Signals, work: Promise<T>): Promise<T> {
+    this.#spared.add(name);
+    try {
+      return await work;
+    } finally {
+      this.#spared.delete(name);
+    }
+  }
+
+  close(): void {
+    for (const [name, handler] of this.#handlers) process.off(name, handler);
+    readerGone.removeEventListener("abort", this.#onReaderGone);
+  }
+
+  #onSignal(name: NodeJS.Signals): void {
+    if (this.#spared.has(name)) return;
+    const status = statusOfSignal(constants.signals[name]);
+    if (this.#status !== undefined) {
+      if (this.#isInShell) return;
+      process.exit(status);
+    }
+    this.received = name;
+    this.#abort(status, name);
+  }
+
+  #abort(status: number, why: string): void {
+    this.#status = status;
+    this.#controller.abort(new Error(`interrupted: ${why}`));
+  }
+}
+
+/** Resolves when the signal aborts. It does not keep the process alive: a connection does that. */
+export function untilAborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener("abort", () => resolve(), { once: true });
+  });
+}

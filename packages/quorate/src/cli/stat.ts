@@ -1,0 +1,50 @@
+import { type Client, NoNodeError, type Stat } from "@quorate/core";
+import { hex } from "@quorate/core/internal";
+import { ErrorCode } from "@quorate/protocol";
+import { isoTime } from "./time.ts";
+
+export type NodeKind = "persistent" | "ephemeral";
+
+/** Servers report containers and znodes with a time to live like other persistent ones (DataNode.copyStat). */
+export function kindOf({ ephemeralOwner }: Stat): NodeKind {
+  return ephemeralOwner === 0n ? "persistent" : "ephemeral";
+}
+
+/** For JSON: zxids as decimal strings, like fencing tokens; session ids as the servers' logs show them. */
+export function statJson(stat: Stat): Record<string, unknown> {
+  const kind = kindOf(stat);
+  return {
+    kind,
+    czxid: stat.czxid,
+    mzxid: stat.mzxid,
+    pzxid: stat.pzxid,
+    created: isoTime(Number(stat.ctime)),
+    modified: isoTime(Number(stat.mtime)),
+    version: stat.version,
+    childrenVersion: stat.cversion,
+    aclVersion: stat.aversion,
+    ...(kind === "ephemeral" ? { session: hex(stat.ephemeralOwner) } : {}),
+    dataLength: stat.dataLength,
+    children: stat.numChildren,
+  };
+}
+
+export function statRows(stat: Stat): readonly (readonly [string, string])[] {
+  const kind = kindOf(stat);
+  return [
+    ["kind", kind === "ephemeral" ? `ephemeral, of session ${hex(stat.ephemeralOwner)}` : kind],
+    ["created", `${isoTime(Number(stat.ctime))}  zxid ${hex(stat.czxid)}`],
+    ["modified", `${isoTime(Number(stat.mtime))}  zxid ${hex(stat.mzxid)}`],
+    ["children changed", `zxid ${hex(stat.pzxid)}`],
+    ["version", `data ${stat.version}, children ${stat.cversion}, acl ${stat.aversion}`],
+    ["data", `${stat.dataLength} bytes`],
+    ["children", String(stat.numChildren)],
+  ];
+}
+
+/** Needs no permission to read the znode. @throws NoNodeError */
+export async function existing(client: Client, path: string, signal: AbortSignal): Promise<Stat> {
+  const stat = await client.exists(path, { signal });
+  if (stat === undefined) throw new NoNodeError(ErrorCode.NO_NODE, { op: "stat", path });
+  return stat;
+}

@@ -1,0 +1,40 @@
+// The wall clock is for times that people read, and this file handles nothing else.
+
+/** Now, milliseconds since 1970. */
+export function wallClockMs(): number {
+  // oxlint-disable-next-line no-restricted-globals
+  return Date.now();
+}
+
+/** ISO 8601 in UTC. */
+export function isoTime(epochMs: number): string {
+  // oxlint-disable-next-line no-restricted-globals
+  return new Date(epochMs).toISOString();
+}
+
+/** Time of day in UTC, to the millisecond. */
+export function timeOfDay(epochMs: number = wallClockMs()): string {
+  return isoTime(epochMs).slice(11, 23);
+}
+
+/** Milliseconds since 1970 of an HTTP header; undefined if it makes no sense. */
+export function parseHttpDate(text: string | null): number | undefined {
+  // oxlint-disable-next-line no-restricted-globals
+  const ms = text === null ? Number.NaN : Date.parse(text);
+  return Number.isNaN(ms) ? undefined : ms;
+}
+
+/** Writes a duration for people: `340 ms`, `12.3 s`, `5 min 3 s`, `2 h 10 min`, `3 d 4 h`. */
+export function shownDuration(durationMs: number): string {
+  if (durationMs < 1000) return `${Math.round(durationMs)} ms`;
+  if (durationMs < 60_000) return `${(durationMs / 1000).toFixed(1)} s`;
+  const seconds = Math.round(durationMs / 1000);
+  const [days, hours, minutes] = [
+    Math.floor(seconds / 86_400),
+    Math.floor(seconds / 3600) % 24,
+    Math.floor(seconds / 60) % 60,
+  ];
+  if (days > 0) return `${days} d ${hours} h`;
+  if (hours > 0) return `${hours} h ${minutes} min`;
+  return `${minutes} min ${seconds % 60} s`;
+}

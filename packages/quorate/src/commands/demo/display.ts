@@ -1,0 +1,65 @@
+import type { Output } from "../../cli/output.ts";
+import { isLive, LiveRows } from "../../cli/progress.ts";
+import { isoTime, wallClockMs } from "../../cli/time.ts";
+import type { Player } from "./worker-pool.ts";
+
+const redrawMs = 100;
+
+type Audience = Pick<Output, "colors" | "event" | "isJson" | "isTerminal">;
+
+/** The picture for the audience: a line for each event, and on a terminal a changing table of all processes below the lines. */
+export class Stage {
+  readonly #out: Audience;
+  readonly #players: () => readonly Player[];
+  readonly #startedAt = performance.now();
+  readonly #timer: NodeJS.Timeout | undefined;
+  /** The table is below the lines. */
+  readonly #table = new LiveRows();
+
+  constructor(out: Audience, players: () => readonly Player[]) {
+    this.#out = out;
+    this.#players = players;
+    if (isLive(out)) this.#timer = setInterval(() => this.#draw(), redrawMs);
+  }
+
+  /** Announces the next scene to people. */
+  scene(title: string): void {
+    this.#add("scene", title, this.#out.colors.bold(title));
+  }
+
+  say(text: string): void {
+    const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
+    this.#add("event", text, `${this.#out.colors.dim(`${seconds} s`)}  ${text}`);
+  }
+
+  /** Leaves the last table on the terminal. */
+  close(): void {
+    clearInterval(this.#timer);
+    if (isLive(this.#out)) this.#draw();
+  }
+
+  #add(type: "scene" | "event", text: string, line: string): void {
+    if (isLive(this.#out)) this.#draw(`${line}\n`);
+    else this.#out.event({ time: isoTime(wallClockMs()), type, text }, line);
+  }
+
+  #draw(happened = ""): void {
+    this.#table.show(["", ...this.#rows()], happened);
+  }
+
+  #rows(): string[] {
+    const { bold, dim, green, yellow, red, cyan } = this.#out.colors;
+    const columns = (...cells: readonly [string, string, string, string]): string[] =>
+      // Tokens of real servers have ten digits and more.
+      cells.map((cell, index) => cell.padEnd([9, 9, 28, 8][index] ?? 0));
+    const head = bold(`${columns("PROCESS", "PID", "LOCK", "LEADER").join("")}SETTING`);
+    const rows = this.#players().map(({ name, pid, end, lock, token, leads, greeting }) => {
+      const holds = lock === "holds";
+      const state = holds ? `holds, token ${token}` : lock;
+      const [who, id, turn = "", lead = ""] = columns(name, String(pid), state, leads ? "leads" : "");
+      if (end !== undefined) return (end === "killed" ? red : dim)(`${who}${id}${end}`);
+      return `${who}${id}${(holds ? green : yellow)(turn)}${cyan(lead)}${greeting}`;
+    });
+    return [head, ...rows];
+  }
+}

@@ -1,0 +1,130 @@
+import { type ConnectOptions, connect, formatServer } from "@quorate/core";
+import { hex } from "@quorate/core/internal";
+import { fourLetterWord, type ServerQuery, WordForbiddenError } from "@quorate/inspector/parts";
+import { parseHttpDate, shownDuration, wallClockMs } from "../../cli/time.ts";
+import { type Finding, ok, warning } from "./findings.ts";
+
+export interface MeasuredClock {
+  readonly server: string;
+  /**
+   * A lower bound on how far this clock is ahead of the local one; negative if it is behind. Undefined if not measured.
+   */
+  readonly aheadMs?: number;
+  /** The source of the measurement. */
+  readonly by?: string;
+  /** Why there is no measurement. */
+  readonly reason?: string;
+}
+
+interface Interval {
+  readonly from: number;
+  readonly to: number;
+}
+
+/**
+ * Measures the clock of one server. Znode timestamps always come from the leader, but `cons` shows when a server
+ * accepted each connection by its own clock, so this connects and finds its own entry. If `cons` is not allowed, it
+ * uses the AdminServer's Date header, which has a resolution of one second. Rejects only if the signal aborts.
+ */
+export async function measureClock(
+  question: ServerQuery,
+  options: ConnectOptions,
+  adminPort: number,
+): Promise<MeasuredClock> {
+  const server = formatServer(question.server);
+  try {
+    return { server, aheadMs: await byConnection(question, options), by: "cons" };
+  } catch (error) {
+    question.signal.throwIfAborted();
+    const seconds = await byAdminServer(question, adminPort);
+    if (seconds !== undefined) return { server, aheadMs: seconds, by: "AdminServer, to the second" };
+    question.signal.throwIfAborted();
+    const reason =
+      error instanceof WordForbiddenError
+        ? `cons is not allowed (4lw.commands.whitelist), and no AdminServer responds on port ${adminPort}`
+        : `cannot open a session, and no AdminServer responds on port ${adminPort}`;
+    return { server, reason };
+  }
+}
+
+async function byConnection(question: ServerQuery, options: ConnectOptions): Promise<number> {
+  const { signal, timeoutMs } = question;
+  const from = wallClockMs();
+  const client = await connect(formatServer(question.server), { ...options, connectTimeoutMs: timeoutMs, signal });
+  try {
+    const to = wallClockMs();
+    const established = establishedAt(await fourLetterWord("cons", question), client.session.id);
+    if (established === undefined) throw new WordForbiddenError("cons does not list this connection");
+    return aheadMs({ from: established, to: established }, { from, to });
+  } finally {
+    await client.close();
+  }
+}
+
+/** The time at which the server accepted the connection of this session, as `cons` shows it. */
+export function establishedAt(cons: string, sessionId: bigint): number | undefined {
+  const line = cons.split("\n").find((one) => one.includes(`sid=${hex(sessionId)},`));
+  const text = /\best=(\d+)/.exec(line ?? "")?.[1];
+  return text === undefined ? undefined : Number(text);
+}
+
+/** Checks that the response is ZooKeeper's, because another program may listen on that port. */
+async function byAdminServer({ server, timeoutMs, signal }: ServerQuery, port: number): Promise<number | undefined> {
+  const host = server.host.includes(":") ? `[${server.host}]` : server.host;
+  const timeout = new AbortController();
+  const timer = setTimeout(() => timeout.abort(), timeoutMs);
+  try {
+    const from = wallClockMs();
+    const response = await fetch(`http://${host}:${port}/commands/ruok`, {
+      signal: AbortSignal.any([signal, timeout.signal]),
+    });
+    const to = wallClockMs();
+    const { command } = (await response.json()) as { readonly command?: unknown };
+    const second = parseHttpDate(response.headers.get("date"));
+    if (command !== "ruok" || second === undefined) return undefined;
+    return aheadMs({ from: second, to: second + 999 }, { from, to });
+  } catch {
+    return undefined;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Given two clocks' readings of the same instant, each as an interval, returns the smallest possible offset. */
+export function aheadMs(theirs: Interval, ours: Interval): number {
+  if (theirs.from > ours.to) return theirs.from - ours.to;
+  return theirs.to < ours.from ? theirs.to - ours.from : 0;
+}
+
+/** Beyond this skew, the logs of two machines are hard to correlate. */
+export const skewBoundMs = 1000;
+
+const remedy = "set up NTP: leases do not depend on clocks, but logs, TTL znodes and TLS do";
+
+/** Compares the servers' clocks with each other and with the local clock. */
+export function clockFindings(clocks: readonly MeasuredClock[]): Finding[] {
+  const known = clocks.flatMap(({ server, aheadMs, by }) => (aheadMs === undefined ? [] : [{ server, aheadMs, by }]));
+  const unknown = clocks.filter(({ aheadMs }) => aheadMs === undefined);
+  const notMeasured = unknown.map(({ server, reason = "" }) => ok("clocks", `not measured at ${server}: ${reason}`));
+  if (known.length === 0) return notMeasured;
+  return [compared(known), ...notMeasured];
+}
+
+function compared(known: readonly { server: string; aheadMs: number; by: string | undefined }[]): Finding {
+  const offsets = known.map(({ aheadMs }) => aheadMs);
+  const spreadMs = Math.max(...offsets) - Math.min(...offsets);
+  const each = known.map(({ server, aheadMs }) => `${server} ${signed(aheadMs)}`).join(", ");
+  if (spreadMs > skewBoundMs)
+    return warning("clocks", `the servers differ by ${shownDuration(spreadMs)}; relative to the local clock: ${each}`, remedy);
+  const [worst = 0] = [...offsets].sort((a, b) => Math.abs(b) - Math.abs(a));
+  if (Math.abs(worst) > skewBoundMs) {
+    const side = worst > 0 ? "behind" : "ahead of";
+    return warning("clocks", `the local clock is ${shownDuration(Math.abs(worst))} ${side} the servers, which agree`, remedy);
+  }
+  const sources = [...new Set(known.map(({ by }) => by))].join(", ");
+  return ok("clocks", `${known.length} of the servers and the local clock agree within ${skewBoundMs} ms (by ${sources})`);
+}
+
+function signed(ms: number): string {
+  return `${ms < 0 ? "-" : "+"}${shownDuration(Math.abs(ms))}`;
+}

@@ -1,0 +1,102 @@
+import type { Command } from "commander";
+import type { CommonOptions, Run } from "../../cli/command.ts";
+import { doing, serverCommand } from "../../cli/command.ts";
+import { type ConnectionOptions, connectOptionsOf, namedServers, withClient } from "../../cli/connection.ts";
+import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
+import { parseCount, parseDuration, parsePort } from "../../cli/option-values.ts";
+import { messageOf } from "../../cli/output.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+import { tlsOptionsOf } from "../../cli/tls-files.ts";
+import { type Finding, problem } from "./findings.ts";
+
+interface Options extends ConnectionOptions, CommonOptions {
+  readonly timeout: number;
+  readonly path: string;
+  readonly maxNodes: number;
+  readonly large: number;
+  readonly adminPort: number;
+}
+
+const defaultSessionTimeoutMs = 10_000;
+
+export function doctor(): Command {
+  const command = serverCommand(
+    {
+      name: "doctor",
+      summary: "Look for what is wrong between here and the servers",
+      details:
+        "Names, ports and TLS of each server, the quorum, credentials, session timeout, latency of reads and writes, skew of the clocks of the servers and this machine, contenders that nobody will remove, oversized znodes. Writes one ephemeral znode and removes it. Status 1 if there is a problem; warnings are none.",
+      examples: [
+        ["doctor --connect zk1:2181,zk2:2181,zk3:2181", "everything"],
+        ["doctor --path /locks --max-nodes 100000", "one part of a large tree"],
+        ["doctor --json | jq '.findings[] | select(.verdict != \"ok\")'", "what is not in order"],
+      ],
+    },
+    (own) =>
+      own
+        .option("-t, --timeout <duration>", "how long to wait for a server's answer", parseDuration, 3000)
+        .option("--path <path>", "the part of the tree to look at", "/")
+        .option("--max-nodes <number>", "how many znodes to look at", parseCount, 10_000)
+        .option("--large <bytes>", "from which size a znode is oversized", parseCount, 512 * 1024)
+        .option(
+          "--admin-port <port>",
+          "of the AdminServers, asked for the time where cons is not allowed",
+          parsePort,
+          8080,
+        ),
+  );
+  return doing<[], Options>(command, async (run, _args, options) => {
+    const findings = await examine(run, options);
+    const hasProblem = findings.some(({ verdict }) => verdict === "problem");
+    run.out.result({ healthy: !hasProblem, findings }, () => print(run, findings));
+    return hasProblem ? ExitStatus.no : ExitStatus.ok;
+  });
+}
+
+async function examine(run: Run, options: Options): Promise<Finding[]> {
+  const { out, signal } = run;
+  const { checkServers } = await import("./check-servers.ts");
+  const tls = await tlsOptionsOf(options);
+  const servers = await namedServers(options.connect);
+  const questions = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
+  const findings = await out.progress("asking the servers", checkServers(questions));
+  const inside = await examineInside(run, options);
+  // If no session can be opened, that is the news, and the report ends here.
+  if (inside.some(({ check, verdict }) => check === "session" && verdict === "problem"))
+    return [...findings, ...inside];
+  const { clockFindings, measureClock } = await import("./check-clocks.ts");
+  const asked = await connectOptionsOf(options);
+  const measuring = Promise.all(questions.map((question) => measureClock(question, asked, options.adminPort)));
+  return [...findings, ...inside, ...clockFindings(await out.progress("comparing clocks", measuring))];
+}
+
+async function examineInside(run: Run, options: Options): Promise<Finding[]> {
+  const { out, signal } = run;
+  const { checkSession } = await import("./check-session.ts");
+  const { checkTree } = await import("./check-tree.ts");
+  const { path: root, maxNodes, large: largeBytes } = options;
+  try {
+    return await withClient(run, options, async (client) => {
+      const checking = checkSession(client, options.sessionTimeout ?? defaultSessionTimeoutMs, signal);
+      const session = await out.progress("measuring", checking);
+      const tree = await out.progress("looking at the tree", checkTree(client, { root, maxNodes, largeBytes, signal }));
+      return [...session, ...tree];
+    });
+  } catch (error) {
+    signal.throwIfAborted();
+    const code = codeOf(error);
+    if (code === undefined || code === "INVALID_ARGUMENT") throw error;
+    const advice = code === "AUTH_FAILED" ? "see the identities given" : "see the servers above, and the credentials";
+    return [problem("session", messageOf(error), advice)];
+  }
+}
+
+function print({ out }: Run, findings: readonly Finding[]): void {
+  const { dim, green, red, yellow } = out.colors;
+  const marks = { ok: green("ok     "), warning: yellow("warning"), problem: red("problem") };
+  const width = Math.max(...findings.map(({ check }) => check.length));
+  for (const { check, verdict, found, advice } of findings) {
+    out.line(`${marks[verdict]}  ${check.padEnd(width)}  ${safeLine(found)}`);
+    if (advice !== undefined) out.line(`${" ".repeat(width + 11)}${dim(advice)}`);
+  }
+}

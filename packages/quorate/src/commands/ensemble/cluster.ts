@@ -1,0 +1,116 @@
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { hex } from "@quorate/core/internal";
+import type { LocalCluster, LocalClusterMemberStatus } from "@quorate/testing";
+import { type Command, Option } from "commander";
+import type { Run } from "../../cli/command.ts";
+import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
+import { loadTesting } from "../../cli/load-testing.ts";
+import { parseDuration } from "../../cli/option-values.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+
+export interface DirectoryOptions {
+  readonly dir: string;
+}
+
+/** The directory is per user, so that `up` in one directory and `down` in another are about the same ensemble. */
+export function addDirectoryOption(command: Command): Command {
+  // An empty variable counts as not set: XDG Base Directory Specification.
+  const state = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
+  return command.option("-d, --dir <directory>", "where its files are", join(state, "quorate", "ensemble"));
+}
+
+/** @throws CommandError if there is none */
+export async function openEnsemble(dir: string): Promise<LocalCluster> {
+  const found = await (await loadTesting()).LocalCluster.open(dir);
+  if (found === undefined)
+    throw new CommandError(`there is no ensemble in ${dir}: quorate ensemble up`, ExitStatus.noNode);
+  return found;
+}
+
+/** The option of `up` and of the commands that act on members. */
+export function readyTimeout(): Option {
+  const option = new Option("-t, --timeout <duration>", "how long they may take to get ready");
+  return option.argParser(parseDuration).default(60_000);
+}
+
+/**
+ * Starts these members, and waits until all running members serve.
+ *
+ * @throws CommandError with the reason of a member that has exited, after printing its log; TimeoutError; EnsembleError
+ */
+export async function startMembers(
+  { out, signal }: Run,
+  ensemble: LocalCluster,
+  ids: readonly number[],
+  timeoutMs: number,
+): Promise<void> {
+  try {
+    await Promise.all(ids.map((id) => ensemble.start(id)));
+    await ensemble.ready({ timeoutMs, signal });
+  } catch (error) {
+    const [what = "", ...log] = error instanceof Error ? error.message.split("\n") : [];
+    if (out.isJson || log.length === 0) throw error;
+    for (const line of log) out.note(safeLine(line));
+    throw new CommandError(what, ExitStatus.failed, { cause: error });
+  }
+}
+
+export function countOfServers(count: number): string {
+  return count === 1 ? "1 server" : `${count} servers`;
+}
+
+/**
+ * Groups members for a restart, in order. First come all members that do not serve, because a quorum may need several of them. Then the
+ * serving ones follow one by one, the leader last, so that there is only one election.
+ */
+export function turns(members: readonly LocalClusterMemberStatus[], ids: readonly number[]): number[][] {
+  const wanted = members.filter(({ id }) => ids.includes(id));
+  const isMissing = ({ mode }: LocalClusterMemberStatus): boolean => mode === "stopped" || mode === "unreachable";
+  const missing = wanted.filter(isMissing).map(({ id }) => id);
+  const serving = wanted.filter((member) => !isMissing(member));
+  serving.sort((a, b) => Number(a.mode === "leader") - Number(b.mode === "leader"));
+  return [...(missing.length === 0 ? [] : [missing]), ...serving.map(({ id }) => [id])];
+}
+
+export interface EnsembleView {
+  readonly members: readonly LocalClusterMemberStatus[];
+  /**
+   * Exactly one member leads (or stands alone), and more than half of the voting members serve. A leader without them has not noticed their
+   * loss yet.
+   */
+  readonly quorum: boolean;
+  /** Every member runs in its configured role. */
+  readonly asConfigured: boolean;
+}
+
+export async function viewOf(ensemble: LocalCluster): Promise<EnsembleView> {
+  return viewOfMembers(await ensemble.status());
+}
+
+export function viewOfMembers(members: readonly LocalClusterMemberStatus[]): EnsembleView {
+  const leaders = members.filter(({ mode }) => mode === "leader" || mode === "standalone");
+  const voters = members.filter(({ role }) => role === "participant");
+  const isMajority = voters.filter(isAsConfigured).length > voters.length / 2;
+  return { members, quorum: leaders.length === 1 && isMajority, asConfigured: members.every(isAsConfigured) };
+}
+
+/** A voting member leads or follows; an observer observes. */
+function isAsConfigured({ role, mode }: LocalClusterMemberStatus): boolean {
+  return role === "observer" ? mode === "observer" : ["leader", "follower", "standalone"].includes(mode);
+}
+
+export async function showEnsemble({ out }: Run, ensemble: LocalCluster, view: EnsembleView): Promise<void> {
+  const { connectString, directory, provider } = ensemble;
+  if (out.isJson) return out.result({ connectString, directory, provider, ...view }, () => {});
+  const { green, red, yellow } = out.colors;
+  const rows = view.members.map((member) => [
+    String(member.id),
+    member.role,
+    (isAsConfigured(member) ? green : member.mode === "stopped" ? yellow : red)(member.mode),
+    member.address,
+    member.zxid === undefined ? "-" : hex(member.zxid),
+  ]);
+  await out.table(["ID", "CONFIGURED AS", "IS", "CLIENTS", "ZXID"], rows);
+  out.line(view.quorum ? green("quorum: yes") : red("quorum: no"));
+}

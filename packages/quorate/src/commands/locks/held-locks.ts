@@ -1,0 +1,124 @@
+import type { TreeCache } from "@quorate/core";
+import { hex, nodeName, pause } from "@quorate/core/internal";
+import { isContender, type LockState, locksAt } from "@quorate/inspector/parts";
+import { contenderOf, type LockContender } from "@quorate/lock";
+import { columns, type Output } from "../../cli/output.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+import { isoTime, shownDuration, wallClockMs } from "../../cli/time.ts";
+
+/** A lock with all its holders and waiting contenders, in their order. */
+export interface HeldLock extends Pick<LockState, "path" | "kind"> {
+  readonly holders: readonly LockContender[];
+  readonly queue: readonly LockContender[];
+}
+
+const pauseMs = 100;
+
+/**
+ * All locks with holders or waiting contenders, by path: first as they are now, then after each change. Changes within a tenth of a second
+ * come together, such as the steps in which a semaphore gives a permit.
+ */
+export async function* heldLocks(
+  cache: TreeCache,
+  isWanted: (lock: HeldLock) => boolean,
+  signal: AbortSignal,
+): AsyncGenerator<readonly HeldLock[], undefined> {
+  const changes = cache.changes({ signal });
+  for (let seen = -1; ; ) {
+    if (cache.revision !== seen) {
+      seen = cache.revision;
+      yield locksIn(cache).filter(isWanted);
+    }
+    if ((await changes.next()).done === true) return undefined;
+    if (cache.revision !== seen) await pause(pauseMs, signal);
+  }
+}
+
+/** Paths whose children the client may not list. Locks below them are unknown. */
+export function hiddenIn(cache: TreeCache): readonly string[] {
+  return cache.unreadable.filter((path) => !isContender(nodeName(path))).sort();
+}
+
+function locksIn(cache: TreeCache): HeldLock[] {
+  const contendersAt = (paths: readonly string[]): LockContender[] =>
+    paths.flatMap((path) => {
+      const znode = cache.get(path);
+      return znode === undefined ? [] : [contenderOf(path, znode.unreadable === true ? "unreadable" : znode)];
+    });
+  return [...cache.entries()]
+    .flatMap(([path]) => locksAt(path, (at) => cache.children(at)))
+    .map(({ path, kind, holders, waiting }) => ({
+      path,
+      kind,
+      holders: contendersAt(holders),
+      queue: contendersAt(waiting),
+    }))
+    .sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
+}
+
+const lockHead = ["LOCK", "KIND", "HOLDER", "FOR", "WAITING"];
+const contenderHead = ["STATE", "WHO", "HOST", "FOR", "FENCING TOKEN", "SESSION"];
+
+/** Shows everybody at the lock of the path itself, and below that a row for each other lock. */
+export async function lockPicture(
+  path: string,
+  locks: readonly HeldLock[],
+  { bold }: Pick<Output["colors"], "bold">,
+): Promise<string> {
+  if (locks.length === 0) return `nobody holds a lock at or below ${safeLine(path)}, nobody waits`;
+  const own = locks.find((lock) => lock.path === path);
+  const others = locks.filter((lock) => lock !== own);
+  const tables = [
+    ...(own === undefined ? [] : [[contenderHead, ...contenderRows(own)]]),
+    ...(others.length === 0 ? [] : [[lockHead, ...others.map(lockRow)]]),
+  ].map(([head = [], ...rows]) => columns([head.map((cell) => bold(cell)), ...rows]));
+  return (await Promise.all(tables)).join("\n\n");
+}
+
+/** Describes one lock in a line of its own. */
+export function lockLine({ path, holders, queue }: HeldLock): string {
+  if (holders.length + queue.length === 0) return `${safeLine(path)}  free`;
+  const waiting = queue.length === 0 ? "" : `, waiting: ${namesOf(queue)}`;
+  return `${safeLine(path)}  held by ${namesOf(holders)}${waiting}`;
+}
+
+export function lockJson({ path, kind, holders, queue }: HeldLock): object {
+  return { path, kind, holders: holders.map(contenderJson), queue: queue.map(contenderJson) };
+}
+
+function lockRow({ path, kind, holders, queue }: HeldLock): readonly string[] {
+  const [oldest] = holders;
+  return [safeLine(path), kind, namesOf(holders), oldest ? standingFor(oldest) : "", String(queue.length)];
+}
+
+function contenderRows({ holders, queue }: HeldLock): readonly (readonly string[])[] {
+  return [
+    ...holders.map((contender) => contenderRow("holds", contender)),
+    ...queue.map((contender, index) => contenderRow(`waits, ${index + 1}`, contender)),
+  ];
+}
+
+function contenderRow(state: string, contender: LockContender): readonly string[] {
+  const { host, fencingToken, sessionId, unreadable } = contender;
+  const numbers = unreadable === true ? ["", ""] : [fencingToken.toString(), hex(sessionId)];
+  return [state, nameOf(contender), safeLine(host ?? ""), standingFor(contender), ...numbers];
+}
+
+function contenderJson({ path, id, host, sessionId, fencingToken, since, unreadable }: LockContender): object {
+  if (unreadable === true) return { path, unreadable };
+  return { id, host, since: isoTime(since), fencingToken, session: hex(sessionId), path };
+}
+
+/** The name of the first contender, and the number of the others. */
+function namesOf([first, ...others]: readonly LockContender[]): string {
+  if (first === undefined) return "nobody";
+  return `${nameOf(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
+}
+
+function nameOf({ id, host, unreadable }: LockContender): string {
+  return unreadable === true ? "(may not be read)" : safeLine(id ?? host ?? "(unknown)");
+}
+
+function standingFor({ since, unreadable }: LockContender): string {
+  return unreadable === true ? "" : shownDuration(Math.max(0, wallClockMs() - since));
+}

@@ -1,0 +1,48 @@
+import type { Output } from "../../cli/output.ts";
+import { isLive, LiveRows } from "../../cli/progress.ts";
+import { isoTime, timeOfDay, wallClockMs } from "../../cli/time.ts";
+import type { HeldLock } from "./held-locks.ts";
+import { lockJson, lockLine, lockPicture } from "./held-locks.ts";
+
+const redrawMs = 200;
+
+/** Draws a picture that changes in place on a terminal, and elsewhere prints a line for each lock that has changed. */
+export function watchLocks(out: Output, path: string, pictures: AsyncIterable<readonly HeldLock[]>): Promise<void> {
+  return isLive(out) ? draw(out, path, pictures) : tell(out, pictures);
+}
+
+async function draw(out: Output, path: string, pictures: AsyncIterable<readonly HeldLock[]>): Promise<void> {
+  const screen = new LiveRows();
+  let newest: readonly HeldLock[] = [];
+  const redraw = async (): Promise<void> => screen.show((await lockPicture(path, newest, out.colors)).split("\n"));
+  // The picture changes even if no lock does, because it shows how long each is held.
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    for await (newest of pictures) timer ??= setInterval(() => void redraw(), redrawMs);
+  } finally {
+    clearInterval(timer);
+  }
+  await redraw();
+}
+
+async function tell(out: Output, pictures: AsyncIterable<readonly HeldLock[]>): Promise<void> {
+  let told = new Map<string, HeldLock>();
+  for await (const picture of pictures) {
+    const now = new Map(picture.map((lock) => [`${lock.path} ${lock.kind}`, lock]));
+    const free = [...told].filter(([key]) => !now.has(key)).map(([, lock]) => ({ ...lock, holders: [], queue: [] }));
+    const changed = [...now].filter(([key, lock]) => !isSame(lock, told.get(key))).map(([, lock]) => lock);
+    const time = wallClockMs();
+    for (const lock of [...free, ...changed])
+      out.event({ time: isoTime(time), ...lockJson(lock) }, `${out.colors.dim(timeOfDay(time))}  ${lockLine(lock)}`);
+    told = now;
+  }
+}
+
+function isSame(one: HeldLock, other: HeldLock | undefined): boolean {
+  const [left, right] = [one, other].map((lock) => lock && [lock.holders, lock.queue].map(pathsOf).join(" "));
+  return left === right;
+}
+
+function pathsOf(contenders: HeldLock["queue"]): string {
+  return contenders.map(({ path }) => path).join();
+}

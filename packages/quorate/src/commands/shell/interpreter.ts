@@ -1,0 +1,175 @@
+import { posix } from "node:path";
+import { createInterface } from "node:readline";
+import type { Client } from "@quorate/core";
+import { Command } from "commander";
+import { doing, doingConnected, type Run } from "../../cli/command.ts";
+import { addOutputOptions } from "../../cli/common-options.ts";
+import { type ConnectionOptions, connected, parseIdentities } from "../../cli/connection.ts";
+import { type Connecting, enclosingShell } from "../../cli/enclosing-shell.ts";
+import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
+import { Output } from "../../cli/output.ts";
+import { type CommandGroup, type ProgramSpec, programFor, run } from "../../cli/program.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+import { existing } from "../../cli/stat.ts";
+import { completions } from "./completer.ts";
+import { translated, wordsOf } from "./words.ts";
+
+export const sessionLost =
+  "the session was lost, with its ephemeral znodes and the identities of addauth; the next command opens another";
+
+/** These commands have nothing to do with the servers that the shell is connected to. */
+const notHere: ReadonlySet<string> = new Set(["shell", "demo", "dev", "ensemble"]);
+
+/** Runs lines, one after the other, in one session. */
+export class Interpreter {
+  /** Called when the session is lost. */
+  onLost: () => void = () => {};
+  readonly #options: ConnectionOptions;
+  readonly #program: ProgramSpec;
+  #client: Client | undefined;
+  #directory = "/";
+  #isOver = false;
+
+  /** @param options the shell's own; its commands get those of the connection */
+  constructor(options: ConnectionOptions, groups: readonly CommandGroup[]) {
+    this.#options = options;
+    const others = groups.map(({ title, commands }) => ({
+      title,
+      commands: commands.filter(({ name }) => !notHere.has(name)),
+    }));
+    this.#program = {
+      groups: [...others, this.#ownCommands()],
+      shell: {
+        afterHelp:
+          "\nCommands work as on the command line. Paths may be relative. Press Tab to complete; quit or Ctrl-D exits.",
+        prepare: (command) => this.#prepare(command),
+      },
+    };
+  }
+
+  /** Relative paths begin here. */
+  get directory(): string {
+    return this.#directory;
+  }
+
+  /** Whether the user has said quit. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** The client of the one session. It ends when the session is lost, so that nothing begun there goes on in another session. */
+  async connected(by: Connecting): Promise<Client> {
+    if (this.#client?.session.signal.aborted === false) return this.#client;
+    const client = await connected(by, this.#options);
+    const { signal } = client.session;
+    signal.addEventListener("abort", () => {
+      if (codeOf(signal.reason) === "CLOSED") return;
+      void client.close();
+      this.onLost();
+    });
+    this.#client = client;
+    return client;
+  }
+
+  async close(): Promise<void> {
+    await this.#client?.close();
+  }
+
+  /** Runs a line and returns its status. It reports mistakes in the line. */
+  async execute(line: string): Promise<number> {
+    let words: readonly string[];
+    try {
+      words = wordsOf(line);
+      if (words.length === 0) return ExitStatus.ok;
+      words = translated(words);
+    } catch (error) {
+      new Output(this.#options).failure(error);
+      return ExitStatus.usage;
+    }
+    const { json, quiet } = this.#options;
+    const common = [...(json === true ? ["--json"] : []), ...(quiet === true ? ["--quiet"] : [])];
+    return enclosingShell.run(this, () => run([...common, ...words], this.#program));
+  }
+
+  /** For readline: the words that could complete the end of the line, and its last word. */
+  complete(line: string): Promise<[offered: string[], typed: string]> {
+    const completing = {
+      client: this.#client,
+      programFor: (words: readonly string[]) => programFor(words, this.#program),
+      resolved: (path: string) => posix.resolve(this.#directory, path),
+    };
+    return enclosingShell.run(this, () => completions(line, completing));
+  }
+
+  #prepare(command: Command): void {
+    // Some commands open a connection of their own, and all name the servers in messages.
+    for (const [name, value] of Object.entries(this.#options)) {
+      if (command.getOptionValue(name) === undefined) command.setOptionValue(name, value);
+    }
+    for (const [index, argument] of command.registeredArguments.entries()) {
+      if (argument.name() !== "path") continue;
+      const value: unknown = command.processedArgs[index];
+      // Only the first path says where to look, so only it has this directory as its default.
+      if (value === undefined && index === 0) command.processedArgs[index] = this.#directory;
+      // An empty path is a mistake, and does not mean this directory.
+      else if (typeof value === "string" && value !== "")
+        command.processedArgs[index] = posix.resolve(this.#directory, value);
+    }
+  }
+
+  #ownCommands(): CommandGroup {
+    const own = (command: Command): CommandGroup["commands"][number] => ({
+      name: command.name(),
+      summary: command.summary(),
+      load: () => Promise.resolve(command),
+    });
+    const named = (name: string, summary: string): Command =>
+      addOutputOptions(new Command(name).summary(summary).description(`${summary}.`));
+    const cd = named("cd", "Begin relative paths with this one").argument("[path]", "default /");
+    doingConnected<[string]>(cd, async ({ client, signal }, [path]) => {
+      const target = cd.args.length === 0 ? "/" : path;
+      await existing(client, target, signal);
+      this.#directory = target;
+    });
+    const pwd = doing(named("pwd", "Print what relative paths begin with"), async ({ out }) => {
+      out.result(this.#directory, () => out.line(safeLine(this.#directory)));
+    });
+    const addauth = named("addauth", "Present one more identity, until the shell ends")
+      .argument("<scheme>", "such as digest")
+      .argument("<credential>", "user:password");
+    doingConnected<[string, string]>(addauth, async ({ client, signal }, [scheme, credential]) => {
+      for (const auth of parseIdentities(`${scheme}:${credential}`, "addauth")) await client.addAuth(auth, { signal });
+    });
+    const quit = doing(named("quit", "End the shell, and what lives with its session"), async () => {
+      this.#isOver = true;
+    });
+    return { title: "This shell:", commands: [cd, pwd, addauth, quit].map(own) };
+  }
+}
+
+/** Runs the lines of stdin. It ends at the first line that fails, with its status, and when the session is lost that the lines rely on. */
+export async function runScript({ out, signal }: Run, shell: Interpreter): Promise<number | undefined> {
+  let isLost = false;
+  const lines = createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY, signal });
+  shell.onLost = () => {
+    isLost = true;
+    lines.close();
+  };
+  let number = 0;
+  try {
+    for await (const line of lines) {
+      if (isLost || shell.isOver) break;
+      number++;
+      const status = await shell.execute(line);
+      if (status === ExitStatus.ok) continue;
+      out.note(`line ${number} ended with ${status}`);
+      return status;
+    }
+  } finally {
+    // Otherwise the process that writes to stdin would have to end first.
+    process.stdin.destroy();
+  }
+  if (!isLost) return undefined;
+  out.warn(sessionLost);
+  return ExitStatus.unreachable;
+}

@@ -1,0 +1,55 @@
+import { access, mkdtemp, rm } from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import tty from "node:tty";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { type ChildOptions, runChild } from "../../src/cli/child.ts";
+import { Interrupt } from "../../src/cli/interrupt.ts";
+
+let interrupt: Interrupt;
+let options: ChildOptions;
+
+beforeEach(() => {
+  vi.spyOn(tty, "isatty").mockReturnValue(true);
+  syncBuiltinESMExports();
+  interrupt = new Interrupt();
+  options = { env: {}, right: new AbortController().signal, killAfterMs: 0, interrupt };
+});
+
+afterEach(() => {
+  interrupt.close();
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+});
+
+test("what was interrupted before it began is not run", async () => {
+  const directory = await mkdtemp(join(tmpdir(), "quorate-child-"));
+  try {
+    process.emit("SIGINT");
+    await expect(runChild(["touch", join(directory, "run")], options)).rejects.toThrow("interrupted: SIGINT");
+    await expect(access(join(directory, "run"))).rejects.toThrow("ENOENT");
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+});
+
+test("on a terminal Ctrl-C is not passed on to a command that has had it from there", async () => {
+  const kill = vi.spyOn(process, "kill");
+  const right = new AbortController();
+  const running = runChild(["sleep", "600"], { ...options, right: right.signal });
+  for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
+  process.emit("SIGINT");
+  await new Promise(setImmediate);
+  expect(kill).not.toHaveBeenCalled();
+  right.abort();
+  expect(await running).toBe(143);
+});
+
+test("one that came while the command was being started is passed on, as the terminal could not", async () => {
+  const running = runChild(["sleep", "600"], options);
+  // The event loop hears of signals between two rounds of these.
+  await new Promise(setImmediate);
+  process.emit("SIGINT");
+  expect(await running).toBe(130);
+});

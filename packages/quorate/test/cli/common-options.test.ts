@@ -1,0 +1,81 @@
+import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { commandGroups } from "../../src/cli/command-table.ts";
+import { namesFirst } from "../../src/cli/common-options.ts";
+import { programFor } from "../../src/cli/program.ts";
+import { call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString);
+  await client.create("/config/app", '{"limit":10}', { parents: true });
+});
+
+afterAll(() => server.close());
+
+async function arranged(line: string): Promise<string> {
+  const words = line.split(" ");
+  return namesFirst(await programFor(words, { groups: commandGroups }), words).join(" ");
+}
+
+test.each([
+  ["--connect zk:2181 ls /", "ls --connect zk:2181 /"],
+  ["-c zk:2181 ls /", "ls -c zk:2181 /"],
+  ["-czk:2181 -q ls /", "ls -czk:2181 -q /"],
+  ["-qc zk:2181 ls /", "ls -qc zk:2181 /"],
+  ["--connect=zk:2181 --tls --tls-ca ca.pem ls /", "ls --connect=zk:2181 --tls --tls-ca ca.pem /"],
+  ["--json config get /x", "config get --json /x"],
+  ["--auth-file ids config --json get /x", "config get --auth-file ids --json /x"],
+  ["--help ls", "ls --help"],
+  // A value may read like a command, and what stands behind the name is the command's own.
+  ["--connect get ls /", "ls --connect get /"],
+  ["lock /x --json -- ls -l", "lock /x --json -- ls -l"],
+  ["--version set /x 1", "--version set /x 1"],
+])("%s is read as %s", async (typed, read) => {
+  expect(await arranged(typed)).toBe(read);
+});
+
+test("options of all commands work before the command, and the later one of two counts", async () => {
+  await using nobody = await refusingPort();
+  const { connectString } = server;
+  expect(await call(["--connect", connectString, "ls", "/config"], nobody)).toMatchObject({ stdout: "app\n" });
+  expect(await call(["--json", "-c", connectString, "ls", "/config"], nobody)).toMatchObject({
+    stdout: '[\n  "app"\n]\n',
+  });
+  expect(await call(["--connect", connectString, "config", "get", "/config/app"], nobody)).toMatchObject({ status: 0 });
+  const twice = await call(["--connect", nobody.connectString, "ls", "/config", "--connect", connectString], nobody);
+  expect(twice).toMatchObject({ status: 0, stdout: "app\n" });
+  // Given once, it counts before the environment.
+  expect(await call(["--connect", "a b", "ls"], server)).toMatchObject({ status: 2 });
+});
+
+test.each([
+  [["--timeout", "5s", "lock", "/x", "--", "true"], "unknown option '--timeout': options of one command go behind it"],
+  [["--connect", "zk:2181", "ensemble", "status"], "unknown option '--connect'"],
+  [["lock", "/x", "bash", "--norc"], "unknown option '--norc': the command to run goes behind --\n"],
+  [["lock", "/x"], "missing required argument 'command': the command to run goes behind --\n"],
+  [["lock", "/x", "--bogus", "--", "true"], "unknown option '--bogus'\n"],
+  [["--connect", "zk:2181", "bogus"], "unknown command 'bogus'"],
+  [["--connect", "zk:2181", "config", "bogus"], "unknown command 'bogus'"],
+  [["--connect"], "option '-c, --connect <servers>' argument missing"],
+  [["--connect-timeout", "10", "ls"], "a number with a unit"],
+])("%j is wrong use", async (args, message) => {
+  const { status, stdout, stderr } = await call(args, server);
+  expect({ status, stdout }).toEqual({ status: 2, stdout: "" });
+  expect(stderr).toContain(message);
+});
+
+test("help is that of the command, wherever --help stands", async () => {
+  const behind = await call(["ls", "--help"], server);
+  expect(behind).toMatchObject({ status: 0, stdout: expect.stringMatching(/^Usage: quorate ls /) });
+  expect(await call(["--help", "ls"], server)).toEqual(behind);
+  expect(await call(["--connect", "zk:2181", "help", "ls"], server)).toEqual(behind);
+  expect(await call(["--connect", "zk:2181", "--help"], server)).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(/^Usage: quorate \[options\] \[command\]/),
+  });
+});

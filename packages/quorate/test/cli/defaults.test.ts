@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { typedDuration } from "../../src/cli/option-values.ts";
+import { allCommands, fullName } from "../support/all-commands.ts";
+
+/** Every default that the help shows, behind an option or in the words about it. */
+const shown = (await allCommands()).flatMap((command) =>
+  command.options.flatMap((option) => {
+    const text = command.createHelp().optionDescription(option);
+    const [, quoted, bare] = /\bdefault:? (?:"(.*?)"|([^,)]+))/.exec(text) ?? [];
+    const typed = quoted ?? bare;
+    return typed === undefined ? [] : [{ name: `${fullName(command)} ${option.long}`, typed, command, option }];
+  }),
+);
+
+test.each(shown)("$name takes its default $typed as it is shown", ({ typed, command, option }) => {
+  const name = option.attributeName();
+  const before: unknown = option.defaultValue;
+  command.configureOutput({ outputError: () => {} });
+  command.parseOptions([option.long ?? "", typed]);
+  expect(command.getOptionValueSource(name)).toBe("cli");
+  if (before !== undefined) expect(command.getOptionValue(name)).toEqual(before);
+});
+
+test("a duration is shown in the largest unit that needs no fraction", () => {
+  expect([1, 1500, 2000, 60_000, 90_000, 7_200_000].map(typedDuration)).toEqual([
+    "1ms",
+    "1500ms",
+    "2s",
+    "1m",
+    "90s",
+    "2h",
+  ]);
+  expect(shown.map(({ name, typed }) => `${name} ${typed}`)).toContain("lock --kill-after 2s");
+});

@@ -1,0 +1,104 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Progress } from "../../src/cli/progress.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** What is written there, piece by piece, since it was read last. */
+function screen(about: { readonly isTTY: boolean; readonly columns?: number }) {
+  const written: string[] = [];
+  return { ...about, write: (text: string) => void written.push(text), read: () => written.splice(0) };
+}
+
+function work(): { readonly done: Promise<void>; end(): void; fail(error: Error): void } {
+  let [end, fail]: [() => void, (error: Error) => void] = [() => {}, () => {}];
+  const done = new Promise<void>((resolve, reject) => {
+    [end, fail] = [resolve, reject];
+  });
+  return { done, end, fail };
+}
+
+test("off a terminal a line for each wait, only when it has taken a second", async () => {
+  const out = screen({ isTTY: false });
+  const progress = new Progress(out);
+  const [short, long] = [work(), work()];
+  const first = progress.during("short", short.done);
+  await vi.advanceTimersByTimeAsync(999);
+  short.end();
+  await first;
+  const second = progress.during("long\x1b[2J", long.done);
+  await vi.advanceTimersByTimeAsync(999);
+  expect(out.read()).toEqual([]);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(out.read()).toEqual(["long\\x1b[2J ...\n"]);
+  long.fail(new Error("of the work"));
+  await expect(second).rejects.toThrow("of the work");
+  expect(out.read()).toEqual([]);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test("on a terminal one line that counts the seconds, makes room for others and is wiped", async () => {
+  const out = screen({ isTTY: true, columns: 20 });
+  const progress = new Progress(out);
+  const one = work();
+  const waiting = progress.during("waiting for somebody", one.done);
+  await vi.advanceTimersByTimeAsync(2000);
+  // It never fills the row, from which it could not be wiped.
+  expect(out.read()).toEqual(["\r\x1b[2Kwaiting for s (1 s)", "\r\x1b[2Kwaiting for s (2 s)"]);
+  progress.wipe();
+  progress.wipe();
+  expect(out.read()).toEqual(["\r\x1b[2K"]);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(out.read()).toEqual(["\r\x1b[2Kwaiting for s (3 s)"]);
+  one.end();
+  await waiting;
+  expect(out.read()).toEqual(["\r\x1b[2K"]);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test("a terminal that does not know its width is told all", async () => {
+  const out = screen({ isTTY: true, columns: 0 });
+  const one = work();
+  const waiting = new Progress(out).during("waiting for somebody", one.done);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(out.read()).toEqual(["\r\x1b[2Kwaiting for somebody (1 s)"]);
+  one.end();
+  await waiting;
+});
+
+test("a wait that begins at once within another counts as the inner one", async () => {
+  const out = screen({ isTTY: false });
+  const progress = new Progress(out);
+  const inner = work();
+  const all = progress.during("outer", () => progress.during("inner", inner.done));
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(out.read()).toEqual(["inner ...\n"]);
+  inner.end();
+  await all;
+});
+
+test("of waits within waits the innermost is told, from its own beginning", async () => {
+  const out = screen({ isTTY: false });
+  const progress = new Progress(out);
+  const [outer, inner, endless] = [work(), work(), work()];
+  const all = progress.during("outer", outer.done);
+  await vi.advanceTimersByTimeAsync(900);
+  const within = progress.during("inner", inner.done);
+  await vi.advanceTimersByTimeAsync(900);
+  expect(out.read()).toEqual([]);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(out.read()).toEqual(["inner ...\n"]);
+  inner.end();
+  await within;
+  // That goes on until somebody ends it: nobody has to be told.
+  const silent = progress.during(undefined, endless.done);
+  await vi.advanceTimersByTimeAsync(60_000);
+  endless.end();
+  await silent;
+  await vi.advanceTimersByTimeAsync(999);
+  expect(out.read()).toEqual([]);
+  await vi.advanceTimersByTimeAsync(1);
+  expect(out.read()).toEqual(["outer ...\n"]);
+  outer.end();
+  await all;
+});

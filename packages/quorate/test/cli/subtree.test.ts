@@ -1,0 +1,26 @@
+import type { Client } from "@quorate/core";
+import { expect, test } from "vitest";
+import { inBatches, readSubtree } from "../../src/cli/subtree.ts";
+
+test("a znode may have more children than a call may have arguments", async () => {
+  const names = Array.from({ length: 200_000 }, (_, index) => String(index));
+  const client = {
+    get: async () => ({ data: null, stat: { numChildren: names.length } }),
+    children: async () => names,
+  } as unknown as Client;
+  const { signal } = new AbortController();
+  expect(await readSubtree(client, "/", { maxNodes: 1, signal })).toHaveLength(1);
+});
+
+test("what is done in batches comes back in order, a bounded number at a time", async () => {
+  const items = Array.from({ length: 200 }, (_, index) => index);
+  let [now, most] = [0, 0];
+  const doubled = await inBatches(items, async (item) => {
+    most = Math.max(most, ++now);
+    await new Promise(setImmediate);
+    now--;
+    return 2 * item;
+  });
+  expect(doubled).toEqual(items.map((item) => 2 * item));
+  expect(most).toBe(64);
+});

@@ -1,0 +1,24 @@
+import { execFileSync } from "node:child_process";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { makeCertificates } from "../../../../test/support/certificates.ts";
+import { renewableTlsOf } from "../../src/cli/tls-files.ts";
+
+test("files are read anew for each connection, pipes only once", async () => {
+  const [first, second] = [await makeCertificates(), await makeCertificates()];
+  const directory = await mkdtemp(join(tmpdir(), "quorate-renewed-"));
+  try {
+    const [file, pipe] = [join(directory, "file"), join(directory, "pipe")];
+    await writeFile(file, first.ca);
+    execFileSync("mkfifo", [pipe]);
+    const { cert, key } = first.client;
+    const [current] = await Promise.all([renewableTlsOf({ tlsCa: file, tlsCert: pipe }), writeFile(pipe, key + cert)]);
+    expect(current?.()).toEqual({ ca: first.ca, cert: key + cert, key: key + cert });
+    await writeFile(file, `\ufeff${second.ca}`);
+    expect(current?.()).toEqual({ ca: second.ca, cert: key + cert, key: key + cert });
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+});

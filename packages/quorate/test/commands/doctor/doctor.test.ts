@@ -1,0 +1,59 @@
+import { networkInterfaces } from "node:os";
+import { connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterEach, expect, test, vi } from "vitest";
+import { refusingPort } from "../../../../../test/support/refusing-port.ts";
+import { measureClock } from "../../../src/commands/doctor/check-clocks.ts";
+import { checkEnsemble } from "../../../src/commands/doctor/check-servers.ts";
+import { checkSession } from "../../../src/commands/doctor/check-session.ts";
+import { call } from "../../support/call.ts";
+
+const { signal } = new AbortController();
+
+afterEach(() => void vi.unstubAllGlobals());
+
+test("the session timeout that the servers did not give is told, and the znode written for it is gone at once", async () => {
+  await using server = await EmbeddedServer.start();
+  await using client = await connect(server.connectString, { sessionTimeoutMs: 60_000 });
+  const [session] = await checkSession(client, 60_000, signal);
+  expect(session).toMatchObject({ check: "session", verdict: "warning", found: "timeout 40.0 s, asked for 1 min 0 s" });
+  expect(await client.children("/")).toEqual(["zookeeper"]);
+  const [asAsked] = await checkSession(client, 40_000, signal);
+  expect(asAsked).toMatchObject({ verdict: "ok" });
+});
+
+test("more than one leader is a problem, differing versions a warning", () => {
+  const found = (...modes: readonly (readonly ["leader" | "follower" | "standalone", string])[]) =>
+    checkEnsemble(modes.map(([mode, version], id) => ({ server: `s${id}`, mode, version }))).map(
+      ({ check, verdict, found: what }) => `${verdict}: ${check}: ${what}`,
+    );
+  const several = "problem: quorum: more than one server leads or stands alone";
+  expect(found(["leader", "3.8.0"], ["follower", "3.8.0"])).toEqual([]);
+  expect(found(["leader", "3.8.0"], ["leader", "3.8.0"])).toEqual([several]);
+  expect(found(["standalone", "3.8.0"], ["leader", "3.8.0"])).toContain(several);
+  expect(found(["leader", "3.8.0"], ["follower", "3.9.1"])).toEqual(["warning: versions: 3.8.0, 3.9.1"]);
+});
+
+const hasIPv6 = Object.values(networkInterfaces()).some((addresses) =>
+  addresses?.some(({ address }) => address === "::1"),
+);
+
+test.skipIf(!hasIPv6)("the AdminServer is found by an address of IPv6", async () => {
+  const asked: string[] = [];
+  vi.stubGlobal("fetch", async (url: string) => {
+    asked.push(url);
+    throw new Error("refused");
+  });
+  await using nobody = await refusingPort("::1");
+  const question = { server: { host: "::1", port: nobody.port }, tls: undefined, timeoutMs: 100, signal };
+  expect(await measureClock(question, {}, 8080)).toMatchObject({ server: `[::1]:${nobody.port}` });
+  expect(asked).toEqual(["http://[::1]:8080/commands/ruok"]);
+});
+
+test.skipIf(!hasIPv6)("doctor asks a server at an address of IPv6, and names it as --connect does", async () => {
+  await using server = await EmbeddedServer.start({ host: "::1" });
+  const { status, stdout } = await call(["doctor", "--admin-port", String(server.port)], server);
+  expect(status).toBe(0);
+  expect(stdout).toMatch(/^\w+ +server \[::1\]:\d+ +standalone/m);
+  expect(stdout).toMatch(/^ok +clocks +1 of the servers/m);
+});

@@ -1,0 +1,45 @@
+import { appendFile, chmod, mkdtemp, readFile, rm, stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { earlierLines, keepLine, keptLines, mayBeKept } from "../../../src/commands/shell/history.ts";
+
+let directory: string;
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), "quorate-history-"));
+});
+
+afterAll(() => rm(directory, { recursive: true, force: true }));
+
+const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
+
+test("lines are kept for the next shell, for nobody else to read", async () => {
+  const file = join(directory, "state", "lines");
+  expect(earlierLines(file)).toEqual([]);
+  for (const line of ["ls /", "get /a"]) keepLine(file, line);
+  expect([await modeOf(file), await modeOf(join(directory, "state"))]).toEqual([0o600, 0o700]);
+  expect(earlierLines(file)).toEqual(["get /a", "ls /"]);
+});
+
+test.each([
+  "addauth digest ada:s3cret",
+  "addAuth digest x:y",
+  "acl /x --set digest:a:b:r",
+  " ls /hidden",
+  "set /db/password x",
+  "set /db/pass x",
+  "create /apiKey x",
+])("%j may hold a secret", (line) => {
+  expect([mayBeKept(line), mayBeKept("get /app")]).toEqual([false, true]);
+});
+
+test("a file that others could read is closed to them, and does not grow without end", async () => {
+  const file = join(directory, "long");
+  await appendFile(file, Array.from({ length: 2 * keptLines + 1 }, (_, index) => `get /${index}\n`).join(""));
+  await chmod(file, 0o644);
+  const lines = earlierLines(file);
+  expect([lines.length, lines[0]]).toEqual([keptLines, `get /${2 * keptLines}`]);
+  expect((await readFile(file, "utf8")).split("\n")).toHaveLength(keptLines + 1);
+  expect(await modeOf(file)).toBe(0o600);
+});

@@ -1,0 +1,66 @@
+import { expect, test } from "vitest";
+import { quoted, scanned, translated, wordsOf } from "../../../src/commands/shell/words.ts";
+
+test.each([
+  ["", []],
+  ["  ls   /a ", ["ls", "/a"]],
+  ["set /a '{\"b\": 1}'", ["set", "/a", '{"b": 1}']],
+  ['set /a "it\'s \\"so\\" \\n"', ["set", "/a", 'it\'s "so" \\n']],
+  ["get /two\\ words", ["get", "/two words"]],
+  ["set /a ''", ["set", "/a", ""]],
+  ["set /a b'c'\"d\"", ["set", "/a", "bcd"]],
+  ["ls / # all of it", ["ls", "/"]],
+  ["get /a#b", ["get", "/a#b"]],
+  ["# nothing", []],
+  ["echo $HOME * | x", ["echo", "$HOME", "*", "|", "x"]],
+])("%j is taken apart as POSIX shells do, and nothing is expanded", (line, words) => {
+  expect(wordsOf(line)).toEqual(words);
+});
+
+test.each(["get '/a", 'get "/a\\"', "get /a\\"])("%j is not whole", (line) => {
+  expect(() => wordsOf(line)).toThrow("a quote is not closed");
+});
+
+test("a word that is quoted is read as it is", () => {
+  for (const word of ["/plain-1", "two words", "it's", '"', "a\\b", "$(x)", "#x", "ä😀", "a;b&c"]) {
+    expect(wordsOf(`get ${quoted(word)} x`)).toEqual(["get", word, "x"]);
+  }
+  expect(quoted("/plain-1")).toBe("/plain-1");
+});
+
+test("the word being typed is told with its place, also within quotes", () => {
+  expect(scanned("get /co")).toMatchObject({ words: ["get"], last: { text: "/co", start: 4 } });
+  expect(scanned("get ")).toMatchObject({ words: ["get"], last: { text: "", start: 4 } });
+  expect(scanned('get "/two wo')).toMatchObject({ words: ["get"], last: { text: "/two wo", start: 4 } });
+});
+
+test.each([
+  [
+    ["deleteall", "/a"],
+    ["delete", "--recursive", "/a"],
+  ],
+  [
+    ["delete", "-v", "3", "/a"],
+    ["delete", "--version", "3", "/a"],
+  ],
+  [
+    ["create", "-e", "-s", "/a", "x"],
+    ["create", "-e", "-s", "/a", "x"],
+  ],
+  [
+    ["create", "-c", "/a"],
+    ["create", "--container", "/a"],
+  ],
+  [
+    ["getAcl", "/a"],
+    ["acl", "/a"],
+  ],
+  [["exit"], ["quit"]],
+  [["constructor"], ["constructor"]],
+])("%j of zkCli.sh is %j here", (words, here) => {
+  expect(translated(words)).toEqual(here);
+});
+
+test("what has no translation names the word here", () => {
+  expect(() => translated(["setAcl", "/a", "x"])).toThrow("there is no setAcl here: acl <path> --set <acl>");
+});
