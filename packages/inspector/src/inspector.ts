@@ -42,5 +42,5 @@ export async function createInspector(client: Client, options: InspectorOptions 
     server.close();
     await inspection.close();
   };
-  return { handle: (request, response) => void server.answer(request, response), close, [Symbol.asyncDispose]: close };
+  return { handle: (request, response) => void server.handle(request, response), close, [Symbol.asyncDispose]: close };
 }

@@ -21,7 +21,7 @@ export type Item =
 export type ItemKind = Item["kind"];
 
 /** A holder, waiter or member, represented by one ephemeral znode. */
-export interface Party {
+export interface Participant {
   /** The path of its znode. */
   readonly path: string;
   /** Its id as the recipe stores it, or else the name of its znode. */
@@ -40,17 +40,17 @@ export interface LockItem {
   readonly kind: "lock";
   readonly path: string;
   readonly type: "mutex" | "read-write" | "semaphore";
-  readonly holders: readonly Party[];
+  readonly holders: readonly Participant[];
   /** In queue order. */
-  readonly waiting: readonly Party[];
+  readonly waiting: readonly Participant[];
   readonly more?: number;
 }
 
 export interface LeaderItem {
   readonly kind: "leader";
   readonly path: string;
-  readonly leader?: Party;
-  readonly standby: readonly Party[];
+  readonly leader?: Participant;
+  readonly standby: readonly Participant[];
   readonly more?: number;
   readonly proclamation?: string;
 }
@@ -63,7 +63,7 @@ export interface ServiceItem {
   readonly more?: number;
 }
 
-export interface Instance extends Party {
+export interface Instance extends Participant {
   /** `host:port`. */
   readonly address: string;
   /** False while the instance is drained: it is running, but gets no new requests. */
@@ -73,7 +73,7 @@ export interface Instance extends Party {
 export interface GroupItem {
   readonly kind: "group";
   readonly path: string;
-  readonly members: readonly Party[];
+  readonly members: readonly Participant[];
   readonly more?: number;
 }
 
@@ -90,7 +90,7 @@ export interface QueueItem {
   readonly failedCount: number;
 }
 
-export interface Claim extends Party {
+export interface Claim extends Participant {
   /** The item's id. */
   readonly item: string;
 }
@@ -108,13 +108,13 @@ export interface ScheduleItem {
   /** The schedule for display, such as `every 5m` or a cron expression with its time zone. */
   readonly timetable: string;
   /** Newest first. */
-  readonly past: readonly Fire[];
+  readonly past: readonly ScheduleRun[];
   readonly nextMs: readonly number[];
-  readonly participants: readonly Party[];
+  readonly participants: readonly Participant[];
   readonly more?: number;
 }
 
-export interface Fire {
+export interface ScheduleRun {
   readonly atMs: number;
   readonly outcome: string;
   readonly by?: string;
@@ -125,10 +125,10 @@ export interface ShardsItem {
   readonly kind: "shards";
   readonly path: string;
   readonly count: number;
-  readonly members: readonly Party[];
+  readonly members: readonly Participant[];
   readonly more?: number;
   /** Owners by shard. Unassigned shards are missing. */
-  readonly owners: Readonly<Record<string, Party>>;
+  readonly owners: Readonly<Record<string, Participant>>;
 }
 
 export interface ConfigItem {
@@ -158,14 +158,14 @@ export interface ServerItem {
  * A period during which a participant held a lock, leadership or shard. The page draws it as a bar. For a current
  * holder, `fromMs` is when it acquired the hold, whereas `party.sinceMs` is when it joined the wait queue.
  */
-export interface Tenure {
+export interface HoldRecord {
   /** Counts up from the start of the inspector. */
   readonly id: number;
   readonly kind: "lock" | "leader" | "shards";
   readonly path: string;
   /** Only for shards. */
   readonly shard?: string;
-  readonly party: Party;
+  readonly party: Participant;
   /**
    * When the hold began. If the inspector did not see a hand-over, this is the znode's creation time, the earliest
    * possible start.
@@ -193,7 +193,7 @@ export interface Update {
   readonly sessions: number;
   readonly put: readonly Item[];
   readonly gone: readonly { readonly kind: ItemKind; readonly path: string }[];
-  readonly tenures: readonly Tenure[];
+  readonly tenures: readonly HoldRecord[];
 }
 
 /** A page of a znode's children, sorted by name. */

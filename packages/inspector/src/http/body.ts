@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { LimitError, parseJson } from "@quorate/core/internal";
-import { Refusal } from "./refusal.ts";
+import { HttpError } from "./http-error.ts";
 
 /** A znode holds at most 1 MiB, and JSON may escape one character as six. */
 const maxBytes = 6 * 1024 * 1024;
@@ -9,14 +9,14 @@ const maxBytes = 6 * 1024 * 1024;
 export async function jsonOf(request: IncomingMessage & { readonly body?: unknown }): Promise<unknown> {
   const [type] = (request.headers["content-type"] ?? "").split(";");
   if (type?.trim().toLowerCase() !== "application/json")
-    throw new Refusal(415, "INVALID_ARGUMENT", "Content-Type must be application/json");
+    throw new HttpError(415, "INVALID_ARGUMENT", "Content-Type must be application/json");
   if (request.readableEnded) return request.body;
   const text = await textOf(request);
   try {
     return parseJson(text, 2 * maxBytes);
   } catch (error) {
-    if (error instanceof LimitError) throw new Refusal(413, "TOO_LARGE", `the request ${error.message}`);
-    throw new Refusal(400, "INVALID_ARGUMENT", "the request body is not valid JSON");
+    if (error instanceof LimitError) throw new HttpError(413, "TOO_LARGE", `the request ${error.message}`);
+    throw new HttpError(400, "INVALID_ARGUMENT", "the request body is not valid JSON");
   }
 }
 
@@ -32,6 +32,6 @@ async function textOf(request: IncomingMessage): Promise<string> {
     if (bytes <= maxBytes) chunks.push(chunk);
     else chunks = [];
   }
-  if (bytes > maxBytes) throw new Refusal(413, "TOO_LARGE", `the request body exceeds ${maxBytes} bytes`);
+  if (bytes > maxBytes) throw new HttpError(413, "TOO_LARGE", `the request body exceeds ${maxBytes} bytes`);
   return Buffer.concat(chunks).toString("utf8");
 }

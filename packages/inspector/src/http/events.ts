@@ -2,14 +2,14 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { pause, withDeadlineSignal } from "@quorate/core/internal";
 import type { Update } from "../view.ts";
-import { whatOf } from "./refusal.ts";
+import { errorBodyOf } from "./http-error.ts";
 
 /** The page treats the connection as dead after several missed heartbeats. */
-const beatMs = 10_000;
+const heartbeatMs = 10_000;
 /** A client that reads nothing for this long is disconnected. Its page reconnects and gets a full snapshot. */
-const stuckMs = 30_000;
+const drainTimeoutMs = 30_000;
 /** Changes within this interval are batched. Faster updates would be unreadable and keep the browser busy rendering. */
-const gatherMs = 250;
+const batchMs = 250;
 
 /** Sent to the page before the first update. */
 export interface Settings {
@@ -36,19 +36,19 @@ export async function sendEvents(
   });
   const beat = setInterval(() => {
     if (!response.writableNeedDrain) response.write(eventOf("beat", null));
-  }, beatMs);
-  const drained = { signal, timeoutMs: stuckMs };
+  }, heartbeatMs);
+  const drained = { signal, timeoutMs: drainTimeoutMs };
   try {
     response.write(eventOf("settings", settings));
     for await (const update of updates) {
       if (!response.write(eventOf("update", update))) {
         await withDeadlineSignal(drained, { op: "updates" }, (stopped) => once(response, "drain", { signal: stopped }));
       }
-      await pause(gatherMs, signal);
+      await pause(batchMs, signal);
     }
   } catch (error) {
     if (response.writableNeedDrain) response.destroy();
-    else if (!signal.aborted) response.write(eventOf("failure", whatOf(error)));
+    else if (!signal.aborted) response.write(eventOf("failure", errorBodyOf(error)));
   } finally {
     clearInterval(beat);
   }

@@ -4,10 +4,10 @@ import type { Inspection } from "../inspection/inspection.ts";
 import type { Change } from "../view.ts";
 import { jsonOf } from "./body.ts";
 import { sendEvents } from "./events.ts";
-import { Refusal, statusOf, whatOf } from "./refusal.ts";
+import { errorBodyOf, HttpError, statusOf } from "./http-error.ts";
 
 /** The timeout of the ZooKeeper calls behind one HTTP request. */
-const answerMs = 15_000;
+const requestTimeoutMs = 15_000;
 
 /** Allows scripts and styles only from this server, and forbids scripts to turn strings into HTML. */
 const policy = [
@@ -53,18 +53,18 @@ export class PageServer {
     this.#closing.abort();
   }
 
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
     const gone = new AbortController();
     const leave = (): void => gone.abort();
     response.once("close", leave);
     this.#closing.signal.addEventListener("abort", leave);
     try {
-      if (this.#closing.signal.aborted) throw new Refusal(503, "CLOSED", "the inspector is closed");
+      if (this.#closing.signal.aborted) throw new HttpError(503, "CLOSED", "the inspector is closed");
       await this.#route(request, response, gone.signal);
     } catch (error) {
       if (response.headersSent) response.destroy();
-      else sendJson(response, statusOf(error), { error: whatOf(error) });
+      else sendJson(response, statusOf(error), { error: errorBodyOf(error) });
     } finally {
       this.#closing.signal.removeEventListener("abort", leave);
     }
@@ -81,7 +81,7 @@ export class PageServer {
     const method = isChange ? "POST" : "GET";
     if (request.method !== method) {
       response.setHeader("allow", method);
-      throw new Refusal(405, "INVALID_ARGUMENT", `method must be ${method}, got ${request.method}`);
+      throw new HttpError(405, "INVALID_ARGUMENT", `method must be ${method}, got ${request.method}`);
     }
     if (isFile(name)) {
       const [file, type] = files[name];
@@ -94,38 +94,34 @@ export class PageServer {
       await sendEvents(response, settings, this.#inspection.updates({ signal }), signal);
       return;
     }
-    const callOptions = { signal, timeoutMs: answerMs };
-    sendJson(
-      response,
-      200,
-      isChange ? await this.#change(request, callOptions) : await this.#read(name, query, callOptions),
-    );
+    const options = { signal, timeoutMs: requestTimeoutMs };
+    sendJson(response, 200, isChange ? await this.#change(request, options) : await this.#read(name, query, options));
   }
 
-  #read(name: string, query: URLSearchParams, callOptions: CallOptions): Promise<unknown> {
+  #read(name: string, query: URLSearchParams, options: CallOptions): Promise<unknown> {
     const path = query.get("path") ?? "/";
     const after = query.get("after");
     switch (name) {
       case "tree":
-        return this.#inspection.tree(path, { ...(after !== null && { after }), ...callOptions });
+        return this.#inspection.tree(path, { ...(after !== null && { after }), ...options });
       case "znode":
-        return this.#inspection.znode(path, callOptions);
+        return this.#inspection.znode(path, options);
       case "search":
-        return this.#inspection.search(query.get("text") ?? "", callOptions);
+        return this.#inspection.search(query.get("text") ?? "", options);
       case "versions":
-        return this.#inspection.configVersions(path, callOptions);
+        return this.#inspection.configVersions(path, options);
       default:
-        throw new Refusal(404, "INVALID_ARGUMENT", "unknown route");
+        throw new HttpError(404, "INVALID_ARGUMENT", "unknown route");
     }
   }
 
-  async #change(request: IncomingMessage, callOptions: CallOptions): Promise<unknown> {
-    refuseStrangers(request);
-    const asked = await jsonOf(request);
-    if (typeof asked !== "object" || asked === null)
-      throw new Refusal(400, "INVALID_ARGUMENT", "the request body must be a JSON object");
+  async #change(request: IncomingMessage, options: CallOptions): Promise<unknown> {
+    assertSameOrigin(request);
+    const body = await jsonOf(request);
+    if (typeof body !== "object" || body === null)
+      throw new HttpError(400, "INVALID_ARGUMENT", "the request body must be a JSON object");
     const author = this.#authorOf?.(request);
-    await this.#inspection.change(asked as Change, { ...(author !== undefined && { author }), ...callOptions });
+    await this.#inspection.change(body as Change, { ...(author !== undefined && { author }), ...options });
     return {};
   }
 }
@@ -137,11 +133,11 @@ function isFile(name: string): name is keyof typeof files {
 }
 
 /** Protects against CSRF: a request that another site triggers carries that site's origin. */
-function refuseStrangers({ headers: { origin, host } }: IncomingMessage): void {
+function assertSameOrigin({ headers: { origin, host } }: IncomingMessage): void {
   if (origin === undefined || origin.replace(/^https?:\/\//, "") !== host) {
     const text =
       "cross-origin change rejected: the Origin header must match the Host header. A reverse proxy must forward Host";
-    throw new Refusal(403, "NO_AUTH", text);
+    throw new HttpError(403, "NO_AUTH", text);
   }
 }
 

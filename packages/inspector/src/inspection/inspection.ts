@@ -13,14 +13,14 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { Change, ConfigVersion, SearchResult, ServerItem, TreePage, Update, ZnodeView } from "../view.ts";
-import { Bulletin } from "./bulletin.ts";
+import { applyChange } from "./changes/apply-change.ts";
 import { ChangeRefusedError } from "./changes/change-refused-error.ts";
 import { versionsOf } from "./changes/config-text.ts";
-import { makeChange } from "./changes/make-change.ts";
-import { Picture } from "./picture.ts";
 import { watchServers } from "./servers/server-watch.ts";
 import { search, treePage } from "./tree/tree-page.ts";
 import { znodeView } from "./tree/znode-view.ts";
+import { TreeModel } from "./tree-model.ts";
+import { UpdateFeed } from "./update-feed.ts";
 
 export interface InspectionOptions extends CallOptions {
   /** The subtree to inspect. Default `/`. */
@@ -65,10 +65,10 @@ export class Inspection implements AsyncDisposable {
   readonly #client: Client;
   readonly #options: InspectionOptions;
   readonly #stop = new AbortController();
-  readonly #bulletin: Bulletin;
-  readonly #picture: Picture;
-  readonly #following: Promise<unknown>;
-  #asking: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
+  readonly #feed: UpdateFeed;
+  readonly #model: TreeModel;
+  readonly #watching: Promise<unknown>;
+  #polling: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
   #servers: readonly ServerItem[] = [];
 
   private constructor(client: Client, options: InspectionOptions) {
@@ -76,12 +76,12 @@ export class Inspection implements AsyncDisposable {
     this.path = path;
     this.#client = client;
     this.#options = options;
-    this.#bulletin = new Bulletin(
-      () => this.#picture.tenures,
-      (count) => this.#askServers(count > 0),
+    this.#feed = new UpdateFeed(
+      () => this.#model.tenures,
+      (count) => this.#pollServers(count > 0),
     );
-    this.#picture = new Picture(client, path, this.#bulletin, this.#stop.signal);
-    this.#following = Promise.all([this.#picture.ended, this.#followConnection()]);
+    this.#model = new TreeModel(client, path, this.#feed, this.#stop.signal);
+    this.#watching = Promise.all([this.#model.ended, this.#watchConnection()]);
     onAbort(signal, () => void this.close());
   }
 
@@ -110,15 +110,15 @@ export class Inspection implements AsyncDisposable {
    */
   updates(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<Update, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "updates" });
-    return this.#bulletin.follow(options.signal);
+    return this.#feed.subscribe(options.signal);
   }
 
   /**
    * The next 200 children, from the cache. Empty if the znode does not exist. Omits names longer than 1,000 characters.
    */
   tree(path: string, options: TreeOptions = {}): Promise<TreePage> {
-    return this.#within("tree", path, options, treeOptions, async () =>
-      treePage(await this.#picture.tree, path, options.after),
+    return this.#call("tree", path, options, treeOptions, async () =>
+      treePage(await this.#model.tree, path, options.after),
     );
   }
 
@@ -129,13 +129,13 @@ export class Inspection implements AsyncDisposable {
    * @throws NoNodeError; TimeoutError; AbortedError; ClosedError
    */
   znode(path: string, options: CallOptions = {}): Promise<ZnodeView> {
-    return this.#within("znode", path, options, callOptionNames, (inner) => znodeView(this.#client, path, inner));
+    return this.#call("znode", path, options, callOptionNames, (inner) => znodeView(this.#client, path, inner));
   }
 
   /** The first 200 znodes whose name contains `text`, from the cache. */
   search(text: string, options: CallOptions = {}): Promise<SearchResult> {
-    return this.#within("search", this.path, options, callOptionNames, async () => {
-      const tree = await this.#picture.tree;
+    return this.#call("search", this.path, options, callOptionNames, async () => {
+      const tree = await this.#model.tree;
       return search(tree.entries(), text);
     });
   }
@@ -147,8 +147,8 @@ export class Inspection implements AsyncDisposable {
    *   NoAuthError; TimeoutError; AbortedError; ClosedError
    */
   configVersions(path: string, options: CallOptions = {}): Promise<readonly ConfigVersion[]> {
-    return this.#within("configVersions", path, options, callOptionNames, async (inner) => {
-      const tree = await this.#picture.tree;
+    return this.#call("configVersions", path, options, callOptionNames, async (inner) => {
+      const tree = await this.#model.tree;
       return versionsOf({ client: this.#client, tree, path, author: defaultAuthor }, inner);
     });
   }
@@ -160,29 +160,29 @@ export class Inspection implements AsyncDisposable {
    *   recipe that applies the change
    */
   change(change: Change, options: ChangeOptions = {}): Promise<void> {
-    return this.#within("change", change.path, options, changeOptions, async (inner) => {
+    return this.#call("change", change.path, options, changeOptions, async (inner) => {
       const { path } = change;
       if (this.#options.allowChanges !== true) {
         throw new ChangeRefusedError("this inspector is read-only: it was started without allowChanges", { path });
       }
-      const [tree, client, { author = defaultAuthor }] = [await this.#picture.tree, this.#client, options];
-      await makeChange({ client, tree, author, itemAt: (kind, at) => this.#picture.itemAt(kind, at) }, change, inner);
+      const [tree, client, { author = defaultAuthor }] = [await this.#model.tree, this.#client, options];
+      await applyChange({ client, tree, author, itemAt: (kind, at) => this.#model.itemAt(kind, at) }, change, inner);
     });
   }
 
   /** Ends all updates and removes the watch. The client stays open. Idempotent; never rejects. */
   async close(): Promise<void> {
     this.#stop.abort();
-    this.#bulletin.end();
-    this.#askServers(false);
-    await Promise.all([this.#following, this.#asking?.ended]);
+    this.#feed.end();
+    this.#pollServers(false);
+    await Promise.all([this.#watching, this.#polling?.ended]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  #within<Options extends CallOptions, T>(
+  #call<Options extends CallOptions, T>(
     op: string,
     path: string,
     options: Options,
@@ -199,29 +199,29 @@ export class Inspection implements AsyncDisposable {
     });
   }
 
-  async #followConnection(): Promise<void> {
+  async #watchConnection(): Promise<void> {
     for await (const state of this.#client.states({ signal: this.#stop.signal })) {
-      this.#bulletin.tell({ connection: shownStates[state] });
+      this.#feed.setStatus({ connection: connectionStatus[state] });
     }
-    this.#bulletin.end();
+    this.#feed.end();
   }
 
-  #askServers(isWanted: boolean): void {
-    if (isWanted === (this.#asking !== undefined && !this.#asking.stop.signal.aborted)) return;
-    if (!isWanted || this.#stop.signal.aborted) return this.#asking?.stop.abort();
+  #pollServers(isWanted: boolean): void {
+    if (isWanted === (this.#polling !== undefined && !this.#polling.stop.signal.aborted)) return;
+    if (!isWanted || this.#stop.signal.aborted) return this.#polling?.stop.abort();
     const stop = new AbortController();
-    const tell = (servers: readonly ServerItem[]): void => {
+    const publish = (servers: readonly ServerItem[]): void => {
       const gone = this.#servers.filter(({ path }) => !servers.some((server) => server.path === path));
       this.#servers = servers;
-      this.#bulletin.publish(servers, gone);
+      this.#feed.publish(servers, gone);
     };
-    this.#asking = { stop, ended: watchServers(this.#client, this.#options.tls, tell, stop.signal) };
+    this.#polling = { stop, ended: watchServers(this.#client, this.#options.tls, publish, stop.signal) };
   }
 }
 
 const defaultAuthor = `inspector@${hostname()}`;
 
-const shownStates: Readonly<Record<ConnectionState, Update["connection"]>> = {
+const connectionStatus: Readonly<Record<ConnectionState, Update["connection"]>> = {
   connecting: "suspended",
   connected: "connected",
   suspended: "suspended",

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { CacheChange, CachedNode } from "@quorate/core";
 import type { Item, ItemKind } from "../view.ts";
 import { layouts } from "./layouts/index.ts";
-import type { Layout, Sighting, ZnodeTree } from "./layouts/layout.ts";
+import type { Layout, LayoutResult, ZnodeTree } from "./layouts/layout.ts";
 
 /** A path at which a layout has, had or may have an item. */
 interface Site {
@@ -20,7 +20,7 @@ export interface ItemChange {
 const ownTree = /^\/zookeeper(?:\/|$)/;
 /** Znodes with longer paths are ignored, because an item repeats the path of each of its znodes. */
 const maxPathLength = 1_000;
-const maxLookMs = 50;
+const maxRefreshMs = 50;
 
 /**
  * The items that the layouts recognize in a tree. When a znode changes, only the items that contain it are recomputed,
@@ -59,8 +59,8 @@ export class Items {
     const { path } = znode;
     if (path.length > maxPathLength || ownTree.test(path)) return;
     for (const layout of layouts) {
-      for (const home of layout.homesOf(znode)) this.#note({ layout, path: home });
-      if (this.#items.has(keyOf(layout.kind, path))) this.#note({ layout, path });
+      for (const home of layout.itemPathsOf(znode)) this.#markChanged({ layout, path: home });
+      if (this.#items.has(keyOf(layout.kind, path))) this.#markChanged({ layout, path });
     }
   }
 
@@ -74,24 +74,24 @@ export class Items {
    * call, because any client can write data that is slow to parse.
    */
   refresh(nowMs: number): readonly ItemChange[] {
-    for (const site of this.#due.values()) if (site.atMs <= nowMs) this.#note(site);
+    for (const site of this.#due.values()) if (site.atMs <= nowMs) this.#markChanged(site);
     const changes: ItemChange[] = [];
     const startedAt = performance.now();
     for (const [key, site] of this.#changed) {
       this.#changed.delete(key);
-      const change = this.#look(key, site);
+      const change = this.#recompute(key, site);
       if (change !== undefined) changes.push(change);
-      if (performance.now() - startedAt > maxLookMs) break;
+      if (performance.now() - startedAt > maxRefreshMs) break;
     }
     return changes;
   }
 
-  #note(site: Site): void {
+  #markChanged(site: Site): void {
     this.#changed.set(keyOf(site.layout.kind, site.path), site);
   }
 
   /** One znode with unexpected data must not end the whole inspection. */
-  #sighting(layout: Layout, path: string, before: Item | undefined): Sighting | undefined {
+  #evaluate(layout: Layout, path: string, before: Item | undefined): LayoutResult | undefined {
     try {
       return layout.itemAt(path, this.#tree, before);
     } catch {
@@ -99,9 +99,9 @@ export class Items {
     }
   }
 
-  #look(key: string, { layout, path }: Site): ItemChange | undefined {
+  #recompute(key: string, { layout, path }: Site): ItemChange | undefined {
     const before = this.#items.get(key);
-    const { item, untilMs = Number.POSITIVE_INFINITY } = this.#sighting(layout, path, before) ?? {};
+    const { item, untilMs = Number.POSITIVE_INFINITY } = this.#evaluate(layout, path, before) ?? {};
     if (untilMs === Number.POSITIVE_INFINITY) this.#due.delete(key);
     else this.#due.set(key, { layout, path, atMs: untilMs });
     if (isDeepStrictEqual(item, before)) return undefined;

@@ -1,13 +1,13 @@
 import type { CacheChange, CachedNode } from "@quorate/core";
 import { hex, nodeName } from "@quorate/core/internal";
-import type { Tenure } from "../view.ts";
+import type { HoldRecord } from "../view.ts";
 
 /** Tracks the sessions that own znodes in the tree. The servers do not notify other clients when a session ends. */
 export class Sessions {
   /** The number of znodes that each session owns. */
   readonly #owned = new Map<string, number>();
   /** By session: the path of a long-lived znode that was deleted since the last `settle()`. */
-  #lastKept = new Map<string, string>();
+  #lastLongLived = new Map<string, string>();
   /** Sessions that have gone from owning no znode to owning one since the last `settle()`. */
   #appeared = new Set<string>();
 
@@ -20,7 +20,7 @@ export class Sessions {
   }
 
   /** How the hold of a deleted znode ended, as far as the tree shows. */
-  endOf(session: string): NonNullable<Tenure["end"]> {
+  endOf(session: string): NonNullable<HoldRecord["end"]> {
     return this.#owned.has(session) ? "released" : "unknown";
   }
 
@@ -30,7 +30,7 @@ export class Sessions {
    * in one transaction.
    */
   witnessOf(session: string): string | undefined {
-    return this.#owned.has(session) ? undefined : this.#lastKept.get(session);
+    return this.#owned.has(session) ? undefined : this.#lastLongLived.get(session);
   }
 
   found(znode: CachedNode): void {
@@ -52,7 +52,7 @@ export class Sessions {
 
   /** Ends the current batch. All changes in a batch count as simultaneous. */
   settle(): void {
-    this.#lastKept = new Map();
+    this.#lastLongLived = new Map();
     this.#appeared = new Set();
   }
 
@@ -62,7 +62,7 @@ export class Sessions {
     const count = (this.#owned.get(session) ?? 0) - 1;
     if (count > 0) this.#owned.set(session, count);
     else this.#owned.delete(session);
-    if (!passing.test(nodeName(znode.path))) this.#lastKept.set(session, znode.path);
+    if (!shortLived.test(nodeName(znode.path))) this.#lastLongLived.set(session, znode.path);
   }
 }
 
@@ -70,7 +70,7 @@ export class Sessions {
  * Short-lived znodes: contenders, whose names end in a sequence number, and the markers of queue producers and
  * node-cron runs.
  */
-const passing = /\d{10}$|^(?:put|run)-[\da-f-]{36}$/;
+const shortLived = /\d{10}$|^(?:put|run)-[\da-f-]{36}$/;
 
 function ownerOf({ stat, unreadable }: CachedNode): string | undefined {
   return stat.ephemeralOwner === 0n || unreadable === true ? undefined : hex(stat.ephemeralOwner);

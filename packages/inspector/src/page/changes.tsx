@@ -6,7 +6,7 @@ import { server } from "./server.ts";
 import { allowChanges } from "./state.ts";
 
 /** A change and the text of its confirmation dialog. */
-export interface Question {
+export interface Confirmation {
   readonly title: string;
   /** Explains the effect of the change. */
   readonly text: string;
@@ -16,13 +16,13 @@ export interface Question {
   readonly done?: () => void;
 }
 
-const question: Signal<Question | undefined> = signal(undefined);
+const confirmation: Signal<Confirmation | undefined> = signal(undefined);
 
-export function ask(about: Question): void {
-  question.value = about;
+export function confirmChange(about: Confirmation): void {
+  confirmation.value = about;
 }
 
-interface ButtonProps extends Question {
+interface ButtonProps extends Confirmation {
   readonly children: ComponentChildren;
 }
 
@@ -30,7 +30,7 @@ interface ButtonProps extends Question {
 export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element | null {
   if (!allowChanges.value) return null;
   return (
-    <button type="button" class="small" onClick={() => ask(about)}>
+    <button type="button" class="small" onClick={() => confirmChange(about)}>
       {children}
     </button>
   );
@@ -38,17 +38,17 @@ export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element |
 
 /** The dialog that confirms each change. */
 export function ChangeDialog(): JSX.Element | null {
-  const about = question.value;
+  const about = confirmation.value;
   return about === undefined ? null : <Dialog key={about} {...about} />;
 }
 
-function Dialog({ title, text, verb, change, done }: Question): JSX.Element {
+function Dialog({ title, text, verb, change, done }: Confirmation): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);
   const failure = useSignal("");
   useEffect(() => dialog.current?.showModal(), []);
 
-  const carryOut = async (): Promise<void> => {
+  const submit = async (): Promise<void> => {
     isBusy.value = true;
     failure.value = "";
     try {
@@ -62,7 +62,7 @@ function Dialog({ title, text, verb, change, done }: Question): JSX.Element {
   };
 
   return (
-    <dialog ref={dialog} aria-labelledby="question" onClose={() => (question.value = undefined)}>
+    <dialog ref={dialog} aria-labelledby="question" onClose={() => (confirmation.value = undefined)}>
       <h2 id="question">{title}</h2>
       <p>{text}</p>
       {failure.value !== "" && (
@@ -74,7 +74,7 @@ function Dialog({ title, text, verb, change, done }: Question): JSX.Element {
         <button type="button" onClick={() => dialog.current?.close()}>
           Cancel
         </button>
-        <button type="button" class="main" disabled={isBusy.value} onClick={() => void carryOut()}>
+        <button type="button" class="main" disabled={isBusy.value} onClick={() => void submit()}>
           {verb}
         </button>
       </div>

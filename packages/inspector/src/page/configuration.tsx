@@ -1,21 +1,21 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { ConfigItem, ConfigVersion } from "../view.ts";
-import { ask, ChangeButton } from "./changes.tsx";
-import { isJsonLine, laidOut, onOneLine } from "./json-text.ts";
+import { ChangeButton, confirmChange } from "./changes.tsx";
+import { counted } from "./format.ts";
+import { isJsonLine, minify, prettyPrint } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
 import { useLoaded } from "./loaded.ts";
 import { PathLink, Time } from "./parts.tsx";
 import { linkTo, route } from "./route.ts";
 import { server } from "./server.ts";
 import { allowChanges, listOf } from "./state.ts";
-import { counted } from "./words.ts";
 
 /** Lists all configurations, and the versions of the selected one. */
 export function Configuration(): JSX.Element {
   const all = listOf("config").value;
   const { path = all[0]?.path } = route.value;
-  const shown = all.find((one) => one.path === path);
+  const selected = all.find((one) => one.path === path);
   return (
     <>
       <h1>Configuration</h1>
@@ -25,14 +25,14 @@ export function Configuration(): JSX.Element {
           <ul class="rows children">
             {all.map((one) => (
               <li key={one.path}>
-                <a class="path" href={linkTo("config", one.path)} aria-current={one === shown ? "page" : undefined}>
+                <a class="path" href={linkTo("config", one.path)} aria-current={one === selected ? "page" : undefined}>
                   {one.path}
                 </a>
               </li>
             ))}
           </ul>
         </nav>
-        {shown !== undefined && <History key={shown.path} config={shown.item.value} />}
+        {selected !== undefined && <History key={selected.path} config={selected.item.value} />}
       </div>
     </>
   );
@@ -49,7 +49,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
     0,
     versions.findIndex((one) => keyOf(one) === chosen.value),
   );
-  const shown = versions[index];
+  const selected = versions[index];
   return (
     <section aria-labelledby="config-title">
       <h2 id="config-title">
@@ -68,25 +68,25 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
           <ul class="versions" aria-label="Versions">
             {versions.map((one) => (
               <li key={keyOf(one)}>
-                <button type="button" aria-pressed={one === shown} onClick={() => (chosen.value = keyOf(one))}>
+                <button type="button" aria-pressed={one === selected} onClick={() => (chosen.value = keyOf(one))}>
                   <strong>{one.version}</strong> <Time at={one.atMs} />
                 </button>
               </li>
             ))}
           </ul>
-          {shown !== undefined && newest !== undefined && (
+          {selected !== undefined && newest !== undefined && (
             <>
-              <Difference before={versions[index + 1]} after={shown} />
-              {shown !== newest && (
+              <Difference before={versions[index + 1]} after={selected} />
+              {selected !== newest && (
                 <p>
                   <ChangeButton
-                    title={`Roll back to version ${shown.version}?`}
-                    text={`This writes the content of version ${shown.version} to ${path} as a new version. Every process that watches it applies the change immediately.`}
+                    title={`Roll back to version ${selected.version}?`}
+                    text={`This writes the content of version ${selected.version} to ${path} as a new version. Every process that watches it applies the change immediately.`}
                     verb="Roll back"
-                    change={{ do: "roll-back-config", path, version: shown.version, mzxid: shown.mzxid }}
+                    change={{ do: "roll-back-config", path, version: selected.version, mzxid: selected.mzxid }}
                     done={() => (chosen.value = undefined)}
                   >
-                    Roll back to version {shown.version}…
+                    Roll back to version {selected.version}…
                   </ChangeButton>
                 </p>
               )}
@@ -113,8 +113,8 @@ interface DifferenceProps {
 
 /** The full text, as a diff against the previous version. */
 function Difference({ before, after }: DifferenceProps): JSX.Element {
-  const lines = linesBetween(laidOut((before ?? after).text), laidOut(after.text));
-  const isCut = after.truncated === true || before?.truncated === true || lines.length > maxShownLines;
+  const lines = linesBetween(prettyPrint((before ?? after).text), prettyPrint(after.text));
+  const isTruncated = after.truncated === true || before?.truncated === true || lines.length > maxShownLines;
   const [added, removed] = ["+", "-"].map((sign) => lines.filter((line) => line.startsWith(sign)).length);
   return (
     <>
@@ -123,7 +123,7 @@ function Difference({ before, after }: DifferenceProps): JSX.Element {
           ? `version ${after.version}, the oldest in the history`
           : `version ${after.version}: ${counted(added ?? 0, "line")} added, ${removed} removed since version ${before.version}`}
       </p>
-      {isCut && <p class="trouble">The text is too long to show in full.</p>}
+      {isTruncated && <p class="trouble">The text is too long to show in full.</p>}
       <pre class="difference" tabIndex={0}>
         {lines.slice(0, maxShownLines).map((line, index) => {
           const sign = line[0];
@@ -145,18 +145,18 @@ interface EditorProps {
 function Editor({ path, newest, close }: EditorProps): JSX.Element {
   // Pin the base version, so that the servers reject this edit if another version is written in the meantime.
   const base = useSignal(newest).value;
-  const before = laidOut(base.text);
+  const before = prettyPrint(base.text);
   const text = useSignal(before);
   const changed = linesBetween(before, text.value).filter((line) => !line.startsWith(" ")).length;
   const save = (): void =>
-    ask({
+    confirmChange({
       title: `Save a new version of ${path}?`,
       text: `${counted(changed, "line")} of version ${base.version} changed. Every process that watches this configuration applies the change immediately.`,
       verb: "Save",
       change: {
         do: "edit-config",
         path,
-        text: isJsonLine(base.text) ? onOneLine(text.value) : text.value,
+        text: isJsonLine(base.text) ? minify(text.value) : text.value,
         version: base.version,
         mzxid: base.mzxid,
       },

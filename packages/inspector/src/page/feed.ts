@@ -9,7 +9,7 @@ export const outage: Signal<string | undefined> = signal(undefined);
 /** The last time at which the page was up to date. */
 export const freshMs: Signal<number> = signal(0);
 
-const noAnswer =
+const notResponding =
   "The inspector is not responding. It may have stopped, or you may need to log in again. Reload the page.";
 
 /** The inspector sends a heartbeat every 10 s. */
@@ -20,18 +20,18 @@ const retryMs = 2_000;
  * Subscribes to the inspector's updates. Disconnects while the page is hidden, because browsers allow only a few
  * concurrent connections per site.
  */
-export function follow(): void {
+export function subscribe(): void {
   let source: EventSource | undefined;
   let timer: number | undefined;
 
-  const heard = (): void => {
-    again(silenceMs);
+  const onMessage = (): void => {
+    reconnectAfter(silenceMs);
     if (inspector.value?.connection === "connected") freshMs.value = preciseNow();
   };
-  const again = (afterMs: number): void => {
+  const reconnectAfter = (afterMs: number): void => {
     clearTimeout(timer);
     timer = setTimeout(() => {
-      outage.value ??= noAnswer;
+      outage.value ??= notResponding;
       open();
     }, afterMs);
   };
@@ -42,12 +42,12 @@ export function follow(): void {
   const open = (): void => {
     close();
     source = new EventSource("updates");
-    again(silenceMs);
+    reconnectAfter(silenceMs);
     source.addEventListener("error", () => {
       close();
-      again(retryMs);
+      reconnectAfter(retryMs);
     });
-    source.addEventListener("beat", heard);
+    source.addEventListener("beat", onMessage);
     source.addEventListener("failure", ({ data }: MessageEvent<string>) => {
       outage.value = `The inspector cannot watch the tree: ${(JSON.parse(data) as { readonly message: string }).message}.`;
     });
@@ -61,7 +61,7 @@ export function follow(): void {
       outage.value = undefined;
       if (update.anew === true) setClock(update.atMs);
       apply(update);
-      heard();
+      onMessage();
     });
   };
 

@@ -5,7 +5,7 @@ const maxIndentation = 4_000_000;
  * Pretty-prints JSON with one value per line. Numbers and strings are copied verbatim, because a number may be too
  * large for JavaScript. Text that would become too long is returned unchanged.
  */
-export function laidOut(text: string): string {
+export function prettyPrint(text: string): string {
   if (!isJsonLine(text) || indentationOf(text) > maxIndentation) return text;
   let newLine = "\n";
   return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g, (token) => {
@@ -38,7 +38,7 @@ function indentationOf(text: string): number {
 }
 
 /** Reverses `prettyPrint()`. */
-export function onOneLine(text: string): string {
+export function minify(text: string): string {
   return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) => (token.startsWith('"') ? token : ""));
 }
 

@@ -1,6 +1,6 @@
 import { render } from "preact";
 import { App } from "./app.tsx";
-import { follow } from "./feed.ts";
+import { subscribe } from "./feed.ts";
 
 render(<App />, document.body);
-follow();
+subscribe();

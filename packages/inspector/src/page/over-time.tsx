@@ -1,10 +1,10 @@
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import type { JSX } from "preact";
-import type { Tenure } from "../view.ts";
+import type { HoldRecord } from "../view.ts";
 import { now } from "./clock.ts";
+import { duration, inOrder, timeOf } from "./format.ts";
 import { Fold, PathLink, Time } from "./parts.tsx";
 import { tenures } from "./state.ts";
-import { duration, inOrder, timeOf } from "./words.ts";
 
 const spans = [
   ["1 min", 60_000],
@@ -21,17 +21,17 @@ interface Lane {
   readonly path: string;
   readonly shard: string | undefined;
   /** Oldest first. */
-  readonly tenures: readonly Tenure[];
+  readonly tenures: readonly HoldRecord[];
 }
 
 const lanes: ReadonlySignal<readonly Lane[]> = computed(() => {
-  const byKey = new Map<string, Lane & { readonly tenures: Tenure[] }>();
+  const byKey = new Map<string, Lane & { readonly tenures: HoldRecord[] }>();
   const all = [...tenures.value.values()].sort((a, b) => a.fromMs - b.fromMs);
-  for (const tenure of all) {
-    const { path, shard } = tenure;
+  for (const hold of all) {
+    const { path, shard } = hold;
     const key = `${path} ${shard}`;
     const lane = byKey.get(key) ?? { path, shard, tenures: [] };
-    lane.tenures.push(tenure);
+    lane.tenures.push(hold);
     byKey.set(key, lane);
   }
   return [...byKey].sort(([a], [b]) => inOrder(a, b)).map(([, lane]) => lane);
@@ -86,7 +86,7 @@ export function OverTime(): JSX.Element {
           <Fold all={shown} first={50} row={(lane) => <LaneRow key={`${lane.path} ${lane.shard}`} lane={lane} />} />
         </div>
       )}
-      <LastChanges />
+      <RecentChanges />
     </>
   );
 }
@@ -102,14 +102,14 @@ function LaneRow({ lane }: { readonly lane: Lane }): JSX.Element {
       <div>
         {tracksOf(lane.tenures).map((track, index) => (
           <div key={index} class="track">
-            {barsOf(track).map(({ tenure, left, width }) => (
+            {barsOf(track).map(({ hold, left, width }) => (
               <span
-                key={tenure.id}
-                class={`bar ${tenure.end ?? "lasts"}`}
+                key={hold.id}
+                class={`bar ${hold.end ?? "lasts"}`}
                 style={{ left: `${left}%`, width: `${width}%` }}
-                title={inWords(tenure)}
+                title={describe(hold)}
               >
-                {width >= leastNamed && tenure.party.id}
+                {width >= minLabeledWidth && hold.party.id}
               </span>
             ))}
           </div>
@@ -120,42 +120,42 @@ function LaneRow({ lane }: { readonly lane: Lane }): JSX.Element {
 }
 
 /** Puts overlapping holds, such as those of a semaphore, on separate tracks. */
-function tracksOf(all: readonly Tenure[]): readonly (readonly Tenure[])[] {
+function tracksOf(all: readonly HoldRecord[]): readonly (readonly HoldRecord[])[] {
   const fromMs = now.value - spanMs.value;
-  const tracks: Tenure[][] = [];
-  for (const tenure of all) {
-    if ((tenure.toMs ?? now.value) < fromMs) continue;
-    const free = tracks.find((track) => (track.at(-1)?.toMs ?? Number.POSITIVE_INFINITY) <= tenure.fromMs);
-    if (free === undefined) tracks.push([tenure]);
-    else free.push(tenure);
+  const tracks: HoldRecord[][] = [];
+  for (const hold of all) {
+    if ((hold.toMs ?? now.value) < fromMs) continue;
+    const free = tracks.find((track) => (track.at(-1)?.toMs ?? Number.POSITIVE_INFINITY) <= hold.fromMs);
+    if (free === undefined) tracks.push([hold]);
+    else free.push(hold);
   }
   return tracks;
 }
 
 interface Bar {
-  readonly tenure: Tenure;
+  readonly hold: HoldRecord;
   readonly left: number;
   readonly width: number;
 }
 
 /** The narrowest distinguishable bar, and the narrowest that fits a label, in percent of the track. */
-const [leastWidth, leastNamed] = [0.3, 6];
+const [minWidth, minLabeledWidth] = [0.3, 6];
 
-function barsOf(track: readonly Tenure[]): readonly Bar[] {
+function barsOf(track: readonly HoldRecord[]): readonly Bar[] {
   const percent = (atMs: number): number => Math.min(100, 100 + (100 * (atMs - now.value)) / spanMs.value);
   const bars: Bar[] = [];
   let drawnTo = 0;
-  for (const tenure of track) {
-    const end = percent(tenure.toMs ?? now.value);
-    if (end < drawnTo + leastWidth && tenure.toMs !== undefined) continue;
-    const left = Math.max(0, percent(tenure.fromMs));
-    bars.push({ tenure, left, width: end - left });
+  for (const hold of track) {
+    const end = percent(hold.toMs ?? now.value);
+    if (end < drawnTo + minWidth && hold.toMs !== undefined) continue;
+    const left = Math.max(0, percent(hold.fromMs));
+    bars.push({ hold, left, width: end - left });
     drawnTo = end;
   }
   return bars;
 }
 
-function inWords({ party, fromMs, toMs, end }: Tenure): string {
+function describe({ party, fromMs, toMs, end }: HoldRecord): string {
   const until =
     toMs === undefined ? "until now" : `until ${timeOf(toMs, now.value)}, ${end === "lost" ? "lost" : "released"}`;
   return `${party.id}: ${duration((toMs ?? now.value) - fromMs)}, from ${timeOf(fromMs, now.value)} ${until}`;
@@ -164,7 +164,7 @@ function inWords({ party, fromMs, toMs, end }: Tenure): string {
 const shownChanges = 20;
 
 /** Lists the holds that ended most recently, newest first. */
-function LastChanges(): JSX.Element | null {
+function RecentChanges(): JSX.Element | null {
   const ended = [...tenures.value.values()].filter(({ toMs }) => toMs !== undefined);
   if (ended.length === 0) return null;
   const newest = ended.sort((a, b) => (b.toMs ?? 0) - (a.toMs ?? 0)).slice(0, shownChanges);

@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
-import type { Party } from "../view.ts";
+import type { Participant } from "../view.ts";
 import { now } from "./clock.ts";
+import { duration, timeOf } from "./format.ts";
 import { linkTo } from "./route.ts";
-import { duration, timeOf } from "./words.ts";
 
 /** The time elapsed since `since`. */
 export function Age({ since }: { readonly since: number }): JSX.Element {
@@ -24,14 +24,14 @@ export function PathLink({ path }: { readonly path: string }): JSX.Element {
   );
 }
 
-interface PartyProps {
-  readonly party: Party;
+interface ParticipantProps {
+  readonly party: Participant;
   /** The style of the chip. Holders are highlighted. */
   readonly as: "holds" | "waits" | "off";
   readonly children?: ComponentChildren;
 }
 
-export function PartyChip({ party, as, children }: PartyProps): JSX.Element {
+export function ParticipantChip({ party, as, children }: ParticipantProps): JSX.Element {
   const { id, host, path, session, unreadable } = party;
   const title = [id, host, `session ${session}`, path].filter((part) => part !== undefined).join("\n");
   return (

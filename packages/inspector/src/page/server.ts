@@ -6,12 +6,16 @@ interface Failed {
 
 export const server = {
   tree: (path: string, after?: string): Promise<TreePage> =>
-    asked(addressOf("tree", { path, ...(after !== undefined && { after }) })),
-  znode: (path: string): Promise<ZnodeView> => asked(addressOf("znode", { path })),
-  search: (text: string): Promise<SearchResult> => asked(addressOf("search", { text })),
-  versions: (path: string): Promise<readonly ConfigVersion[]> => asked(addressOf("versions", { path })),
+    fetchJson(addressOf("tree", { path, ...(after !== undefined && { after }) })),
+  znode: (path: string): Promise<ZnodeView> => fetchJson(addressOf("znode", { path })),
+  search: (text: string): Promise<SearchResult> => fetchJson(addressOf("search", { text })),
+  versions: (path: string): Promise<readonly ConfigVersion[]> => fetchJson(addressOf("versions", { path })),
   change: (change: Change): Promise<unknown> =>
-    asked("change", { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(change) }),
+    fetchJson("change", {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(change),
+    }),
 };
 
 /** A relative URL, because the page can be mounted at any path. */
@@ -19,12 +23,12 @@ function addressOf(name: string, query: Readonly<Record<string, string>>): strin
   return `${name}?${new URLSearchParams(query)}`;
 }
 
-async function asked<Answer>(address: string, options?: RequestInit): Promise<Answer> {
+async function fetchJson<Body>(address: string, options?: RequestInit): Promise<Body> {
   const response = await fetch(address, options).catch(() => undefined);
   if (response === undefined) throw new Error("the inspector is not responding");
-  const answer = (await response.json().catch(() => undefined)) as Answer | Failed | undefined;
-  if (response.ok && answer !== undefined) return answer as Answer;
+  const body = (await response.json().catch(() => undefined)) as Body | Failed | undefined;
+  if (response.ok && body !== undefined) return body as Body;
   throw new Error(
-    (answer as Failed | undefined)?.error?.message ?? `the inspector responded with status ${response.status}`,
+    (body as Failed | undefined)?.error?.message ?? `the inspector responded with status ${response.status}`,
   );
 }

@@ -1,18 +1,18 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import type { Item, ItemKind, Party, Tenure, Update } from "../view.ts";
-import { inOrder } from "./words.ts";
+import type { HoldRecord, Item, ItemKind, Participant, Update } from "../view.ts";
+import { inOrder } from "./format.ts";
 
 export type ItemOf<Kind extends ItemKind> = Extract<Item, { readonly kind: Kind }>;
 
 /** An item on the page. Each has its own signal, so that a change re-renders only that item. */
-export interface Shown<One extends Item = Item> {
+export interface ItemState<One extends Item = Item> {
   readonly path: string;
   readonly item: ReadonlySignal<One>;
   /** True if the item was removed. It stays on the page for a while, because many locks reappear immediately. */
   readonly isGone: ReadonlySignal<boolean>;
 }
 
-interface Entry extends Shown {
+interface MutableItemState extends ItemState {
   readonly item: Signal<Item>;
   readonly isGone: Signal<boolean>;
   removal?: ReturnType<typeof setTimeout>;
@@ -21,7 +21,7 @@ interface Entry extends Shown {
 /** How long a removed item stays on the page. */
 const lingerMs = 8_000;
 
-const entries = new Map<string, Entry>();
+const entries = new Map<string, MutableItemState>();
 export const kinds = ["server", "lock", "leader", "service", "group", "queue", "schedule", "shards", "config"] as const;
 
 /** A value for each kind. */
@@ -29,11 +29,11 @@ export function byKind<Value>(valueOf: (kind: ItemKind) => Value): Readonly<Reco
   return Object.fromEntries(kinds.map((kind) => [kind, valueOf(kind)])) as Record<ItemKind, Value>;
 }
 
-const lists = byKind(() => signal<readonly Entry[]>([]));
+const lists = byKind(() => signal<readonly MutableItemState[]>([]));
 
 /** All items of one kind, sorted by path. */
-export function listOf<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly Shown<ItemOf<Kind>>[]> {
-  return lists[kind] as unknown as ReadonlySignal<readonly Shown<ItemOf<Kind>>[]>;
+export function listOf<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly ItemState<ItemOf<Kind>>[]> {
+  return lists[kind] as unknown as ReadonlySignal<readonly ItemState<ItemOf<Kind>>[]>;
 }
 
 const present = byKind((kind) =>
@@ -54,12 +54,12 @@ export const root: Signal<string> = signal("/");
 export const inspector: Signal<Pick<Update, "connection" | "complete" | "sessions"> | undefined> = signal(undefined);
 
 /** The past and current holders of locks, leaderships and shards, oldest first. */
-export const tenures: Signal<ReadonlyMap<number, Tenure>> = signal(new Map());
+export const tenures: Signal<ReadonlyMap<number, HoldRecord>> = signal(new Map());
 
 const heldSince = new Map<string, number>();
 
 /** When a current holder acquired its hold. The znode's creation time only shows when it joined the wait queue. */
-export function holdsSince({ path, sinceMs }: Party): number {
+export function holdsSince({ path, sinceMs }: Participant): number {
   return heldSince.get(path) ?? sinceMs;
 }
 
@@ -86,28 +86,28 @@ export function apply(update: Update): void {
         entry.isGone.value = false;
       }
     }
-    for (const key of missing) leave(key);
-    for (const kind of changed) sortAnew(kind);
+    for (const key of missing) markGone(key);
+    for (const kind of changed) resort(kind);
     if (anew || update.tenures.length > 0) {
       const known = new Map(anew ? [] : tenures.value);
       for (const tenure of update.tenures) known.set(tenure.id, tenure);
-      tenures.value = withinBounds(known);
+      tenures.value = capped(known);
     }
     inspector.value = { connection, complete, sessions };
   });
 }
 
-function leave(key: string): void {
+function markGone(key: string): void {
   const entry = entries.get(key);
   if (entry === undefined || entry.isGone.value) return;
   entry.isGone.value = true;
   entry.removal = setTimeout(() => {
     entries.delete(key);
-    sortAnew(entry.item.value.kind);
+    resort(entry.item.value.kind);
   }, lingerMs);
 }
 
-function sortAnew(kind: ItemKind): void {
+function resort(kind: ItemKind): void {
   const all = [...entries.values()].filter((entry) => entry.item.peek().kind === kind);
   lists[kind].value = all.sort((a, b) => inOrder(a.path, b.path));
 }
@@ -117,8 +117,8 @@ function keyOf({ kind, path }: { readonly kind: ItemKind; readonly path: string 
 }
 
 /** A page may stay open for months. */
-const maxTenures = 20_000;
+const maxHoldRecords = 20_000;
 
-function withinBounds(known: ReadonlyMap<number, Tenure>): ReadonlyMap<number, Tenure> {
-  return known.size <= maxTenures ? known : new Map([...known].slice(maxTenures / 10));
+function capped(known: ReadonlyMap<number, HoldRecord>): ReadonlyMap<number, HoldRecord> {
+  return known.size <= maxHoldRecords ? known : new Map([...known].slice(maxHoldRecords / 10));
 }

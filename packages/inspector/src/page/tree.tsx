@@ -2,15 +2,15 @@ import { computed, type Signal, signal, useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { TreePage, ZnodeView } from "../view.ts";
 import { now } from "./clock.ts";
-import { laidOut } from "./json-text.ts";
+import { counted, formatBytes } from "./format.ts";
+import { prettyPrint } from "./json-text.ts";
 import { useLoaded } from "./loaded.ts";
 import { PathLink, Time } from "./parts.tsx";
 import { linkTo, route } from "./route.ts";
 import { server } from "./server.ts";
 import { root } from "./state.ts";
-import { bytesInWords, counted } from "./words.ts";
 
-const words: Signal<string> = signal("");
+const searchText: Signal<string> = signal("");
 
 /** Ticks every three seconds to reload the visible data. */
 const beat = computed(() => Math.floor(now.value / 3_000));
@@ -28,17 +28,17 @@ export function Tree(): JSX.Element {
           type="search"
           aria-label="Search znodes by name"
           placeholder="Search znodes by name"
-          value={words.value}
-          onInput={({ currentTarget }) => (words.value = currentTarget.value)}
+          value={searchText.value}
+          onInput={({ currentTarget }) => (searchText.value = currentTarget.value)}
         />
       </div>
-      {words.value.trim() === "" ? (
+      {searchText.value.trim() === "" ? (
         <div class="halves">
           <Children key={path} path={path} />
           <Znode path={path} />
         </div>
       ) : (
-        <Found text={words.value.trim()} />
+        <Found text={searchText.value.trim()} />
       )}
     </>
   );
@@ -96,7 +96,7 @@ function Children({ path }: { readonly path: string }): JSX.Element {
               {name}
             </a>
             <span class="muted">
-              {below > 0 ? counted(below, "child", "children") : bytes > 0 ? bytesInWords(bytes) : ""}
+              {below > 0 ? counted(below, "child", "children") : bytes > 0 ? formatBytes(bytes) : ""}
             </span>
           </li>
         ))}
@@ -143,12 +143,12 @@ function Data({ znode }: { readonly znode: ZnodeView }): JSX.Element {
       <p class="muted">
         {typeNames[type]}
         {gzip === true && ", decompressed from gzip"}
-        {bytes > 0 && `, ${bytesInWords(bytes)}`}
+        {bytes > 0 && `, ${formatBytes(bytes)}`}
         {truncated === true && ", truncated"}
       </p>
       {text !== "" && (
         // Focusable, so that it can be scrolled with the keyboard.
-        <pre tabIndex={0}>{laidOut(text)}</pre>
+        <pre tabIndex={0}>{prettyPrint(text)}</pre>
       )}
     </>
   );
@@ -192,7 +192,7 @@ function Found({ text }: { readonly text: string }): JSX.Element {
       <h2 id="found-title">Results</h2>
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
       {result?.paths.length === 0 && <p class="muted">No znode has “{text}” in its name.</p>}
-      <ul class="rows children" onClick={({ target }) => (target as Element).closest("a") && (words.value = "")}>
+      <ul class="rows children" onClick={({ target }) => (target as Element).closest("a") && (searchText.value = "")}>
         {result?.paths.map((path) => (
           <li key={path}>
             <PathLink path={path} />

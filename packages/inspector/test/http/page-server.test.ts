@@ -51,18 +51,18 @@ class Web implements AsyncDisposable {
     return new Promise((resolve) => this.#server.getConnections((_, count) => resolve(count)));
   }
 
-  async ask(path: string, { method = "GET", headers = {}, body = "" }: Asked = {}): Promise<Answer> {
-    const asking = request(`http://${this.host}${path}`, { method, headers, agent: false }).end(body);
-    const [response] = await once(asking, "response");
+  async send(path: string, { method = "GET", headers = {}, body = "" }: RequestOptions = {}): Promise<HttpResponse> {
+    const outgoing = request(`http://${this.host}${path}`, { method, headers, agent: false }).end(body);
+    const [response] = await once(outgoing, "response");
     let text = "";
     for await (const chunk of response.setEncoding("utf8")) text += chunk;
     return { status: response.statusCode, headers: response.headers, text };
   }
 
   /** Posts a change with the headers that the page sends. */
-  change(value: unknown, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
+  change(value: unknown, headers: Readonly<Record<string, string>> = {}): Promise<HttpResponse> {
     const own = { "content-type": "application/json", origin: `http://${this.host}`, ...headers };
-    return this.ask("/change", { method: "POST", headers: own, body: JSON.stringify(value) });
+    return this.send("/change", { method: "POST", headers: own, body: JSON.stringify(value) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -72,13 +72,13 @@ class Web implements AsyncDisposable {
   }
 }
 
-interface Asked {
+interface RequestOptions {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
 }
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
@@ -94,20 +94,20 @@ async function served(options?: InspectorOptions): Promise<Web> {
   return Web.serve((await inspected(options)).handle);
 }
 
-function codeIn({ text }: Answer): unknown {
+function codeIn({ text }: HttpResponse): unknown {
   return (JSON.parse(text) as { readonly error: { readonly code: string } }).error.code;
 }
 
 test("the page loads only its own files, by relative URLs", async () => {
   const web = await served();
-  const page = await web.ask("/");
+  const page = await web.send("/");
   expect(page).toMatchObject({ status: 200, headers: { "content-type": "text/html; charset=utf-8" } });
   expect(page.headers["content-security-policy"]).toContain("default-src 'none'; script-src 'self'; style-src 'self'");
   const links = [...page.text.matchAll(/(?:src|href)="([^"]+)"/g)].map(([, link = ""]) => link);
   expect(links.toSorted()).toEqual(["data:,", "page.css", "page.js"]);
   expect(page.text).not.toMatch(/<script[^>]*>[^<]|<style| style=| on\w+=/);
-  expect(await web.ask("/page.js")).toMatchObject({ status: 200, headers: { "x-content-type-options": "nosniff" } });
-  expect(await web.ask("/page.css")).toMatchObject({ status: 200, headers: { "content-type": /css/ } });
+  expect(await web.send("/page.js")).toMatchObject({ status: 200, headers: { "x-content-type-options": "nosniff" } });
+  expect(await web.send("/page.css")).toMatchObject({ status: 200, headers: { "content-type": /css/ } });
 });
 
 test("handle() works at any mount path, whether or not the framework strips it from the URL", async () => {
@@ -123,9 +123,9 @@ test("handle() works at any mount path, whether or not the framework strips it f
     );
   });
   for (const path of ["/plain/", "/plain/page.js", "/zk/", "/zk/page.js", "/zk/tree?path=/"]) {
-    expect(await web.ask(path), path).toMatchObject({ status: 200 });
+    expect(await web.send(path), path).toMatchObject({ status: 200 });
   }
-  expect(await web.ask("/zk")).toMatchObject({ status: 308, headers: { location: "zk/" } });
+  expect(await web.send("/zk")).toMatchObject({ status: 308, headers: { location: "zk/" } });
 });
 
 test("znode names and data that look like HTML are served as JSON", async () => {
@@ -133,40 +133,40 @@ test("znode names and data that look like HTML are served as JSON", async () => 
   const name = "<img src=x onerror=alert(1)>";
   await client.create(`/${name}`, "<script>alert(1)</script>");
   const tree = await eventually(async () => {
-    const answer = await web.ask("/tree?path=/");
-    return answer.text.includes("onerror") && answer;
+    const response = await web.send("/tree?path=/");
+    return response.text.includes("onerror") && response;
   });
   expect(tree.headers).toMatchObject({
     "content-type": "application/json; charset=utf-8",
     "x-content-type-options": "nosniff",
     "cache-control": "no-store",
   });
-  const znode = await web.ask(`/znode?path=${encodeURIComponent(`/${name}`)}`);
+  const znode = await web.send(`/znode?path=${encodeURIComponent(`/${name}`)}`);
   expect(JSON.parse(znode.text)).toMatchObject({ path: `/${name}`, type: "text", text: "<script>alert(1)</script>" });
 });
 
 test("an invalid request gets an HTTP error status and an error code", async () => {
   const web = await served();
-  const missing = await web.ask("/znode?path=/missing");
+  const missing = await web.send("/znode?path=/missing");
   expect([missing.status, codeIn(missing)]).toEqual([404, "NO_NODE"]);
-  const wrong = await web.ask("/znode?path=no-path");
+  const wrong = await web.send("/znode?path=no-path");
   expect([wrong.status, codeIn(wrong)]).toEqual([400, "INVALID_ARGUMENT"]);
-  expect(await web.ask("/nothing")).toMatchObject({ status: 404 });
-  expect(await web.ask("/tree", { method: "POST" })).toMatchObject({ status: 405, headers: { allow: "GET" } });
-  expect(await web.ask("/change")).toMatchObject({ status: 405, headers: { allow: "POST" } });
+  expect(await web.send("/nothing")).toMatchObject({ status: 404 });
+  expect(await web.send("/tree", { method: "POST" })).toMatchObject({ status: 405, headers: { allow: "GET" } });
+  expect(await web.send("/change")).toMatchObject({ status: 405, headers: { allow: "POST" } });
 });
 
 test("POST /change requires allowChanges, a matching Origin and a JSON body within the size limit", async () => {
   const edit = { do: "edit-config", path: "/config/limits", text: '{"limit":20}', version: 0 };
   await client.create("/config/limits", '{"limit":10}', { parents: true });
-  const looking = await (await served()).change(edit);
-  expect([looking.status, codeIn(looking)]).toEqual([403, "CHANGE_REFUSED"]);
+  const readOnly = await (await served()).change(edit);
+  expect([readOnly.status, codeIn(readOnly)]).toEqual([403, "CHANGE_REFUSED"]);
 
   const web = await served({ allowChanges: true, authorOf: ({ headers }) => headers["x-user"] as string });
   expect(await web.change(edit, { origin: "https://elsewhere.example" })).toMatchObject({ status: 403 });
   expect(await web.change(edit, { origin: "null" })).toMatchObject({ status: 403 });
   const json = { "content-type": "application/json" };
-  expect(await web.ask("/change", { method: "POST", headers: json, body: "{}" })).toMatchObject({ status: 403 });
+  expect(await web.send("/change", { method: "POST", headers: json, body: "{}" })).toMatchObject({ status: 403 });
   expect(await web.change(edit, { "content-type": "text/plain" })).toMatchObject({ status: 415 });
   expect(await web.change({ ...edit, text: "x".repeat(7 * 1024 * 1024) })).toMatchObject({ status: 413 });
   for (const nonsense of [null, 1, {}, { do: "delete-all", path: "/" }, { ...edit, text: 1 }]) {
@@ -193,11 +193,11 @@ test("POST /change accepts a body that a framework has already parsed", async ()
 });
 
 /** Reads events until the connection ends. */
-async function followed(
+async function subscribe(
   web: Web,
 ): Promise<{ readonly updates: Update[]; readonly ended: Promise<unknown>; leave(): void }> {
-  const asking = request(`http://${web.host}/updates`, { agent: false }).end();
-  const [response] = await once(asking, "response");
+  const outgoing = request(`http://${web.host}/updates`, { agent: false }).end();
+  const [response] = await once(outgoing, "response");
   expect(response.headers["content-type"]).toBe("text/event-stream");
   const updates: Update[] = [];
   let text = "";
@@ -213,14 +213,14 @@ async function followed(
   return {
     updates,
     ended: new Promise((resolve) => response.once("close", resolve)),
-    leave: () => void asking.destroy(),
+    leave: () => void outgoing.destroy(),
   };
 }
 
 test("GET /updates streams changes until the browser disconnects or the inspector closes", async () => {
   const inspector = await inspected();
   const web = await Web.serve(inspector.handle);
-  const [first, second] = [await followed(web), await followed(web)];
+  const [first, second] = [await subscribe(web), await subscribe(web)];
   await eventually(() => first.updates.some(({ anew, complete }) => anew === true || complete));
   await client.create("/services/orders/one", '{"name":"orders","id":"one","address":"a","port":1}', {
     parents: true,
@@ -233,7 +233,7 @@ test("GET /updates streams changes until the browser disconnects or the inspecto
   await inspector.close();
   await second.ended;
   await eventually(async () => (await web.connections()) === 0);
-  expect(await web.ask("/tree")).toMatchObject({ status: 503 });
+  expect(await web.send("/tree")).toMatchObject({ status: 503 });
 });
 
 test("sendEvents() applies backpressure and disconnects a client that stops reading", async () => {
@@ -254,9 +254,9 @@ test("sendEvents() applies backpressure and disconnects a client that stops read
   });
   vi.useFakeTimers();
   try {
-    const asking = request(`http://${web.host}/`, { agent: false }).end();
-    asking.on("error", () => {});
-    const [response] = await once(asking, "response");
+    const outgoing = request(`http://${web.host}/`, { agent: false }).end();
+    outgoing.on("error", () => {});
+    const [response] = await once(outgoing, "response");
     response.on("error", () => {}).pause();
     while (!isCutOff) await vi.advanceTimersByTimeAsync(1_000);
     expect(pulled).toBeLessThan(100);

@@ -4,10 +4,10 @@ import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { HoldHistory } from "../../src/inspection/hold-history.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Sessions } from "../../src/inspection/sessions.ts";
-import { Tenures } from "../../src/inspection/tenures.ts";
-import { laidOut } from "../../src/page/json-text.ts";
+import { prettyPrint } from "../../src/page/json-text.ts";
 import { linesBetween } from "../../src/page/line-diff.ts";
 import type { LockItem } from "../../src/view.ts";
 import { Reader } from "./support/reader.ts";
@@ -59,10 +59,10 @@ test("a holder that reuses an earlier holder's path gets its own hold record", (
     holders: [{ path: "/lock/lock-0000000000", id: session, session, sinceMs: 1 }],
     waiting: [],
   });
-  const tenures = new Tenures();
-  tenures.follow([{ item: heldBy("a"), before: undefined }], new Sessions(), 10);
-  tenures.follow([{ item: heldBy("b"), before: heldBy("a") }], new Sessions(), 20);
-  expect([...tenures].map(({ party, toMs }) => [party.id, toMs])).toEqual([
+  const history = new HoldHistory();
+  history.apply([{ item: heldBy("a"), before: undefined }], new Sessions(), 10);
+  history.apply([{ item: heldBy("b"), before: heldBy("a") }], new Sessions(), 20);
+  expect([...history].map(({ party, toMs }) => [party.id, toMs])).toEqual([
     ["a", 20],
     ["b", undefined],
   ]);
@@ -96,7 +96,7 @@ test("a version that decompresses to 15 MB is truncated, and can be replaced", a
 
 test("the page does not indent deeply nested JSON", () => {
   const text = "[".repeat(100_000) + "]".repeat(100_000);
-  expect(laidOut(text) === text).toBe(true);
+  expect(prettyPrint(text) === text).toBe(true);
 });
 
 test("the diff of two texts without a common line removes and adds every line", () => {

@@ -189,8 +189,8 @@ test("updates() reports each server's role and health", async () => {
 test("updates() works on servers without recursive watches", async () => {
   await using old = await EmbeddedServer.start({ version: "3.4.13" });
   await using writer = await connect(old.connectString);
-  await using looking = await Inspection.open(writer);
-  await using seen = new Reader(looking);
+  await using otherInspection = await Inspection.open(writer);
+  await using seen = new Reader(otherInspection);
   const lease = await new Mutex(writer, "/locks/backup", { id: "anna" }).acquire();
   await eventually(() => expect(seen.item("lock", "/locks/backup")).toMatchObject({ holders: [{ id: "anna" }] }));
   await lease.release();
@@ -217,9 +217,9 @@ test("updates() ends when the signal aborts during loading, and when the client 
   stop.abort();
   await ended;
   await using own = await connect(server.connectString);
-  const looking = await Inspection.open(own);
-  const reading = new Reader(looking).ended;
+  const otherInspection = await Inspection.open(own);
+  const reading = new Reader(otherInspection).ended;
   await own.close();
   await reading;
-  await looking.close();
+  await otherInspection.close();
 });

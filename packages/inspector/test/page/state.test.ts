@@ -1,7 +1,7 @@
 import { effect } from "@preact/signals";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { apply, holdsSince, listOf, presentOf } from "../../src/page/state.ts";
-import type { LockItem, Party, Update } from "../../src/view.ts";
+import type { LockItem, Participant, Update } from "../../src/view.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -21,7 +21,7 @@ const nothing: Update = {
   tenures: [],
 };
 
-function party(id: string): Party {
+function party(id: string): Participant {
   return { path: `/locks/${id}`, id, sinceMs: 1_000, session: "0x1" };
 }
 

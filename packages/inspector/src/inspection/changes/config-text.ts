@@ -7,8 +7,8 @@ import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 
 /** The number of versions that a new history keeps. A longer existing history keeps its length. */
-const usualKeep = 20;
-const maxKeep = 1_000;
+const defaultHistoryLength = 20;
+const maxHistoryLength = 1_000;
 /** A history is read into memory in full. */
 const maxBytes = 16 * 1024 * 1024;
 /**
@@ -17,7 +17,7 @@ const maxBytes = 16 * 1024 * 1024;
 const maxLength = 2 * 1024 * 1024;
 const maxTotalLength = 16 * 1024 * 1024;
 
-export interface ConfigSubject {
+export interface ConfigTarget {
   readonly client: Client;
   readonly tree: ZnodeTree;
   readonly path: string;
@@ -26,8 +26,8 @@ export interface ConfigSubject {
 }
 
 /** The stored versions of a configuration, newest first. A configuration without a history has one version. */
-export function versionsOf(subject: ConfigSubject, callOptions: CallOptions): Promise<readonly ConfigVersion[]> {
-  return withConfig("history", subject, callOptions, async (config, inner) => {
+export function versionsOf(target: ConfigTarget, options: CallOptions): Promise<readonly ConfigVersion[]> {
+  return withConfig("history", target, options, async (config, inner) => {
     const versions = await config.history(inner);
     let remaining = maxTotalLength;
     return versions.map(({ version, mzxid, time, value }) => {
@@ -46,47 +46,43 @@ export function versionsOf(subject: ConfigSubject, callOptions: CallOptions): Pr
  *   reject it
  */
 export async function edit(
-  subject: ConfigSubject,
+  target: ConfigTarget,
   text: string,
   version: number | ExpectedVersion,
-  callOptions: CallOptions,
+  options: CallOptions,
 ): Promise<void> {
-  const { tree, path } = subject;
+  const { tree, path } = target;
   if ((tree.get(path)?.stat.ephemeralOwner ?? 0n) !== 0n) {
     throw new ChangeRefusedError(`cannot edit ${path}: it is an ephemeral znode, not a configuration`, {
       op: "edit",
       path,
     });
   }
-  return withConfig("edit", subject, callOptions, async (config, inner) => {
-    refuseDamage(path, config.value, text);
+  return withConfig("edit", target, options, async (config, inner) => {
+    assertStillJson(path, config.value, text);
     await config.set(text, { version, ...inner });
   });
 }
 
-export function rollBack(
-  subject: ConfigSubject,
-  version: number | ExpectedVersion,
-  callOptions: CallOptions,
-): Promise<void> {
-  return withConfig("rollback", subject, callOptions, async (config, inner) => {
+export function rollBack(target: ConfigTarget, version: number | ExpectedVersion, options: CallOptions): Promise<void> {
+  return withConfig("rollback", target, options, async (config, inner) => {
     await config.rollback(version, inner);
   });
 }
 
 function withConfig<T>(
   op: string,
-  { client, tree, path, author }: ConfigSubject,
-  callOptions: CallOptions,
+  { client, tree, path, author }: ConfigTarget,
+  options: CallOptions,
   use: (config: ConfigWatcher<string>, inner: CallOptions) => Promise<T>,
 ): Promise<T> {
-  return withDeadline(callOptions, { op, path }, async (inner) => {
+  return withDeadline(options, { op, path }, async (inner) => {
     const head = joinPath(joinPath(parentPath(path), ".history"), nodeName(path));
     const entries = tree.children(head).map((name) => tree.get(joinPath(head, name))?.stat.dataLength ?? 0);
     if (entries.reduce((sum, length) => sum + length, 0) > maxBytes) {
       throw new ChangeRefusedError(`the history of ${path} is larger than ${maxBytes} bytes`, { op, path });
     }
-    const history = Math.min(Math.max(usualKeep, entries.length), maxKeep);
+    const history = Math.min(Math.max(defaultHistoryLength, entries.length), maxHistoryLength);
     // A deleted configuration can be restored from its history.
     const options = { codec: "text", history, author, default: "", ...inner } as const;
     await using config = await ConfigWatcher.open(client, path, options);
@@ -94,7 +90,7 @@ function withConfig<T>(
   });
 }
 
-function refuseDamage(path: string, before: string, text: string): void {
+function assertStillJson(path: string, before: string, text: string): void {
   const stored = asDocument(before);
   const given = asDocument(text);
   const context = { op: "edit", path };

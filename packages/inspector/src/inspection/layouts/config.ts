@@ -12,7 +12,7 @@ const history = ".history";
 export const configLayout: Layout<ConfigItem> = {
   kind: "config",
 
-  homesOf(znode) {
+  itemPathsOf(znode) {
     const { path } = znode;
     const directory = parentPath(path);
     if (nodeName(directory) === history) return [joinPath(parentPath(directory), nodeName(path))];

@@ -1,13 +1,13 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { Claim, QueueItem } from "../../view.ts";
 import type { ZnodeTree } from "./layout.ts";
-import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
+import { listParticipants, omittedCount, participantOf, textIn } from "./participant.ts";
 
 /** Items of kazoo's `Queue` and `LockingQueue`, of Curator's queues and of its `SimpleDistributedQueue`. */
 const itemName = /^(?:entry-\d{3}-|queue-|qn-).*\d{10}$/;
 
 /** The path of the kazoo or Curator queue that contains this item. */
-export function foreignHomeOf(path: string): string | undefined {
+export function foreignQueuePathOf(path: string): string | undefined {
   if (!itemName.test(nodeName(path))) return undefined;
   const directory = parentPath(path);
   // kazoo's LockingQueue has two directories.
@@ -24,10 +24,10 @@ export function foreignQueueAt(path: string, tree: ZnodeTree): QueueItem | undef
   const taken = itemsIn(joinPath(path, "taken"));
   const count = itemsIn(path).length + itemsIn(joinPath(path, "entries")).length;
   if (count + taken.length === 0) return undefined;
-  const claimed = shownParties(taken, (at): Claim | undefined => {
+  const claimed = listParticipants(taken, (at): Claim | undefined => {
     const znode = tree.get(at);
-    return znode && { ...partyOf(znode, textIn(znode.data)), item: nodeName(at) };
+    return znode && { ...participantOf(znode, textIn(znode.data)), item: nodeName(at) };
   });
   const ready = Math.max(0, count - taken.length);
-  return { kind: "queue", path, ready, delayed: 0, claimed, ...moreThan(taken), failed: [], failedCount: 0 };
+  return { kind: "queue", path, ready, delayed: 0, claimed, ...omittedCount(taken), failed: [], failedCount: 0 };
 }

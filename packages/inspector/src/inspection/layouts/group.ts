@@ -1,9 +1,9 @@
 import type { CachedNode } from "@quorate/core";
 import { joinPath, parentPath } from "@quorate/core/internal";
-import type { GroupItem, Party } from "../../view.ts";
-import { memoize } from "./asked-once.ts";
+import type { GroupItem, Participant } from "../../view.ts";
 import type { Layout } from "./layout.ts";
-import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
+import { memoize } from "./memoize.ts";
+import { listParticipants, omittedCount, participantOf, textIn } from "./participant.ts";
 
 /**
  * Groups of `@quorate/liveness`, and all other ephemeral znodes: those of Curator's `GroupMember` and `PersistentNode`,
@@ -17,7 +17,7 @@ export function groupLayout(isOthers: (znode: CachedNode) => boolean): Layout<Gr
   return {
     kind: "group",
 
-    homesOf: (znode) => (isMember(znode) ? [parentPath(znode.path)] : []),
+    itemPathsOf: (znode) => (isMember(znode) ? [parentPath(znode.path)] : []),
 
     itemAt(path, tree) {
       const members = tree
@@ -27,15 +27,15 @@ export function groupLayout(isOthers: (znode: CachedNode) => boolean): Layout<Gr
         .sort((a, b) => (a.stat.czxid < b.stat.czxid ? -1 : 1));
       if (members.length === 0) return undefined;
       return {
-        item: { kind: "group", path, members: shownParties(members, memberOf), ...moreThan(members) },
+        item: { kind: "group", path, members: listParticipants(members, memberOf), ...omittedCount(members) },
       };
     },
   };
 }
 
 /** The name of the znode is the member's id, except with kazoo's `Party`. */
-function memberOf(znode: CachedNode): Party {
-  return partyOf(znode, znode.path.endsWith("__party__") ? textIn(znode.data) : undefined);
+function memberOf(znode: CachedNode): Participant {
+  return participantOf(znode, znode.path.endsWith("__party__") ? textIn(znode.data) : undefined);
 }
 
 function isEphemeral({ stat, unreadable }: CachedNode): boolean {

@@ -22,5 +22,5 @@ const marked: readonly Layout[] = [
 /** All layouts that the inspector knows. */
 export const layouts: readonly Layout[] = [
   ...marked,
-  groupLayout((znode: CachedNode) => marked.some((layout) => layout.homesOf(znode).length > 0)),
+  groupLayout((znode: CachedNode) => marked.some((layout) => layout.itemPathsOf(znode).length > 0)),
 ];

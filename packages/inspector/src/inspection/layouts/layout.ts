@@ -9,23 +9,23 @@ export interface ZnodeTree {
 }
 
 /** Describes how a recipe stores its state in znodes. */
-export interface Layout<Shown extends Item = Item> {
-  readonly kind: Shown["kind"];
+export interface Layout<Kind extends Item = Item> {
+  readonly kind: Kind["kind"];
   /**
    * The paths of the items that may contain this znode, judging by the znode alone. Empty if the recipe never creates
    * such a znode.
    */
-  homesOf(znode: CachedNode): readonly string[];
+  itemPathsOf(znode: CachedNode): readonly string[];
   /**
    * The item at a path, or undefined if there is none. Reads only the znodes that belong to the item.
    *
    * @param before the previous state of the item
    */
-  itemAt(path: string, tree: ZnodeTree, before: Shown | undefined): Sighting<Shown> | undefined;
+  itemAt(path: string, tree: ZnodeTree, before: Kind | undefined): LayoutResult<Kind> | undefined;
 }
 
-export interface Sighting<Shown extends Item = Item> {
-  readonly item: Shown;
+export interface LayoutResult<Kind extends Item = Item> {
+  readonly item: Kind;
   /** When the item will change without any znode changing, in milliseconds since the epoch. */
   readonly untilMs?: number | undefined;
 }

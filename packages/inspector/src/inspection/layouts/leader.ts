@@ -1,9 +1,9 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { sortContenders } from "@quorate/core/recipe";
 import { decodeProclamation } from "@quorate/leader";
-import type { LeaderItem, Party } from "../../view.ts";
+import type { LeaderItem, Participant } from "../../view.ts";
 import type { Layout } from "./layout.ts";
-import { moreThan, partyOf, shownParties, textIn } from "./party.ts";
+import { listParticipants, omittedCount, participantOf, textIn } from "./participant.ts";
 
 const marker = "latch-";
 
@@ -11,24 +11,24 @@ const marker = "latch-";
 export const leaderLayout: Layout<LeaderItem> = {
   kind: "leader",
 
-  homesOf: ({ path }) => (sortContenders([nodeName(path)], marker).length > 0 ? [parentPath(path)] : []),
+  itemPathsOf: ({ path }) => (sortContenders([nodeName(path)], marker).length > 0 ? [parentPath(path)] : []),
 
   itemAt(path, tree) {
     const [first, ...others] = sortContenders(tree.children(path), marker).map(({ name }) => joinPath(path, name));
     const chosen = first === undefined ? undefined : tree.get(first);
     if (chosen === undefined) return undefined;
-    const read = (at: string): Party | undefined => {
+    const read = (at: string): Participant | undefined => {
       const znode = tree.get(at);
-      return znode && partyOf(znode, textIn(znode.data));
+      return znode && participantOf(znode, textIn(znode.data));
     };
     const proclaimed = decodeProclamation(tree.get(path)?.data ?? null, chosen.stat.czxid);
     return {
       item: {
         kind: "leader",
         path,
-        leader: partyOf(chosen, textIn(chosen.data)),
-        standby: shownParties(others, read),
-        ...moreThan(others),
+        leader: participantOf(chosen, textIn(chosen.data)),
+        standby: listParticipants(others, read),
+        ...omittedCount(others),
         ...(proclaimed !== null && { proclamation: textIn(proclaimed) }),
       },
     };

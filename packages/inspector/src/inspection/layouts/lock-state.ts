@@ -39,17 +39,17 @@ export function isContender(name: string): boolean {
  */
 export function locksAt(path: string, childrenOf: ChildrenOf): readonly LockState[] {
   const found: LockState[] = [];
-  const line = contendersAt(path, childrenOf, writer, ...readers, ...mutexes);
-  if (line.length > 0 && !isLineOfSemaphore(path, childrenOf)) {
-    const isShared = line.some(({ marker }) => marker === writer || readers.includes(marker));
-    const paths = pathsOf(path, line);
-    const count = countOfHolders(line);
+  const contenders = contendersAt(path, childrenOf, writer, ...readers, ...mutexes);
+  if (contenders.length > 0 && !isSemaphoreQueue(path, childrenOf)) {
+    const isShared = contenders.some(({ marker }) => marker === writer || readers.includes(marker));
+    const paths = pathsOf(path, contenders);
+    const count = countOfHolders(contenders);
     const kind = isShared ? "read-write" : "mutex";
     found.push({ path, kind, holders: paths.slice(0, count), waiting: paths.slice(count) });
   }
   const [leases, gate] = [joinPath(path, "leases"), joinPath(path, "locks")];
   const holders = pathsOf(leases, contendersAt(leases, childrenOf, permit));
-  const waiting = isLineOfSemaphore(gate, childrenOf) ? pathsOf(gate, contendersAt(gate, childrenOf, "lock-")) : [];
+  const waiting = isSemaphoreQueue(gate, childrenOf) ? pathsOf(gate, contendersAt(gate, childrenOf, "lock-")) : [];
   if (holders.length + waiting.length > 0) found.push({ path, kind: "semaphore", holders, waiting });
   return found;
 }
@@ -58,12 +58,12 @@ function contendersAt(directory: string, childrenOf: ChildrenOf, ...markers: rea
   return sortContenders(childrenOf(directory), ...markers);
 }
 
-function pathsOf(directory: string, line: readonly Contender[]): readonly string[] {
-  return line.map(({ name }) => joinPath(directory, name));
+function pathsOf(directory: string, contenders: readonly Contender[]): readonly string[] {
+  return contenders.map(({ name }) => joinPath(directory, name));
 }
 
 /** A semaphore's wait queue is a sibling of its permits, and is not a lock in itself. */
-function isLineOfSemaphore(path: string, childrenOf: ChildrenOf): boolean {
+function isSemaphoreQueue(path: string, childrenOf: ChildrenOf): boolean {
   return nodeName(path) === "locks" && childrenOf(parentPath(path)).includes("leases");
 }
 
@@ -71,11 +71,11 @@ function isLineOfSemaphore(path: string, childrenOf: ChildrenOf): boolean {
  * Counts the readers before the first writer, or else one writer. A writer may also hold read znodes, which have the
  * same sequence number.
  */
-function countOfHolders(line: readonly Contender[]): number {
-  const [first] = line;
+function countOfHolders(contenders: readonly Contender[]): number {
+  const [first] = contenders;
   const isReader = ({ marker }: Contender): boolean => readers.includes(marker);
   const isBehind = (contender: Contender): boolean =>
     first !== undefined && isReader(first) ? !isReader(contender) : contender.sequence !== first?.sequence;
-  const count = line.findIndex(isBehind);
-  return count === -1 ? line.length : count;
+  const count = contenders.findIndex(isBehind);
+  return count === -1 ? contenders.length : count;
 }

@@ -1,15 +1,15 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { contenderOf, revokeMessage } from "@quorate/lock";
-import type { LockItem, Party } from "../../view.ts";
+import type { LockItem, Participant } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { isContender, locksAt } from "./lock-state.ts";
-import { identityOf, moreThan, partyOf, shownParties } from "./party.ts";
+import { identityOf, listParticipants, omittedCount, participantOf } from "./participant.ts";
 
 /** Locks of `@quorate/lock`, Apache Curator and kazoo. */
 export const lockLayout: Layout<LockItem> = {
   kind: "lock",
 
-  homesOf({ path }) {
+  itemPathsOf({ path }) {
     const directory = parentPath(path);
     // Once `leases` exists, a mutex at this path turns out to be a semaphore's wait queue.
     if (nodeName(path) === "leases") return [joinPath(directory, "locks")];
@@ -22,29 +22,29 @@ export const lockLayout: Layout<LockItem> = {
     const [lock] = locksAt(path, (at) => tree.children(at));
     if (lock === undefined) return undefined;
     const known = new Map([...(before?.holders ?? []), ...(before?.waiting ?? [])].map((party) => [party.path, party]));
-    const read = (at: string): Party | undefined => partyAt(at, tree, known.get(at));
+    const read = (at: string): Participant | undefined => participantAt(at, tree, known.get(at));
     const { kind: type, holders, waiting } = lock;
     return {
       item: {
         kind: "lock",
         path,
         type,
-        holders: shownParties(holders, read),
-        waiting: shownParties(waiting, read),
-        ...moreThan(holders, waiting),
+        holders: listParticipants(holders, read),
+        waiting: listParticipants(waiting, read),
+        ...omittedCount(holders, waiting),
       },
     };
   },
 };
 
-function partyAt(path: string, tree: ZnodeTree, before: Party | undefined): Party | undefined {
+function participantAt(path: string, tree: ZnodeTree, before: Participant | undefined): Participant | undefined {
   const znode = tree.get(path);
   if (znode === undefined) return undefined;
   const isAsked = znode.data !== null && Buffer.from(znode.data).toString() === revokeMessage;
   const { id, host } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode);
-  const party = partyOf(znode, id, host);
+  const party = participantOf(znode, id, host);
   if (!isAsked) return party;
   // The revocation request has overwritten the holder's id.
   const named = before !== undefined && identityOf(before) === identityOf(party) ? before : undefined;
-  return { ...partyOf(znode, named?.id, named?.host), asked: true };
+  return { ...participantOf(znode, named?.id, named?.host), asked: true };
 }

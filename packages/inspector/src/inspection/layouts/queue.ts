@@ -1,9 +1,9 @@
 import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/internal";
 import { decodeConsumerId, type ItemName, parseItemName } from "@quorate/sync";
 import type { Claim, FailedItem, QueueItem } from "../../view.ts";
-import { foreignHomeOf, foreignQueueAt } from "./foreign-queue.ts";
+import { foreignQueueAt, foreignQueuePathOf } from "./foreign-queue.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
-import { moreThan, partyOf, shownParties } from "./party.ts";
+import { listParticipants, omittedCount, participantOf } from "./participant.ts";
 
 const places: readonly string[] = ["items", "claims", "failed", "waiting"];
 
@@ -14,7 +14,7 @@ const maxFailed = 100;
 export const queueLayout: Layout<QueueItem> = {
   kind: "queue",
 
-  homesOf({ path }) {
+  itemPathsOf({ path }) {
     const [name, directory] = [nodeName(path), parentPath(path)];
     // The marker of a producer or a consumer.
     if (/^(put|take)-[\da-f-]{36}$/.test(name)) {
@@ -22,7 +22,7 @@ export const queueLayout: Layout<QueueItem> = {
     }
     const isPart = parseItemName(name) !== undefined || /-put-\d{10}$/.test(name);
     if (isPart && places.includes(nodeName(directory))) return [parentPath(directory)];
-    const home = foreignHomeOf(path);
+    const home = foreignQueuePathOf(path);
     return home === undefined ? [] : [home];
   },
 
@@ -51,8 +51,8 @@ export const queueLayout: Layout<QueueItem> = {
       path,
       ready,
       delayed,
-      claimed: shownParties(claims, ({ name }) => claimAt(joinPath(path, `claims/${name}`), tree)),
-      ...moreThan(claims),
+      claimed: listParticipants(claims, ({ name }) => claimAt(joinPath(path, `claims/${name}`), tree)),
+      ...omittedCount(claims),
       failed: newestOf(failed, joinPath(path, "failed"), tree),
       failedCount: failed.length,
     };
@@ -66,7 +66,7 @@ function itemsIn(directory: string, tree: ZnodeTree): readonly ItemName[] {
 
 function claimAt(path: string, tree: ZnodeTree): Claim | undefined {
   const znode = tree.get(path);
-  return znode && { ...partyOf(znode, decodeConsumerId(znode.data)), item: nodeName(path) };
+  return znode && { ...participantOf(znode, decodeConsumerId(znode.data)), item: nodeName(path) };
 }
 
 function newestOf(failed: readonly ItemName[], directory: string, tree: ZnodeTree): readonly FailedItem[] {

@@ -1,9 +1,9 @@
 import { joinPath, nodeName, parentPath, wallClockMs } from "@quorate/core/internal";
 import { sortContenders } from "@quorate/core/recipe";
 import { decodeSchedule, nextRuns, type RunRecord, type ScheduleSpec, type StoredSchedule } from "@quorate/schedule";
-import type { Fire, ScheduleItem } from "../../view.ts";
+import type { ScheduleItem, ScheduleRun } from "../../view.ts";
 import type { Layout } from "./layout.ts";
-import { moreThan, partyOf, shortened, shownParties, textIn } from "./party.ts";
+import { listParticipants, omittedCount, participantOf, textIn, truncate } from "./participant.ts";
 
 const marker = "turn-";
 const run = /^run-[\da-f-]{36}$/;
@@ -18,7 +18,7 @@ const minPauseMs = 1_000;
 export const scheduleLayout: Layout<ScheduleItem> = {
   kind: "schedule",
 
-  homesOf({ path, data }) {
+  itemPathsOf({ path, data }) {
     const name = nodeName(path);
     const isState = name === "state" && data !== null;
     return isState || run.test(name) || sortContenders([name], marker).length > 0 ? [parentPath(path)] : [];
@@ -28,20 +28,20 @@ export const scheduleLayout: Layout<ScheduleItem> = {
     const names = tree.children(path);
     const stored = decodeSchedule(tree.get(joinPath(path, "state"))?.data ?? null, names);
     if (stored === undefined) return undefined;
-    const line = sortContenders(names, marker);
-    const participants = shownParties(line, ({ name }) => {
+    const contenders = sortContenders(names, marker);
+    const participants = listParticipants(contenders, ({ name }) => {
       const znode = tree.get(joinPath(path, name));
-      return znode && partyOf(znode, textIn(znode.data));
+      return znode && participantOf(znode, textIn(znode.data));
     });
     const nextMs = nextIn(stored);
     const item: ScheduleItem = {
       kind: "schedule",
       path,
-      timetable: inWords(stored.timetable),
-      past: stored.history.slice(0, maxPast).map(fireOf),
+      timetable: describe(stored.timetable),
+      past: stored.history.slice(0, maxPast).map(runOf),
       nextMs,
       participants,
-      ...moreThan(line),
+      ...omittedCount(contenders),
     };
     return { item, untilMs: nextMs[0] && Math.max(nextMs[0], wallClockMs() + minPauseMs) };
   },
@@ -57,13 +57,13 @@ function nextIn({ timetable }: StoredSchedule): readonly number[] {
   }
 }
 
-function inWords(timetable: ScheduleSpec | undefined): string {
+function describe(timetable: ScheduleSpec | undefined): string {
   if (timetable === undefined) return "by another scheduler";
   const { cron, timeZone, every } = timetable;
-  return shortened(cron === undefined ? `every ${every}` : `${cron} (${timeZone})`);
+  return truncate(cron === undefined ? `every ${every}` : `${cron} (${timeZone})`);
 }
 
-function fireOf({ at, by, startedAt, endedAt, outcome }: RunRecord): Fire {
+function runOf({ at, by, startedAt, endedAt, outcome }: RunRecord): ScheduleRun {
   const tookMs = startedAt && endedAt && endedAt.getTime() - startedAt.getTime();
-  return { atMs: at.getTime(), outcome, by: shortened(by), ...(tookMs !== undefined && { tookMs }) };
+  return { atMs: at.getTime(), outcome, by: truncate(by), ...(tookMs !== undefined && { tookMs }) };
 }

@@ -2,15 +2,15 @@ import type { CachedNode } from "@quorate/core";
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { decodeInstance, type ServiceInstance } from "@quorate/registry";
 import type { Instance, ServiceItem } from "../../view.ts";
-import { memoize } from "./asked-once.ts";
 import type { Layout } from "./layout.ts";
-import { moreThan, partyOf, shownParties } from "./party.ts";
+import { memoize } from "./memoize.ts";
+import { listParticipants, omittedCount, participantOf } from "./participant.ts";
 
 /** Services of `@quorate/registry`, Apache Curator's ServiceDiscovery and Spring Cloud Zookeeper. */
 export const serviceLayout: Layout<ServiceItem> = {
   kind: "service",
 
-  homesOf: (znode) => (entryOf(znode) === undefined ? [] : [parentPath(znode.path)]),
+  itemPathsOf: (znode) => (entryOf(znode) === undefined ? [] : [parentPath(znode.path)]),
 
   itemAt(path, tree) {
     const znodes = tree
@@ -19,15 +19,15 @@ export const serviceLayout: Layout<ServiceItem> = {
       .flatMap((name) => tree.get(joinPath(path, name)) ?? [])
       .filter((znode) => entryOf(znode) !== undefined);
     if (znodes.length === 0) return undefined;
-    const instances = shownParties(znodes, instanceOf);
-    return { item: { kind: "service", path, name: nodeName(path), instances, ...moreThan(znodes) } };
+    const instances = listParticipants(znodes, instanceOf);
+    return { item: { kind: "service", path, name: nodeName(path), instances, ...omittedCount(znodes) } };
   },
 };
 
 function instanceOf(znode: CachedNode): Instance | undefined {
   const entry = entryOf(znode);
   if (entry === undefined) return undefined;
-  return { ...partyOf(znode, entry.id, entry.address), address: addressOf(entry), enabled: entry.enabled };
+  return { ...participantOf(znode, entry.id, entry.address), address: addressOf(entry), enabled: entry.enabled };
 }
 
 function addressOf({ address = "?", port, sslPort }: Entry): string {

@@ -37,17 +37,17 @@ export interface ServerReport {
 const modes: readonly string[] = ["leader", "follower", "observer", "standalone", "read-only"];
 
 /** Queries a server with `srvr` and `mntr`. Rejects only if the signal aborts. */
-export async function reportOf(question: ServerQuery): Promise<ServerReport> {
-  const server = formatServer(question.server);
+export async function reportOf(query: ServerQuery): Promise<ServerReport> {
+  const server = formatServer(query.server);
   const startedAt = performance.now();
   try {
-    const srvr = await fourLetterWord("srvr", question);
+    const srvr = await fourLetterWord("srvr", query);
     const answerMs = performance.now() - startedAt;
     // By default a server allows only `srvr`.
-    const mntr = await fourLetterWord("mntr", question).catch(() => "");
+    const mntr = await fourLetterWord("mntr", query).catch(() => "");
     return { server, answerMs, ...parseSrvr(srvr), ...parseMntr(mntr) };
   } catch (error) {
-    question.signal.throwIfAborted();
+    query.signal.throwIfAborted();
     const problem = messageOf(error);
     return { server, mode: error instanceof WordForbiddenError ? "silent" : "unreachable", problem };
   }
@@ -101,9 +101,9 @@ export type QuorumState = "yes" | "no" | "unknown";
 export function quorumOf(reports: readonly ServerReport[]): QuorumState {
   const isServing = ({ mode }: ServerReport): boolean =>
     ["leader", "follower", "observer", "standalone"].includes(mode);
-  const isDeserted = ({ voters = 0, syncedFollowers }: ServerReport): boolean =>
+  const hasLostQuorum = ({ voters = 0, syncedFollowers }: ServerReport): boolean =>
     syncedFollowers !== undefined && syncedFollowers + 1 <= voters / 2;
-  if (reports.some(isDeserted)) return "no";
+  if (reports.some(hasLostQuorum)) return "no";
   if (reports.some(isServing)) return "yes";
   return reports.some(({ mode }) => mode === "silent") ? "unknown" : "no";
 }

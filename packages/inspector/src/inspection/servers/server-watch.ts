@@ -5,7 +5,7 @@ import { type ReportedMode, reportOf, type ServerReport } from "./server-report.
 
 /** The pause between two polls. */
 const intervalMs = 5_000;
-const answerWithinMs = 3_000;
+const queryTimeoutMs = 3_000;
 
 /**
  * Polls the role and health of each of the client's servers until the signal aborts. Each poll costs a server two short
@@ -14,15 +14,15 @@ const answerWithinMs = 3_000;
 export async function watchServers(
   client: Client,
   tls: TlsOptions | undefined,
-  tell: (servers: readonly ServerItem[]) => void,
+  onServers: (servers: readonly ServerItem[]) => void,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
     const servers = client.servers.flatMap((server) => parseConnectString(server).servers);
-    const asking = servers.map((server) => reportOf({ server, tls, timeoutMs: answerWithinMs, signal }));
-    const reports = await Promise.all(asking).catch(() => undefined);
+    const queries = servers.map((server) => reportOf({ server, tls, timeoutMs: queryTimeoutMs, signal }));
+    const reports = await Promise.all(queries).catch(() => undefined);
     if (reports === undefined || signal.aborted) return;
-    tell(reports.map(itemOf));
+    onServers(reports.map(itemOf));
     await pause(intervalMs, signal);
   }
 }

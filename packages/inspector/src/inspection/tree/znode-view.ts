@@ -2,18 +2,15 @@ import { type Acl, type Client, NoAuthError } from "@quorate/core";
 import { catchNoAuth, hex } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 import type { ZnodeView } from "../../view.ts";
+import { type FormattedData, formatData } from "./format-data.ts";
 import { permissionText } from "./permissions.ts";
-import { type ShownData, shownData } from "./shown-data.ts";
 
 /** Reads as much of a znode as the client's permissions allow. */
-export async function znodeView(client: Client, path: string, callOptions: CallOptions): Promise<ZnodeView> {
-  const [znode, acl] = await Promise.all([
-    catchNoAuth(client.get(path, callOptions)),
-    aclOf(client, path, callOptions),
-  ]);
+export async function znodeView(client: Client, path: string, options: CallOptions): Promise<ZnodeView> {
+  const [znode, acl] = await Promise.all([catchNoAuth(client.get(path, options)), aclOf(client, path, options)]);
   // Many server versions return the stat even without read permission.
-  const stat = znode === "unreadable" ? await client.exists(path, callOptions).catch(unlessRefused) : znode.stat;
-  const shown: ShownData = znode === "unreadable" ? { type: "unreadable", text: "" } : await shownData(znode.data);
+  const stat = znode === "unreadable" ? await client.exists(path, options).catch(ignoreNoAuth) : znode.stat;
+  const shown: FormattedData = znode === "unreadable" ? { type: "unreadable", text: "" } : await formatData(znode.data);
   const { ephemeralOwner = 0n, dataLength = 0, version = -1, ctime = 0n, mtime = 0n, numChildren = 0 } = stat ?? {};
   return {
     path,
@@ -29,12 +26,12 @@ export async function znodeView(client: Client, path: string, callOptions: CallO
   };
 }
 
-async function aclOf(client: Client, path: string, callOptions: CallOptions): Promise<ZnodeView["acl"]> {
-  const { acl } = (await client.getAcl(path, callOptions).catch(unlessRefused)) ?? { acl: [] };
+async function aclOf(client: Client, path: string, options: CallOptions): Promise<ZnodeView["acl"]> {
+  const { acl } = (await client.getAcl(path, options).catch(ignoreNoAuth)) ?? { acl: [] };
   return acl.map(({ perms, id }) => ({ scheme: id.scheme, id: publicId(id), permissions: permissionText(perms) }));
 }
 
-function unlessRefused(error: unknown): undefined {
+function ignoreNoAuth(error: unknown): undefined {
   if (!(error instanceof NoAuthError)) throw error;
 }
 

@@ -1,10 +1,10 @@
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Item, ItemKind } from "../../view.ts";
+import { counted } from "../format.ts";
 import { Fold, PathLink } from "../parts.tsx";
-import { type ItemOf, inspector, kinds, listOf, type Shown } from "../state.ts";
-import { counted } from "../words.ts";
-import { concernOf, concernsAbout } from "./concerns.ts";
+import { type ItemOf, type ItemState, inspector, kinds, listOf } from "../state.ts";
+import { problemOf, problemsByKind } from "./problems.ts";
 import { QueueRow } from "./queue-row.tsx";
 import { ConfigRow, GroupRow, LeaderRow, LockRow, ServerRow, ServiceRow } from "./rows.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
@@ -12,17 +12,17 @@ import { Sessions } from "./sessions.tsx";
 import { ShardsRow } from "./shards-row.tsx";
 import { Tiles } from "./tiles.tsx";
 
-const words: Signal<string> = signal("");
-const onlyConcerns: Signal<boolean> = signal(false);
+const filterText: Signal<string> = signal("");
+const onlyProblems: Signal<boolean> = signal(false);
 
 /** The rows of one kind that match the user's filter. */
-function wanted<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly Shown<ItemOf<Kind>>[]> {
+function matching<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly ItemState<ItemOf<Kind>>[]> {
   return computed(() => {
-    const text = words.value.trim().toLowerCase();
+    const text = filterText.value.trim().toLowerCase();
     return listOf(kind).value.filter(
       ({ item }) =>
         (text === "" || textOf(item.value).includes(text)) &&
-        (!onlyConcerns.value || concernOf(item.value) !== undefined),
+        (!onlyProblems.value || problemOf(item.value) !== undefined),
     );
   });
 }
@@ -41,7 +41,7 @@ interface Section {
 }
 
 function sectionOf<Kind extends ItemKind>(kind: Kind, title: string, Row: Row<Kind>): Section {
-  const rows = wanted(kind);
+  const rows = matching(kind);
   const View = (): JSX.Element | null => {
     const all = rows.value;
     if (all.length === 0) return null;
@@ -50,7 +50,7 @@ function sectionOf<Kind extends ItemKind>(kind: Kind, title: string, Row: Row<Ki
         <h2 id={`${kind}-title`}>
           {title} <span class="muted">{all.length}</span>
         </h2>
-        <Fold all={all} row={(shown) => <ItemRow key={shown.path} shown={shown} Row={Row} />} />
+        <Fold all={all} row={(state) => <ItemRow key={state.path} state={state} Row={Row} />} />
       </section>
     );
   };
@@ -58,20 +58,20 @@ function sectionOf<Kind extends ItemKind>(kind: Kind, title: string, Row: Row<Ki
 }
 
 interface ItemRowProps<Kind extends ItemKind> {
-  readonly shown: Shown<ItemOf<Kind>>;
+  readonly state: ItemState<ItemOf<Kind>>;
   readonly Row: Row<Kind>;
 }
 
-function ItemRow<Kind extends ItemKind>({ shown, Row }: ItemRowProps<Kind>): JSX.Element {
-  const item = shown.item.value;
+function ItemRow<Kind extends ItemKind>({ state, Row }: ItemRowProps<Kind>): JSX.Element {
+  const item = state.item.value;
   return (
-    <li class={shown.isGone.value ? "gone" : ""}>
+    <li class={state.isGone.value ? "gone" : ""}>
       <h3>
         {item.kind === "server" ? item.path : <PathLink path={item.path} />}
         {noteOn(item) !== undefined && <span class="muted">{noteOn(item)}</span>}
       </h3>
       <div class="picture">
-        {shown.isGone.value ? <span class="muted">released or removed</span> : <Row item={item} />}
+        {state.isGone.value ? <span class="muted">released or removed</span> : <Row item={item} />}
       </div>
     </li>
   );
@@ -95,26 +95,26 @@ const sections = [
   sectionOf("config", "Configuration", ConfigRow),
 ];
 
-const concernCount = computed(() => kinds.reduce((sum, kind) => sum + concernsAbout[kind].value.length, 0));
+const problemCount = computed(() => kinds.reduce((sum, kind) => sum + problemsByKind[kind].value.length, 0));
 
 export function Now(): JSX.Element {
   return (
     <>
-      <h1>{concernCount.value === 0 ? "No problems" : counted(concernCount.value, "problem")}</h1>
+      <h1>{problemCount.value === 0 ? "No problems" : counted(problemCount.value, "problem")}</h1>
       <Tiles />
       <div class="tools">
         <input
           type="search"
           aria-label="Filter by path, process or host"
           placeholder="Filter by path, process or host"
-          value={words.value}
-          onInput={({ currentTarget }) => (words.value = currentTarget.value)}
+          value={filterText.value}
+          onInput={({ currentTarget }) => (filterText.value = currentTarget.value)}
         />
         <label>
           <input
             type="checkbox"
-            checked={onlyConcerns.value}
-            onChange={({ currentTarget }) => (onlyConcerns.value = currentTarget.checked)}
+            checked={onlyProblems.value}
+            onChange={({ currentTarget }) => (onlyProblems.value = currentTarget.checked)}
           />
           Problems only
         </label>
@@ -131,7 +131,7 @@ export function Now(): JSX.Element {
 
 /** Explains why the page is empty, so that it does not look as if it were still loading. */
 function Nothing(): JSX.Element | null {
-  const isFiltered = words.value !== "" || onlyConcerns.value;
+  const isFiltered = filterText.value !== "" || onlyProblems.value;
   const [, ...recipes] = sections;
   if ((isFiltered ? sections : recipes).some(({ rows }) => rows.value.length > 0)) return null;
   const text = isFiltered

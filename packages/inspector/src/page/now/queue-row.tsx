@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 import type { FailedItem, QueueItem } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
-import { Age, Fold, PartyChip } from "../parts.tsx";
-import { counted } from "../words.ts";
+import { counted } from "../format.ts";
+import { Age, Fold, ParticipantChip } from "../parts.tsx";
 
 const shownFailures = 5;
 
@@ -34,9 +34,9 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
         <p class="line">
           <span class="muted">{claimed.length === 0 ? "none claimed" : "claimed by"}</span>
           {claimed.slice(0, shownFailures).map((claim) => (
-            <PartyChip key={claim.path} party={claim} as="holds">
+            <ParticipantChip key={claim.path} party={claim} as="holds">
               <Age since={claim.sinceMs} />
-            </PartyChip>
+            </ParticipantChip>
           ))}
         </p>
       )}

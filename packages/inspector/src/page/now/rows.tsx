@@ -5,27 +5,27 @@ import type {
   Instance,
   LeaderItem,
   LockItem,
-  Party,
+  Participant,
   ServerItem,
   ServiceItem,
 } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
-import { Age, Fold, PartyChip, Time } from "../parts.tsx";
+import { counted, formatBytes } from "../format.ts";
+import { Age, Fold, ParticipantChip, Time } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { holdsSince } from "../state.ts";
-import { bytesInWords, counted } from "../words.ts";
 
 /** The maximum number of participants in a row. The tree view lists them all. */
 const maxInRow = 6;
 const maxInstances = 12;
 
 /** A row of participants in queue order. */
-function Parties({
+function Participants({
   of,
   more = 0,
   as,
 }: {
-  readonly of: readonly Party[];
+  readonly of: readonly Participant[];
   readonly more?: number;
   readonly as: "holds" | "waits";
 }): JSX.Element {
@@ -33,7 +33,7 @@ function Parties({
   return (
     <>
       {of.slice(0, maxInRow).map((party) => (
-        <PartyChip key={party.path} party={party} as={as} />
+        <ParticipantChip key={party.path} party={party} as={as} />
       ))}
       {rest > 0 && <span class="muted">and {rest} more</span>}
     </>
@@ -52,7 +52,7 @@ export function LockRow({ item }: { readonly item: LockItem }): JSX.Element {
       {waiting.length > 0 && (
         <span class="line">
           <span class="muted">waiting</span>
-          <Parties of={waiting} more={more} as="waits" />
+          <Participants of={waiting} more={more} as="waits" />
         </span>
       )}
     </>
@@ -66,14 +66,14 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
       {leader === undefined ? (
         <span class="trouble">no leader</span>
       ) : (
-        <PartyChip party={leader} as="holds">
+        <ParticipantChip party={leader} as="holds">
           <Age since={holdsSince(leader)} />
-        </PartyChip>
+        </ParticipantChip>
       )}
       {standby.length > 0 && (
         <span class="line">
           <span class="muted">standby</span>
-          <Parties of={standby} as="waits" {...(more !== undefined && { more })} />
+          <Participants of={standby} as="waits" {...(more !== undefined && { more })} />
         </span>
       )}
       {proclamation !== undefined && <span class="muted wide">proclamation: {proclamation}</span>}
@@ -81,12 +81,12 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
   );
 }
 
-function Holder({ party, lock }: { readonly party: Party; readonly lock: LockItem }): JSX.Element {
+function Holder({ party, lock }: { readonly party: Participant; readonly lock: LockItem }): JSX.Element {
   return (
     <span class="holder">
-      <PartyChip party={party} as="holds">
+      <ParticipantChip party={party} as="holds">
         <Age since={holdsSince(party)} />
-      </PartyChip>
+      </ParticipantChip>
       {party.asked === true && <span class="muted">release requested</span>}
       {party.asked !== true && lock.type === "mutex" && (
         <ChangeButton
@@ -129,9 +129,9 @@ function InstanceRow({ instance, service }: { readonly instance: Instance; reado
       };
   return (
     <li>
-      <PartyChip party={{ ...instance, id: address }} as={enabled ? "holds" : "off"}>
+      <ParticipantChip party={{ ...instance, id: address }} as={enabled ? "holds" : "off"}>
         {enabled ? <Age since={sinceMs} /> : <span class="age">drained</span>}
-      </PartyChip>
+      </ParticipantChip>
       <ChangeButton {...about} change={{ do: "set-enabled", path, enabled: !enabled }}>
         {enabled ? "Drain…" : "Enable…"}
       </ChangeButton>
@@ -143,7 +143,7 @@ export function GroupRow({ item }: { readonly item: GroupItem }): JSX.Element {
   return (
     <>
       <span>{counted(item.members.length + (item.more ?? 0), "member")}</span>
-      <Parties of={item.members} as="holds" {...(item.more !== undefined && { more: item.more })} />
+      <Participants of={item.members} as="holds" {...(item.more !== undefined && { more: item.more })} />
     </>
   );
 }
@@ -153,7 +153,7 @@ export function ConfigRow({ item }: { readonly item: ConfigItem }): JSX.Element 
     <>
       <a href={linkTo("config", item.path)}>version {item.version}</a>
       <span class="muted">
-        changed <Time at={item.changedMs} />, {bytesInWords(item.bytes)}
+        changed <Time at={item.changedMs} />, {formatBytes(item.bytes)}
       </span>
     </>
   );

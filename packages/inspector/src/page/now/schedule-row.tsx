@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
 import type { ScheduleItem } from "../../view.ts";
 import { now } from "../clock.ts";
+import { duration, shortDuration, timeOf } from "../format.ts";
 import { Time } from "../parts.tsx";
-import { duration, shortDuration, timeOf } from "../words.ts";
-import { isFailure } from "./concerns.ts";
+import { isFailure } from "./problems.ts";
 
 const shownPast = 8;
 const shownNext = 3;

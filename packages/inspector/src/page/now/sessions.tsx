@@ -1,15 +1,15 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
-import type { Item, Party } from "../../view.ts";
+import type { Item, Participant } from "../../view.ts";
+import { inOrder } from "../format.ts";
 import { Fold } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { inspector, kinds, presentOf } from "../state.ts";
-import { inOrder } from "../words.ts";
 
 /** A session's role in one item. */
-interface Tie {
+interface SessionRole {
   readonly item: Item;
-  readonly party: Party;
+  readonly party: Participant;
   readonly as: "holds" | "waits";
 }
 
@@ -28,49 +28,51 @@ export function Sessions(): JSX.Element | null {
           Sessions <span class="muted">{count}</span>
         </h2>
       </summary>
-      {isOpen.value && <Ties />}
+      {isOpen.value && <SessionList />}
     </details>
   );
 }
 
 /** Depends on every item, so it is rendered only while the section is open. */
-function Ties(): JSX.Element {
-  const ties = kinds.flatMap((kind) => presentOf(kind).value.flatMap(tiesOf));
-  const bySession = Map.groupBy(ties, ({ party }) => party.session);
+function SessionList(): JSX.Element {
+  const roles = kinds.flatMap((kind) => presentOf(kind).value.flatMap(rolesOf));
+  const bySession = Map.groupBy(roles, ({ party }) => party.session);
   const all = [...bySession.values()].sort(([a], [b]) => inOrder(a?.party.id ?? "", b?.party.id ?? ""));
-  return <Fold all={all} row={(own) => <SessionRow key={own[0]?.party.session} ties={own} />} />;
+  return <Fold all={all} row={(own) => <SessionRow key={own[0]?.party.session} roles={own} />} />;
 }
 
-function SessionRow({ ties }: { readonly ties: readonly Tie[] }): JSX.Element {
-  const names = new Set(ties.map(({ party }) => party.id));
-  const [host] = ties.flatMap(({ party }) => party.host ?? []);
+function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.Element {
+  const names = new Set(roles.map(({ party }) => party.id));
+  const [host] = roles.flatMap(({ party }) => party.host ?? []);
   return (
     <li>
       <h3>
         {[...names].slice(0, 3).join(", ")}
-        <span class="muted">{[host, ties[0]?.party.session].filter((part) => part !== undefined).join(", ")}</span>
+        <span class="muted">{[host, roles[0]?.party.session].filter((part) => part !== undefined).join(", ")}</span>
       </h3>
       <div class="picture">
-        {ties.slice(0, maxInRow).map(({ item, party, as }) => (
+        {roles.slice(0, maxInRow).map(({ item, party, as }) => (
           <a key={party.path} class={`party ${as}`} href={linkTo("tree", party.path)}>
             <span class="name">{item.path}</span>
           </a>
         ))}
-        {ties.length > maxInRow && <span class="muted">and {ties.length - maxInRow} more</span>}
+        {roles.length > maxInRow && <span class="muted">and {roles.length - maxInRow} more</span>}
       </div>
     </li>
   );
 }
 
-function tiesOf(item: Item): readonly Tie[] {
-  const [holding, waiting] = partiesOf(item).map((parties) => parties.filter(({ unreadable }) => unreadable !== true));
+function rolesOf(item: Item): readonly SessionRole[] {
+  const [holding, waiting] = participantsOf(item).map((parties) =>
+    parties.filter(({ unreadable }) => unreadable !== true),
+  );
   return [
     ...(holding ?? []).map((party) => ({ item, party, as: "holds" }) as const),
     ...(waiting ?? []).map((party) => ({ item, party, as: "waits" }) as const),
   ];
 }
 
-function partiesOf(item: Item): readonly [holding: readonly Party[], waiting: readonly Party[]] {
+function participantsOf(item: Item): readonly [holding: readonly Participant[], waiting: readonly Participant[]] {
   switch (item.kind) {
     case "lock":
       return [item.holders, item.waiting];

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
-import type { Party, ShardsItem } from "../../view.ts";
-import { PartyChip } from "../parts.tsx";
-import { counted } from "../words.ts";
+import type { Participant, ShardsItem } from "../../view.ts";
+import { counted } from "../format.ts";
+import { ParticipantChip } from "../parts.tsx";
 
 /** Above this count, shards are shown as ranges. */
 const maxCells = 64;
@@ -31,7 +31,7 @@ export function ShardsRow({ item }: { readonly item: ShardsItem }): JSX.Element 
 }
 
 interface OwnerProps {
-  readonly member: Party;
+  readonly member: Participant;
   readonly shards: readonly number[];
   readonly isLarge: boolean;
 }
@@ -39,9 +39,9 @@ interface OwnerProps {
 function Owner({ member, shards, isLarge }: OwnerProps): JSX.Element {
   return (
     <li>
-      <PartyChip party={member} as={shards.length === 0 ? "waits" : "holds"}>
+      <ParticipantChip party={member} as={shards.length === 0 ? "waits" : "holds"}>
         <span class="age">{counted(shards.length, "shard")}</span>
-      </PartyChip>
+      </ParticipantChip>
       <Shards of={shards} isLarge={isLarge} />
     </li>
   );

@@ -1,18 +1,18 @@
 import type { JSX } from "preact";
 import type { ItemKind } from "../../view.ts";
 import { now } from "../clock.ts";
+import { counted, duration } from "../format.ts";
 import { type ItemOf, presentOf } from "../state.ts";
-import { counted, duration } from "../words.ts";
-import { concernsAbout } from "./concerns.ts";
+import { problemsByKind } from "./problems.ts";
 
 /** The content of a tile. `detail` is shown if there are no problems. */
 interface Summary {
   readonly number: number;
   readonly unit: string;
-  readonly calm: string;
+  readonly detail: string;
 }
 
-const none: Summary = { number: 0, unit: "", calm: "none" };
+const none: Summary = { number: 0, unit: "", detail: "none" };
 
 function tileOf<Kind extends ItemKind>(
   kind: Kind,
@@ -21,8 +21,8 @@ function tileOf<Kind extends ItemKind>(
 ): () => JSX.Element {
   return () => {
     const items = presentOf(kind).value;
-    const { number, unit, calm } = items.length === 0 ? none : summaryOf(items);
-    const [first, ...others] = concernsAbout[kind].value;
+    const { number, unit, detail } = items.length === 0 ? none : summaryOf(items);
+    const [first, ...others] = problemsByKind[kind].value;
     return (
       <li>
         <a
@@ -41,7 +41,7 @@ function tileOf<Kind extends ItemKind>(
             {number} <small>{unit}</small>
           </span>
           <span class="summary">
-            {first === undefined ? calm : others.length === 0 ? first : `${first}, and ${others.length} more`}
+            {first === undefined ? detail : others.length === 0 ? first : `${first}, and ${others.length} more`}
           </span>
         </a>
       </li>
@@ -57,48 +57,48 @@ const tiles = [
   tileOf("server", "Servers", (servers) => ({
     number: servers.length,
     unit: servers.length === 1 ? "server" : "servers",
-    calm: "all healthy",
+    detail: "all healthy",
   })),
   tileOf("lock", "Locks", (locks) => ({
     number: locks.filter(({ holders }) => holders.length > 0).length,
     unit: "held",
-    calm: `${sum(locks, ({ waiting }) => waiting.length)} waiting`,
+    detail: `${sum(locks, ({ waiting }) => waiting.length)} waiting`,
   })),
   tileOf("leader", "Leaders", (elections) => ({
     number: elections.filter(({ leader }) => leader !== undefined).length,
     unit: "elected",
-    calm: `${sum(elections, ({ standby }) => standby.length)} on standby`,
+    detail: `${sum(elections, ({ standby }) => standby.length)} on standby`,
   })),
   tileOf("service", "Services", (services) => {
     const drained = sum(services, ({ instances }) => instances.filter(({ enabled }) => !enabled).length);
     return {
       number: sum(services, ({ instances }) => instances.length),
       unit: "instances",
-      calm: drained === 0 ? `in ${counted(services.length, "service")}` : `${drained} drained`,
+      detail: drained === 0 ? `in ${counted(services.length, "service")}` : `${drained} drained`,
     };
   }),
   tileOf("group", "Groups", (groups) => ({
     number: sum(groups, ({ members }) => members.length),
     unit: "members",
-    calm: `in ${counted(groups.length, "group")}`,
+    detail: `in ${counted(groups.length, "group")}`,
   })),
   tileOf("queue", "Queues", (queues) => ({
     number: sum(queues, ({ ready, delayed }) => ready + delayed),
     unit: "items queued",
-    calm: `${sum(queues, ({ claimed }) => claimed.length)} claimed`,
+    detail: `${sum(queues, ({ claimed }) => claimed.length)} claimed`,
   })),
   tileOf("schedule", "Schedules", (schedules) => {
     const next = Math.min(...schedules.flatMap(({ nextMs }) => nextMs));
     return {
       number: schedules.length,
       unit: schedules.length === 1 ? "schedule" : "schedules",
-      calm: Number.isFinite(next) ? `next in ${duration(next - now.value)}` : "no upcoming runs",
+      detail: Number.isFinite(next) ? `next in ${duration(next - now.value)}` : "no upcoming runs",
     };
   }),
   tileOf("shards", "Shards", (shards) => ({
     number: sum(shards, ({ owners }) => Object.keys(owners).length),
     unit: `of ${sum(shards, ({ count }) => count)} assigned`,
-    calm: `to ${counted(
+    detail: `to ${counted(
       sum(shards, ({ members }) => members.length),
       "member",
     )}`,

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { Items } from "../../../src/inspection/items.ts";
-import { GivenTree } from "./tree.ts";
+import { FakeTree } from "./tree.ts";
 
 /** The items in a tree of these znodes, by kind and path. */
-function itemsIn(znodes: ConstructorParameters<typeof GivenTree>[0]): Readonly<Record<string, unknown>> {
-  const tree = new GivenTree(znodes);
+function itemsIn(znodes: ConstructorParameters<typeof FakeTree>[0]): Readonly<Record<string, unknown>> {
+  const tree = new FakeTree(znodes);
   const items = new Items(tree);
   for (const znode of tree.all) items.found(znode);
   return Object.fromEntries(items.refresh(0).map(({ item }) => [`${item?.kind} ${item?.path}`, item]));
@@ -106,7 +106,7 @@ test("a lock lists its first 500 waiters and counts the rest", () => {
 });
 
 test("refresh() recomputes only the items whose znodes have changed", () => {
-  const tree = new GivenTree({ "/locks/a/x-lock-0000000000": "anna", "/locks/b/x-lock-0000000000": "boris" });
+  const tree = new FakeTree({ "/locks/a/x-lock-0000000000": "anna", "/locks/b/x-lock-0000000000": "boris" });
   const asked: string[] = [];
   const items = new Items({
     get: (path) => tree.get(path),

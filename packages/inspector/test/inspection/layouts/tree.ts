@@ -11,7 +11,7 @@ interface Given {
 }
 
 /** An in-memory tree of the given znodes. A string stands for an ephemeral znode with that data. */
-export class GivenTree implements ZnodeTree {
+export class FakeTree implements ZnodeTree {
   readonly #nodes = new Map<string, CachedNode>();
 
   constructor(znodes: Readonly<Record<string, string | Given>>) {

@@ -21,6 +21,6 @@ test("concurrent fourLetterWord() calls do not mix up the servers' responses", a
 
 async function znodesOf({ port }: EmbeddedServer): Promise<number> {
   const { signal } = new AbortController();
-  const question = { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 10_000, signal };
-  return parseSrvr(await fourLetterWord("srvr", question)).znodes ?? 0;
+  const query = { server: { host: "127.0.0.1", port }, tls: undefined, timeoutMs: 10_000, signal };
+  return parseSrvr(await fourLetterWord("srvr", query)).znodes ?? 0;
 }

@@ -1,11 +1,11 @@
 import type { Inspection } from "../../../src/inspection/inspection.ts";
-import type { Item, ItemKind, Tenure, Update } from "../../../src/view.ts";
+import type { HoldRecord, Item, ItemKind, Update } from "../../../src/view.ts";
 
 /** Applies updates to a local state, as the page does. */
 export class Reader implements AsyncDisposable {
   readonly updates: Update[] = [];
   readonly #items = new Map<string, Item>();
-  readonly #tenures = new Map<number, Tenure>();
+  readonly #tenures = new Map<number, HoldRecord>();
   readonly #stop = new AbortController();
   /** Rejects if the updates fail. */
   readonly ended: Promise<void>;
@@ -15,7 +15,7 @@ export class Reader implements AsyncDisposable {
     this.ended.catch(() => {});
   }
 
-  get tenures(): readonly Tenure[] {
+  get tenures(): readonly HoldRecord[] {
     return [...this.#tenures.values()].sort((a, b) => a.id - b.id);
   }
 

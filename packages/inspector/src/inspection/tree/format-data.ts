@@ -2,7 +2,7 @@ import { constants, createGunzip } from "node:zlib";
 import { utf8 } from "@quorate/core/internal";
 import type { ZnodeView } from "../../view.ts";
 
-export type ShownData = Pick<ZnodeView, "type" | "gzip" | "text" | "truncated">;
+export type FormattedData = Pick<ZnodeView, "type" | "gzip" | "text" | "truncated">;
 
 /** The maximum number of bytes to show as text, after decompression. */
 const maxText = 1024 * 1024;
@@ -10,20 +10,20 @@ const maxText = 1024 * 1024;
 const maxDump = 4 * 1024;
 
 /** Formats data for display. The type is guessed from the content, because ZooKeeper does not store one. */
-export async function shownData(data: Uint8Array | null): Promise<ShownData> {
+export async function formatData(data: Uint8Array | null): Promise<FormattedData> {
   if (data === null || data.length === 0) return { type: "none", text: "" };
   if (data[0] !== 0x1f || data[1] !== 0x8b) return contentOf(data, data.length > maxText);
-  const unpacked = await unpackedStart(data);
+  const unpacked = await decompressStart(data);
   if (unpacked === undefined) return contentOf(data, false);
   return { gzip: true, ...contentOf(unpacked.subarray(0, maxText), unpacked.length > maxText) };
 }
 
-function contentOf(whole: Uint8Array, isCut: boolean): ShownData {
+function contentOf(whole: Uint8Array, isTruncated: boolean): FormattedData {
   const data = whole.subarray(0, maxText);
-  const text = readable(data, isCut);
+  const text = readable(data, isTruncated);
   if (text !== undefined) {
     const type = isJson(text) ? (/^\s*-?\d+\s*$/.test(text) ? "number" : "json") : "text";
-    return { type, text, ...(isCut && { truncated: true }) };
+    return { type, text, ...(isTruncated && { truncated: true }) };
   }
   const number = numberIn(whole);
   if (number !== undefined) return { type: "number", text: String(number) };
@@ -35,8 +35,8 @@ function contentOf(whole: Uint8Array, isCut: boolean): ShownData {
 }
 
 /** Decodes the data as text, or returns undefined if it is binary. Truncation may have split the last character. */
-function readable(data: Uint8Array, isCut: boolean): string | undefined {
-  for (const spare of isCut ? [0, 1, 2, 3] : [0]) {
+function readable(data: Uint8Array, isTruncated: boolean): string | undefined {
+  for (const spare of isTruncated ? [0, 1, 2, 3] : [0]) {
     try {
       const text = utf8(data.subarray(0, data.length - spare));
       return /[\0-\x08\x0e-\x1f]/.test(text) ? undefined : text;
@@ -79,7 +79,7 @@ function hexDump(data: Uint8Array): string {
  * Decompresses only slightly more than can be shown, because a few bytes can expand to gigabytes. Returns undefined if
  * nothing can be decompressed.
  */
-async function unpackedStart(data: Uint8Array): Promise<Uint8Array | undefined> {
+async function decompressStart(data: Uint8Array): Promise<Uint8Array | undefined> {
   const gunzip = createGunzip({ finishFlush: constants.Z_SYNC_FLUSH });
   const chunks: Uint8Array[] = [];
   let length = 0;

@@ -31,7 +31,7 @@ export function counted(count: number, one: string, many: string = `${one}s`): s
   return `${number.format(count)} ${count === 1 ? one : many}`;
 }
 
-export function bytesInWords(bytes: number): string {
+export function formatBytes(bytes: number): string {
   return bytes < 1024 ? counted(bytes, "byte") : `${(bytes / 1024).toFixed(1)} KiB`;
 }
 

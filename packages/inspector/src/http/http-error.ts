@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/core";
 import { messageOf } from "@quorate/core/internal";
 
 /** An invalid or forbidden request. */
-export class Refusal extends Error {
+export class HttpError extends Error {
   override readonly name = "HttpError";
   readonly status: number;
   readonly code: string;
@@ -31,11 +31,11 @@ const statuses: Readonly<Record<string, number>> = {
 };
 
 export function statusOf(error: unknown): number {
-  if (error instanceof Refusal) return error.status;
+  if (error instanceof HttpError) return error.status;
   return (QuorateError.isQuorateError(error) ? statuses[error.code] : undefined) ?? 500;
 }
 
-export function whatOf(error: unknown): { readonly code: string; readonly message: string } {
-  const isKnown = error instanceof Refusal || QuorateError.isQuorateError(error);
+export function errorBodyOf(error: unknown): { readonly code: string; readonly message: string } {
+  const isKnown = error instanceof HttpError || QuorateError.isQuorateError(error);
   return { code: isKnown ? error.code : "FAILED", message: messageOf(error) };
 }

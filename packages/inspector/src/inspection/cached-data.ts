@@ -3,26 +3,26 @@ import type { CachedNode } from "@quorate/core";
 import { nodeName } from "@quorate/core/internal";
 
 /** A schedule with a history of up to 1,000 runs. */
-const maxOfSchedule = 256 * 1024;
+const maxScheduleBytes = 256 * 1024;
 /** A service entry, after decompression. */
-const maxOfEntry = 16 * 1024;
+const maxEntryBytes = 16 * 1024;
 /** A participant's id, which is the data of an ephemeral znode. */
-const maxOfName = 4 * 1024;
+const maxIdBytes = 4 * 1024;
 /** A leader's proclamation. Only its beginning is shown. */
-const maxOfProclamation = 1024;
+const maxProclamationBytes = 1024;
 
 /**
  * The part of a znode's data that the layouts need: up to 256 KB of a schedule, 16 KB of a service entry, 4 KB of other
  * ephemeral znodes and 1 KB of a proclamation. For all other znodes only names and stats are cached, so that a tree
  * with gigabytes of data fits in memory.
  */
-export function keptData({ path, data, stat }: CachedNode): Uint8Array | null {
-  if (data === null || data.length > maxOfSchedule) return null;
-  if (isProclamation(data)) return data.slice(0, maxOfProclamation);
+export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null {
+  if (data === null || data.length > maxScheduleBytes) return null;
+  if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   const text = unpacked(data);
-  if (text === undefined || text.length > maxOfEntry) return null;
-  const isName = stat.ephemeralOwner !== 0n && text.length <= maxOfName;
+  if (text === undefined || text.length > maxEntryBytes) return null;
+  const isName = stat.ephemeralOwner !== 0n && text.length <= maxIdBytes;
   return isName || has(text, "registrationTimeUTC") ? text : null;
 }
 
@@ -39,7 +39,7 @@ function has(data: Uint8Array, text: string): boolean {
 function unpacked(data: Uint8Array): Uint8Array | undefined {
   if (data[0] !== 0x1f || data[1] !== 0x8b) return data;
   try {
-    return gunzipSync(data, { maxOutputLength: maxOfEntry });
+    return gunzipSync(data, { maxOutputLength: maxEntryBytes });
   } catch {
     return undefined;
   }

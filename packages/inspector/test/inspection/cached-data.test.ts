@@ -1,11 +1,11 @@
 import { gzipSync } from "node:zlib";
 import { unknownStat } from "@quorate/core/internal";
 import { expect, test } from "vitest";
-import { keptData } from "../../src/inspection/kept-data.ts";
+import { cachedData } from "../../src/inspection/cached-data.ts";
 
 function kept(path: string, data: string | Uint8Array, ephemeralOwner = 0n): string | undefined {
   const znode = { path, data: Buffer.from(data), stat: { ...unknownStat, ephemeralOwner } };
-  const part = keptData(znode);
+  const part = cachedData(znode);
   return part === null ? undefined : Buffer.from(part).toString();
 }
 

@@ -10,7 +10,7 @@ import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 import { edit, rollBack } from "./config-text.ts";
 
-export interface Changing {
+export interface ChangeContext {
   readonly client: Client;
   readonly tree: ZnodeTree;
   readonly author: string;
@@ -19,23 +19,20 @@ export interface Changing {
 }
 
 /** @throws ChangeRefusedError; the errors of the recipe that applies the change */
-export async function makeChange(changing: Changing, change: Change, callOptions: CallOptions): Promise<void> {
-  const { client } = changing;
+export async function applyChange(context: ChangeContext, change: Change, options: CallOptions): Promise<void> {
+  const { client } = context;
   const { path } = change;
   switch (change.do) {
     case "edit-config":
-      return edit({ ...changing, path }, checked("text", change.text, "string"), versionIn(change), callOptions);
+      return edit({ ...context, path }, checked("text", change.text, "string"), versionIn(change), options);
     case "roll-back-config":
-      return rollBack({ ...changing, path }, versionIn(change), callOptions);
+      return rollBack({ ...context, path }, versionIn(change), options);
     case "ask-to-hand-over":
-      return askToHandOver(changing, path, callOptions);
+      return askToHandOver(context, path, options);
     case "retry-failed-item":
-      return new Queue(client, path, { codec: "bytes" }).failed.retry(
-        checked("item", change.item, "string"),
-        callOptions,
-      );
+      return new Queue(client, path, { codec: "bytes" }).failed.retry(checked("item", change.item, "string"), options);
     case "set-enabled":
-      return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), callOptions);
+      return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), options);
     default:
       throw invalidArgument("do", "a known kind of change", (change as { readonly do?: unknown }).do, { op: "change" });
   }
@@ -45,14 +42,14 @@ export async function makeChange(changing: Changing, change: Change, callOptions
  * Only mutex holders watch for revocation requests. The request overwrites the znode's data, so it must not be written
  * to any other znode.
  */
-async function askToHandOver({ client, itemAt }: Changing, path: string, callOptions: CallOptions): Promise<void> {
+async function askToHandOver({ client, itemAt }: ChangeContext, path: string, options: CallOptions): Promise<void> {
   const lock = itemAt("lock", parentPath(path));
   const holder =
     lock?.kind === "lock" && lock.type === "mutex" ? lock.holders.find((one) => one.path === path) : undefined;
   const notHeld = (): Error =>
     new ChangeRefusedError(`${path} is not the current holder of a mutex`, { op: "ask-to-hand-over", path });
   if (holder === undefined) throw notHeld();
-  await withDeadline(callOptions, { op: "ask-to-hand-over", path }, async (inner) => {
+  await withDeadline(options, { op: "ask-to-hand-over", path }, async (inner) => {
     // The model may lag, and the path may belong to another contender by now.
     const stat = holder.unreadable === true ? undefined : await client.exists(path, inner);
     const isOther =
@@ -62,9 +59,9 @@ async function askToHandOver({ client, itemAt }: Changing, path: string, callOpt
   });
 }
 
-function setEnabled(client: Client, path: string, enabled: boolean, callOptions: CallOptions): Promise<void> {
+function setEnabled(client: Client, path: string, enabled: boolean, options: CallOptions): Promise<void> {
   const context = { op: "set-enabled", path };
-  return withDeadline(callOptions, context, async (inner) => {
+  return withDeadline(options, context, async (inner) => {
     // A restarted instance has the same path and version, and may have another address.
     const base = await client.get(path, inner);
     const result = await compareAndSet(

@@ -1,10 +1,10 @@
 import { computed, type ReadonlySignal } from "@preact/signals";
 import type { Item, ItemKind } from "../../view.ts";
+import { counted } from "../format.ts";
 import { byKind, presentOf } from "../state.ts";
-import { counted } from "../words.ts";
 
 /** Describes the item's problem, or returns undefined if it is healthy. */
-export function concernOf(item: Item): string | undefined {
+export function problemOf(item: Item): string | undefined {
   switch (item.kind) {
     case "server":
       return item.health === "ok" ? undefined : `${item.path} ${item.health}`;
@@ -32,10 +32,10 @@ export function isFailure(outcome: string | undefined): boolean {
 }
 
 /** All current problems, by kind. */
-export const concernsAbout: Readonly<Record<ItemKind, ReadonlySignal<readonly string[]>>> = byKind((kind) =>
+export const problemsByKind: Readonly<Record<ItemKind, ReadonlySignal<readonly string[]>>> = byKind((kind) =>
   computed(() =>
     presentOf(kind)
-      .value.map((item: Item) => concernOf(item))
-      .filter((concern) => concern !== undefined),
+      .value.map((item: Item) => problemOf(item))
+      .filter((problem) => problem !== undefined),
   ),
 );

@@ -1,55 +1,55 @@
 import type { Client, TreeCache } from "@quorate/core";
 import { clampDelay, Notifier, onAbort, parentPath, pause, wallClockMs } from "@quorate/core/internal";
-import type { Item, ItemKind, Tenure } from "../view.ts";
-import type { Bulletin } from "./bulletin.ts";
+import type { HoldRecord, Item, ItemKind } from "../view.ts";
+import { cachedData } from "./cached-data.ts";
+import { HoldHistory } from "./hold-history.ts";
 import { Items } from "./items.ts";
-import { keptData } from "./kept-data.ts";
 import { Sessions } from "./sessions.ts";
-import { Tenures } from "./tenures.ts";
+import type { UpdateFeed } from "./update-feed.ts";
 
 /** Changes within this interval are published together, such as the steps in which a semaphore grants a permit. */
-const gatherMs = 100;
+const batchMs = 100;
 /** The maximum wait for the rest of a transaction, in case changes never pause. */
 const maxSettleMs = 500;
-const znodesPerTurn = 1_000;
+const znodesPerBatch = 1_000;
 
 /** Watches the tree, interprets its znodes as items and publishes them to the feed. */
-export class Picture {
+export class TreeModel {
   /** Resolves when the tree has loaded. Rejects if loading fails. */
   readonly tree: Promise<TreeCache>;
   /** Never rejects, because the feed reports any error. */
   readonly ended: Promise<void>;
   readonly #client: Client;
-  readonly #bulletin: Bulletin;
+  readonly #feed: UpdateFeed;
   readonly #signal: AbortSignal;
   readonly #sessions = new Sessions();
-  readonly #tenures = new Tenures();
-  readonly #bell = new Notifier();
+  readonly #history = new HoldHistory();
+  readonly #wakeup = new Notifier();
   #items: Items | undefined;
   /** Whether the initial scan has finished. */
   #isComplete = false;
 
-  constructor(client: Client, path: string, bulletin: Bulletin, signal: AbortSignal) {
+  constructor(client: Client, path: string, feed: UpdateFeed, signal: AbortSignal) {
     this.#client = client;
-    this.#bulletin = bulletin;
+    this.#feed = feed;
     this.#signal = signal;
-    this.tree = client.cache(path, { data: keptData, unreadable: true, signal });
-    this.ended = this.#follow().then(
-      () => bulletin.end(),
-      (error: unknown) => bulletin.end(signal.aborted ? undefined : (error as Error)),
+    this.tree = client.cache(path, { data: cachedData, unreadable: true, signal });
+    this.ended = this.#watch().then(
+      () => feed.end(),
+      (error: unknown) => feed.end(signal.aborted ? undefined : (error as Error)),
     );
   }
 
   /** All retained hold records. */
-  get tenures(): Iterable<Tenure> {
-    return this.#tenures;
+  get tenures(): Iterable<HoldRecord> {
+    return this.#history;
   }
 
   itemAt(kind: ItemKind, path: string): Item | undefined {
     return this.#items?.at(kind, path);
   }
 
-  async #follow(): Promise<void> {
+  async #watch(): Promise<void> {
     await using cache = await this.tree;
     const changes = cache.changes({ signal: this.#signal });
     const items = new Items(cache);
@@ -58,23 +58,23 @@ export class Picture {
     let isOver = false;
     const listening = this.#listen(changes, items).finally(() => {
       isOver = true;
-      this.#bell.notify();
+      this.#wakeup.notify();
     });
     listening.catch(() => {});
-    const unfollow = onAbort(this.#signal, () => this.#bell.notify());
+    const removeListener = onAbort(this.#signal, () => this.#wakeup.notify());
     while (!isOver) {
-      const timer = setTimeout(() => this.#bell.notify(), clampDelay(items.nextMs - wallClockMs()));
-      await this.#bell.wait();
+      const timer = setTimeout(() => this.#wakeup.notify(), clampDelay(items.nextMs - wallClockMs()));
+      await this.#wakeup.wait();
       clearTimeout(timer);
       if (isOver) break;
       await this.#settled(cache);
       const startedAt = performance.now();
       this.#refresh(items);
       // Limits very large items, or very many changes, to a fifth of the CPU.
-      const restMs = Math.max(gatherMs, 4 * (performance.now() - startedAt));
+      const restMs = Math.max(batchMs, 4 * (performance.now() - startedAt));
       await pause(this.#isComplete ? restMs : 0, this.#signal);
     }
-    unfollow();
+    removeListener();
     await listening;
   }
 
@@ -84,21 +84,21 @@ export class Picture {
    */
   async #findAll(cache: TreeCache, items: Items): Promise<void> {
     const all = [...cache.entries()];
-    for (let start = 0; start < all.length && !this.#signal.aborted; start += znodesPerTurn) {
-      for (const [, znode] of all.slice(start, start + znodesPerTurn)) {
+    for (let start = 0; start < all.length && !this.#signal.aborted; start += znodesPerBatch) {
+      for (const [, znode] of all.slice(start, start + znodesPerBatch)) {
         items.found(znode);
         this.#sessions.found(znode);
       }
       await pause(0);
     }
-    this.#bell.notify();
+    this.#wakeup.notify();
   }
 
   async #listen(changes: ReturnType<TreeCache["changes"]>, items: Items): Promise<void> {
     for await (const change of changes) {
       items.changed(change);
       this.#sessions.changed(change);
-      this.#bell.notify();
+      this.#wakeup.notify();
     }
   }
 
@@ -115,20 +115,20 @@ export class Picture {
   #refresh(items: Items): void {
     const nowMs = wallClockMs();
     const changes = items.refresh(nowMs);
-    const tenures = this.#tenures.follow(changes, this.#sessions, nowMs);
-    for (const tenure of tenures) {
-      const witness = tenure.end === "unknown" ? this.#sessions.witnessOf(tenure.party.session) : undefined;
-      if (witness !== undefined) void this.#lookForLoss(tenure, witness);
+    const tenures = this.#history.apply(changes, this.#sessions, nowMs);
+    for (const hold of tenures) {
+      const witness = hold.end === "unknown" ? this.#sessions.witnessOf(hold.party.session) : undefined;
+      if (witness !== undefined) void this.#detectSessionLoss(hold, witness);
     }
-    if (items.isChanged) this.#bell.notify();
+    if (items.isChanged) this.#wakeup.notify();
     else {
       this.#sessions.settle();
       this.#isComplete = true;
     }
-    this.#bulletin.tell({ complete: this.#isComplete, sessions: this.#sessions.count });
+    this.#feed.setStatus({ complete: this.#isComplete, sessions: this.#sessions.count });
     const put = changes.flatMap(({ item }) => item ?? []);
     const gone = changes.flatMap(({ item, before }) => (item === undefined && before !== undefined ? before : []));
-    this.#bulletin.publish(put, gone, tenures);
+    this.#feed.publish(put, gone, tenures);
   }
 
   /**
@@ -136,13 +136,13 @@ export class Picture {
    * end of a session deletes them all in one transaction, so their parents have the same `pzxid`. The session has also
    * ended if the process has recreated the other znode in a new session.
    */
-  async #lookForLoss({ id, party }: Tenure, witness: string): Promise<void> {
+  async #detectSessionLoss({ id, party }: HoldRecord, witness: string): Promise<void> {
     const paths = [parentPath(party.path), parentPath(witness), witness];
     if (paths[0] === paths[1]) return;
     const reading = paths.map((path) => this.#client.exists(path, { signal: this.#signal }));
     // If a read fails, the outcome stays unknown.
     const [one, other, again] = await Promise.all(reading).catch(() => []);
-    const isAtOnce = one !== undefined && one.pzxid === other?.pzxid;
-    if (isAtOnce || again !== undefined) this.#bulletin.publish([], [], this.#tenures.lost(id));
+    const isSameTransaction = one !== undefined && one.pzxid === other?.pzxid;
+    if (isSameTransaction || again !== undefined) this.#feed.publish([], [], this.#history.lost(id));
   }
 }

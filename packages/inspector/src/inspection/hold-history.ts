@@ -1,0 +1,112 @@
+import type { HoldRecord, Item, Participant } from "../view.ts";
+import type { ItemChange } from "./items.ts";
+import { identityOf } from "./layouts/participant.ts";
+import type { Sessions } from "./sessions.ts";
+
+/** The maximum number of ended holds to retain. */
+const maxEnded = 5_000;
+
+/** A lock, leadership or shard that a participant holds. */
+interface Holding extends Pick<HoldRecord, "kind" | "path" | "shard" | "party"> {}
+
+/** Records which participant held each lock, leadership or shard, and for how long. */
+export class HoldHistory {
+  /** By holder identity. */
+  readonly #active = new Map<string, HoldRecord>();
+  /** By id, in the order in which they ended. */
+  readonly #ended = new Map<number, HoldRecord>();
+  /**
+   * By session: the ids of ended holds that are not known to be released. The sessions of a busy lock reappear too
+   * often for a full scan.
+   */
+  readonly #unconfirmed = new Map<string, Set<number>>();
+  #lastId = 0;
+
+  /** All retained records. */
+  *[Symbol.iterator](): IterableIterator<HoldRecord> {
+    yield* this.#ended.values();
+    yield* this.#active.values();
+  }
+
+  /** @returns the records that these changes added or updated */
+  apply(changes: readonly ItemChange[], sessions: Sessions, nowMs: number): readonly HoldRecord[] {
+    const corrected = this.#correct(sessions.appeared);
+    return [...corrected, ...changes.flatMap((change) => this.#applyChange(change, sessions, nowMs))];
+  }
+
+  /** Records that this hold ended because its session did. */
+  lost(id: number): readonly HoldRecord[] {
+    const hold = this.#ended.get(id);
+    return hold?.end === "unknown" ? [this.#keep({ ...hold, end: "lost" })] : [];
+  }
+
+  /** If a session reappears, it had not ended, so its holds were released. */
+  #correct(appeared: ReadonlySet<string>): readonly HoldRecord[] {
+    return [...appeared]
+      .flatMap((session) => [...(this.#unconfirmed.get(session) ?? [])])
+      .flatMap((id) => this.#ended.get(id) ?? [])
+      .map((hold) => this.#keep({ ...hold, end: "released" }));
+  }
+
+  #applyChange({ item, before }: ItemChange, sessions: Sessions, nowMs: number): readonly HoldRecord[] {
+    const holdings = holdingsIn(item);
+    const held = new Set(holdings.map(({ party }) => identityOf(party)));
+    const ended = holdingsIn(before)
+      .flatMap(({ party }) => (held.has(identityOf(party)) ? [] : (this.#active.get(identityOf(party)) ?? [])))
+      .map((hold) => this.#end(hold, sessions, nowMs));
+    const begun = holdings
+      .filter(({ party }) => !this.#active.has(identityOf(party)))
+      .map((holding): HoldRecord => {
+        // If a holder has just left, the new holder may have been waiting until then.
+        const gone = ended.filter(({ shard }) => shard === holding.shard);
+        const fromMs = Math.max(holding.party.sinceMs, ...gone.map(({ toMs = 0 }) => toMs));
+        const hold = { id: ++this.#lastId, ...holding, fromMs };
+        this.#active.set(identityOf(holding.party), hold);
+        return hold;
+      });
+    return [...ended, ...begun];
+  }
+
+  #end(hold: HoldRecord, sessions: Sessions, nowMs: number): HoldRecord {
+    this.#active.delete(identityOf(hold.party));
+    const end = sessions.endOf(hold.party.session);
+    // The servers' clocks may differ from the local one.
+    return this.#keep({ ...hold, toMs: Math.max(nowMs, hold.fromMs), end });
+  }
+
+  #keep(hold: HoldRecord): HoldRecord {
+    this.#ended.set(hold.id, hold);
+    if (hold.end === "released") this.#dropUnconfirmed(hold);
+    else this.#addUnconfirmed(hold);
+    const [oldest] = this.#ended.values();
+    if (this.#ended.size > maxEnded && oldest !== undefined) {
+      this.#ended.delete(oldest.id);
+      this.#dropUnconfirmed(oldest);
+    }
+    return hold;
+  }
+
+  #addUnconfirmed({ id, party: { session } }: HoldRecord): void {
+    this.#unconfirmed.set(session, (this.#unconfirmed.get(session) ?? new Set<number>()).add(id));
+  }
+
+  #dropUnconfirmed({ id, party: { session } }: HoldRecord): void {
+    const ids = this.#unconfirmed.get(session);
+    ids?.delete(id);
+    if (ids?.size === 0) this.#unconfirmed.delete(session);
+  }
+}
+
+function holdingsIn(item: Item | undefined): readonly Holding[] {
+  const held = (party: Participant): boolean => party.unreadable !== true;
+  switch (item?.kind) {
+    case "lock":
+      return item.holders.filter(held).map((party) => ({ kind: "lock", path: item.path, party }));
+    case "leader":
+      return item.leader === undefined ? [] : [{ kind: "leader", path: item.path, party: item.leader }];
+    case "shards":
+      return Object.entries(item.owners).map(([shard, party]) => ({ kind: "shards", path: item.path, shard, party }));
+    default:
+      return [];
+  }
+}

@@ -1,0 +1,118 @@
+import { Notifier, onAbort, stoppable, wallClockMs } from "@quorate/core/internal";
+import type { HoldRecord, Item, Update } from "../view.ts";
+import { keyOf } from "./items.ts";
+
+/** The fields of an update that describe the inspector itself. */
+export type Status = Pick<Update, "connection" | "complete" | "sessions">;
+
+/**
+ * The maximum number of pending changes per subscriber. A subscriber that falls further behind gets a full snapshot.
+ */
+const maxPending = 10_000;
+
+/** Broadcasts updates to any number of subscribers. For a slow subscriber, the changes of each item are merged. */
+export class UpdateFeed {
+  readonly #items = new Map<string, Item>();
+  readonly #holdRecords: () => Iterable<HoldRecord>;
+  readonly #subscribers = new Set<Subscriber>();
+  readonly #onSubscriberCount: (count: number) => void;
+  #status: Status = { connection: "suspended", complete: false, sessions: 0 };
+  #end: { readonly error: Error | undefined } | undefined;
+
+  /**
+   * @param holdRecords returns all hold records, for snapshots
+   * @param onSubscriberCount called when a subscriber is added or removed
+   */
+  constructor(holdRecords: () => Iterable<HoldRecord>, onSubscriberCount: (count: number) => void) {
+    this.#holdRecords = holdRecords;
+    this.#onSubscriberCount = onSubscriberCount;
+  }
+
+  setStatus(status: Partial<Status>): void {
+    const next = { ...this.#status, ...status };
+    const names = ["connection", "complete", "sessions"] as const;
+    if (names.every((name) => next[name] === this.#status[name])) return;
+    this.#status = next;
+    for (const subscriber of this.#subscribers) subscriber.wakeup.notify();
+  }
+
+  /** @param gone the keys of removed items */
+  publish(
+    put: readonly Item[],
+    gone: readonly Pick<Item, "kind" | "path">[],
+    tenures: readonly HoldRecord[] = [],
+  ): void {
+    for (const item of put) this.#items.set(keyOf(item.kind, item.path), item);
+    for (const { kind, path } of gone) this.#items.delete(keyOf(kind, path));
+    if (put.length + gone.length + tenures.length === 0) return;
+    for (const subscriber of this.#subscribers) {
+      if (!subscriber.needsSnapshot) {
+        for (const { kind, path } of [...put, ...gone]) subscriber.items.set(keyOf(kind, path), { kind, path });
+        for (const hold of tenures) subscriber.tenures.set(hold.id, hold);
+        subscriber.needsSnapshot = subscriber.items.size + subscriber.tenures.size > maxPending;
+      }
+      subscriber.wakeup.notify();
+    }
+  }
+
+  /** Ends every subscription, with the error if one is given. */
+  end(error?: Error): void {
+    this.#end ??= { error };
+    for (const subscriber of this.#subscribers) subscriber.wakeup.notify();
+  }
+
+  subscribe(signal: AbortSignal | undefined): AsyncIterableIterator<Update, void, undefined> {
+    return stoppable(signal, (stopped) => this.#updates(stopped));
+  }
+
+  async *#updates(signal: AbortSignal): AsyncGenerator<Update, void, undefined> {
+    const subscriber: Subscriber = {
+      items: new Map(),
+      tenures: new Map(),
+      needsSnapshot: true,
+      wakeup: new Notifier(),
+    };
+    subscriber.wakeup.notify();
+    const removeListener = onAbort(signal, () => subscriber.wakeup.notify());
+    this.#subscribers.add(subscriber);
+    this.#onSubscriberCount(this.#subscribers.size);
+    try {
+      for (await subscriber.wakeup.wait(); !signal.aborted && this.#end === undefined; await subscriber.wakeup.wait()) {
+        const update = subscriber.needsSnapshot ? this.#snapshot() : this.#changesFor(subscriber);
+        subscriber.items.clear();
+        subscriber.tenures.clear();
+        subscriber.needsSnapshot = false;
+        yield update;
+      }
+      if (this.#end?.error !== undefined) throw this.#end.error;
+    } finally {
+      removeListener();
+      this.#subscribers.delete(subscriber);
+      this.#onSubscriberCount(this.#subscribers.size);
+    }
+  }
+
+  #snapshot(): Update {
+    const put = [...this.#items.values()];
+    return { anew: true, atMs: wallClockMs(), ...this.#status, put, gone: [], tenures: [...this.#holdRecords()] };
+  }
+
+  #changesFor({ items, tenures }: Subscriber): Update {
+    const [put, gone] = [[] as Item[], [] as Pick<Item, "kind" | "path">[]];
+    for (const [key, id] of items) {
+      const item = this.#items.get(key);
+      if (item === undefined) gone.push(id);
+      else put.push(item);
+    }
+    return { atMs: wallClockMs(), ...this.#status, put, gone, tenures: [...tenures.values()] };
+  }
+}
+
+interface Subscriber {
+  /** The items that have changed since the subscriber's last update, by key. */
+  readonly items: Map<string, Pick<Item, "kind" | "path">>;
+  readonly tenures: Map<number, HoldRecord>;
+  /** True if the subscriber is new or has fallen too far behind. */
+  needsSnapshot: boolean;
+  readonly wakeup: Notifier;
+}
