@@ -80,5 +80,5 @@ test("a schema's message that quotes a Map from another realm is withheld", asyn
     "~standard": { version: 1, vendor: "test", validate: () => ({ issues: [{ message: "hunter2" }] }) },
   };
   const value = new SharedValue<unknown>(client, "/value", { codec, schema: schema as never });
-  await expect(value.set(1)).rejects.toThrow("the message is withheld");
+  await expect(value.set(1)).rejects.toThrow("the schema's message is withheld");
 });

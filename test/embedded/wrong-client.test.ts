@@ -23,7 +23,7 @@ const calls: Readonly<Record<string, (client: Client) => unknown>> = {
   restoreConfigVersion: (client) => restoreConfigVersion(client, path),
   keep: (client) => keepAlive(client, path),
   throughSessions: (client) => retryAcrossSessions(client, undefined, async () => true),
-  writeOver: (client) => compareAndSet(client, path, undefined, new Uint8Array()),
+  compareAndSet: (client) => compareAndSet(client, path, undefined, new Uint8Array()),
   createInspector: (client) => createInspector(client),
   LeaderLatch: (client) => new LeaderLatch(client, path),
   "EphemeralNode.keep": (client) => EphemeralNode.keep(client, path),

@@ -53,29 +53,7 @@ export {
   isStoredIn,
   type WriteOutcome,
 } from "./recipe/compare-and-set.ts";
-export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "./recipe/decoded-size.ts";
 export { DeletionWatch, pollWhileWaiting, waitForDeletion, watchOnce } from "./recipe/deletion-watch.ts";
-export {
-  type BuiltInCodecName,
-  type Codec,
-  type CodecValue,
-  checkedSchema,
-  codecOf,
-  type DecodeResult,
-  decompress,
-  type EncodedValue,
-  exceededLimit,
-  Format,
-  formatIssue,
-  type Invalid,
-  type InvalidReason,
-  type LoadedCodec,
-  type Schema,
-  TextError,
-  utf8,
-  type ValueIssue,
-  validate,
-} from "./recipe/format.ts";
 export {
   catchNoAuth,
   cleanupTimeoutMs,
@@ -84,7 +62,6 @@ export {
   requireCapability,
   seenZxid,
 } from "./recipe/in-session.ts";
-export { findJsonIssue } from "./recipe/json-issue.ts";
 export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/keep-alive/health-check.ts";
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
 export {
@@ -95,11 +72,9 @@ export {
   suspendedPolicy,
 } from "./recipe/lease.ts";
 export { LeaseLoss } from "./recipe/lease-loss.ts";
-export { parseJson } from "./recipe/parse-json.ts";
 export { transientRetryDelayMs } from "./recipe/retry.ts";
 export { checkSequence, nextSequence, sequenceLimits } from "./recipe/sequence-counter.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
-export { LimitError } from "./recipe/text-error.ts";
 export { type InvalidValueDetails, type Present, type Write } from "./recipe/typed-value.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
 export { type BackoffOptions, backoffMs } from "./retry/backoff.ts";
@@ -111,5 +86,15 @@ export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationSc
 export { clampDelay, followFakeTimers, holdRealTime, realTimers, type Timers, timers } from "./time/timers.ts";
 export { replaceDefaultTransport } from "./transport/default-transport.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./transport/four-letter-word.ts";
+export { type BuiltInCodecName, type Codec, type CodecValue, codecOf, type LoadedCodec } from "./value/codecs.ts";
+export { assertDepth, DecodedSize, sizes, slotBytes, valueLimits } from "./value/decoded-size.ts";
+export { type DecodeResult, type EncodedValue, exceededLimit, Format } from "./value/format.ts";
+export { decompress } from "./value/gzip.ts";
+export { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "./value/issues.ts";
+export { findJsonIssue } from "./value/json-issue.ts";
+export { parseJson } from "./value/parse-json.ts";
+export { checkedSchema, type Schema, validate } from "./value/schema.ts";
+export { LimitError, TextError } from "./value/text-error.ts";
+export { utf8 } from "./value/utf8.ts";
 export { type OneShot, type OneShotKind, type OneShotReplies } from "./watch/one-shots.ts";
 export { isWithin, joinPath, nodeName, parentPath } from "./znode/path.ts";

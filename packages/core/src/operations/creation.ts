@@ -15,6 +15,7 @@ import { ConnectionLossError, InvalidArgumentError, UnsupportedError } from "../
 import { ignoreNoNode, NoAuthError, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { checkAcl } from "../znode/acl.ts";
 import { joinPath, nodeName, parentPath, prefixesOf } from "../znode/path.ts";
+import { quorumRead } from "./quorum-read.ts";
 import type { Chroot, RequestExecutor } from "./request-executor.ts";
 import type { BasicOperations, Created } from "./znode-types.ts";
 
@@ -213,9 +214,11 @@ async function listByPrefix(
   parent: string,
   callOptions: CallOptions,
 ): Promise<ReadonlyMap<string, string>> {
-  await operations.sync(parent, { ...callOptions, quorum: true });
+  const children = await quorumRead(operations, parent, callOptions, () =>
+    ignoreNoNode(operations.children(parent, callOptions)),
+  );
   const names = new Map<string, string>();
-  for (const name of (await ignoreNoNode(operations.children(parent, callOptions))) ?? []) {
+  for (const name of children ?? []) {
     for (const prefix of prefixesOf(name)) names.set(prefix, name);
   }
   return names;

@@ -1,24 +1,24 @@
 import { onAbort } from "../async/abort.ts";
+import { LinkedQueue } from "../async/linked-queue.ts";
 import { timers } from "../time/timers.ts";
 import { isConnectionOrSessionLoss } from "./compare-and-set.ts";
 
-/** An attempt that takes longer lets the next one start: its callback may be slow, or may wait for another change of the same value. Milliseconds. */
-const maxTurnMs = 250;
+/** After this time the next attempt starts anyway: the callback may be slow, or may be waiting for another change to the same value. */
+const maxExclusiveMs = 250;
 
 /**
  * Runs attempts to change one znode one at a time, in order. Only one of many concurrent attempts can succeed, so retrying all of them together would
  * take a quadratic number of requests.
  */
 export class AttemptQueue {
-  readonly #waiting = new Set<(hasTurn: boolean) => void>();
-  /** Kept from turn to turn, because a new iterator would have to skip all deleted entries. */
-  #next: Iterator<(hasTurn: boolean) => void, undefined> | undefined;
+  readonly #waiting = new LinkedQueue<(isExclusive: boolean) => void>();
+  #isBusy = false;
 
   /** @throws the errors of `attempt`; the signal's reason */
   async run<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
     signal?.throwIfAborted();
-    if (this.#next === undefined) this.#next = this.#waiting.values();
-    else if (!(await this.#turn(signal))) return attempt();
+    if (!this.#isBusy) this.#isBusy = true;
+    else if (!(await this.#wait(signal))) return attempt();
     let isOver = false;
     const end = (): void => {
       if (isOver) return;
@@ -26,7 +26,7 @@ export class AttemptQueue {
       timers.clearTimeout(timer);
       this.#startNext();
     };
-    const timer = timers.setTimeout(end, maxTurnMs);
+    const timer = timers.setTimeout(end, maxExclusiveMs);
     try {
       return await attempt();
     } catch (error) {
@@ -39,12 +39,12 @@ export class AttemptQueue {
   }
 
   /** @returns false if all waiting attempts start together */
-  #turn(signal: AbortSignal | undefined): Promise<boolean> {
+  #wait(signal: AbortSignal | undefined): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      const start = (hasTurn: boolean): void => {
+      const start = (isExclusive: boolean): void => {
         this.#waiting.delete(start);
         off();
-        resolve(hasTurn);
+        resolve(isExclusive);
       };
       const off = onAbort(signal, () => {
         this.#waiting.delete(start);
@@ -55,8 +55,8 @@ export class AttemptQueue {
   }
 
   #startNext(): void {
-    const start = this.#next?.next().value;
-    if (start === undefined) this.#next = undefined;
+    const start = this.#waiting.first;
+    if (start === undefined) this.#isBusy = false;
     else start(true);
   }
 }

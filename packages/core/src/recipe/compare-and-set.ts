@@ -3,55 +3,72 @@ import type { CallOptions } from "../async/deadline.ts";
 import type { Client } from "../client/client.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
+import { quorumRead } from "../operations/quorum-read.ts";
 import { beforeLateWrite, type CallBounds, storedVersion } from "../operations/request-executor.ts";
 import type { Znode } from "../operations/znode-types.ts";
-import { systemRandom } from "../runtime/random.ts";
+import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
 import { checkClient } from "./check-client.ts";
 import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
 
 export interface CompareAndSetOptions extends CallOptions {
-  /** The ACL of a new znode. Default the client's. */
+  /** The ACL of a new znode. Default: the client's ACL. */
   readonly acl?: readonly Acl[] | undefined;
-  /** The kind of missing parents: `true` for ordinary znodes. Default `"container"`. */
+  /** How missing parents are created: `true` for persistent znodes. Default `"container"`. */
   readonly parents?: true | "container" | undefined;
-  /** Whether the author of these bytes makes no difference: after a lost answer it is enough that the znode holds them. Default false. */
+  /**
+   * If true, a write whose response was lost counts as successful if the znode holds the same bytes, whichever client
+   * wrote them. Default false.
+   */
   readonly isIdempotent?: boolean | undefined;
-  /** Whether the data does not depend on the base, so that it may replace the value of a recreated znode too. Default false. */
+  /**
+   * If true, the data does not depend on the base, so it may also replace the value of a recreated znode. Default
+   * false.
+   */
   readonly isUnconditional?: boolean | undefined;
-  /** Writes the znode together with others. Default: the znode alone. */
+  /** Writes the znode atomically with other znodes. Default: only this znode is written. */
   readonly transaction?: CompareAndSetTransaction | undefined;
-  /** Called when no server can tell the fate of a write, with the error that is thrown otherwise. Returns whether to go on looking. Default: no. */
+  /**
+   * Called when no server is available to determine the outcome of a write, with the error that would be thrown. Return
+   * true to keep checking. Default: throw.
+   */
   readonly isAwaited?: ((lost: unknown) => boolean) | undefined;
 }
 
-/** One write of a znode and of others that belong to it. */
+/** Writes a znode and related znodes in one transaction. */
 export interface CompareAndSetTransaction {
   /**
-   * Writes over the version of the base. Called again if the write provably was not applied.
+   * Commits the transaction, conditional on the base's version. Called again if the write provably was not applied.
    *
-   * @param callOptions pass them to the call that writes: they make it check the base again if the write is delayed by a reconnect
+   * @param options pass these to the call that writes, so that it rechecks the base if a reconnect delays the write
    */
-  commit(data: Uint8Array, callOptions: CallOptions): Promise<Stat>;
-  /** Asks the other znodes about a write whose answer was lost. After `unknown`, the znode itself has to tell. */
+  commit(data: Uint8Array, options: CallOptions): Promise<Stat>;
+  /**
+   * Determines the outcome of a write whose response was lost, from the related znodes. After `unknown`, the main znode
+   * is checked.
+   */
   fate(): Promise<WriteOutcome>;
 }
 
-/** `overtaken`: the write provably was not applied and never will be, as someone else wrote first. */
+/** `overtaken` is a version conflict: another client wrote first, so this write was not applied and never will be. */
 export type WriteResult = { readonly kind: "written"; readonly stat: Stat } | { readonly kind: "overtaken" };
 
-/** The fate of a write whose answer was lost. `not-applied`: the znode is unchanged, and the write may be repeated. */
+/**
+ * The outcome of a write whose response was lost. `not-applied`: the znode is unchanged, and the write can be retried.
+ */
 export type WriteOutcome = WriteResult | { readonly kind: "not-applied" } | { readonly kind: "unknown" };
 
 /**
- * Writes over the state that the caller read, or creates the znode if there was none. It recovers from a lost response if the outcome can be proven.
- * The version lets only one write follow the base, so the write may be retried, in another session too; and if another write followed the base, this
- * one was never applied.
+ * Writes the znode only if it is unchanged since the caller read it as `base`, or creates it if `base` is undefined.
+ * Recovers from a lost response if the outcome can be proven. Only one write can follow a given version, so a retry is
+ * safe, even in another session; and if a different write followed the base, this one was never applied.
  *
- * The server compares only the version. So this first checks that the znode is still the one that was read, unless `readBase()`, `readNewest()` or
- * an earlier write returned the base in this tick. It checks again whenever the write is delayed or retried.
+ * The server compares only the version. So this function first checks that the znode has not been recreated, unless
+ * `readBase()`, `readNewest()` or an earlier write returned the base in this tick. It checks again whenever the write
+ * is delayed or retried.
  *
- * @throws ConnectionLossError, SessionExpiredError with `outcome: "unknown"` if the znode does not show whether the write was applied;
- *   ZnodeReplacedError if the znode was recreated between the check and the write; the errors of `client.set()` and `client.create()`
+ * @throws ConnectionLossError, SessionExpiredError with `outcome: "unknown"` if the znode does not show whether the
+ *   write was applied; ZnodeReplacedError if the znode was recreated between the check and the write; the errors of
+ *   `client.set()` and `client.create()`
  */
 export async function compareAndSet(
   client: Client,
@@ -60,7 +77,7 @@ export async function compareAndSet(
   data: Uint8Array,
   options: CompareAndSetOptions = {},
 ): Promise<WriteResult> {
-  checkClient(client, { op: "writeOver", path });
+  checkClient(client, { op: "compareAndSet", path });
   const { acl, parents = "container", isIdempotent = false, transaction, isAwaited = () => false } = options;
   const { signal, timeoutMs } = options;
   const callOptions = { signal, timeoutMs };
@@ -85,13 +102,12 @@ export async function compareAndSet(
     markFresh(stat);
     return stat;
   };
-  const look = async (): Promise<WriteOutcome> => {
-    // A quorum sync is ordered after the lost write, which may still be under way.
-    await client.sync(path, { ...callOptions, quorum: true });
-    const told = await transaction?.fate();
-    if (told !== undefined && told.kind !== "unknown") return told;
-    return fateIn(await ignoreNoNode(client.get(path, callOptions)), base, data, isIdempotent);
-  };
+  const determineOutcome = (): Promise<WriteOutcome> =>
+    quorumRead(client, path, callOptions, async () => {
+      const outcome = await transaction?.fate();
+      if (outcome !== undefined && outcome.kind !== "unknown") return outcome;
+      return inferOutcome(await ignoreNoNode(client.get(path, callOptions)), base, data, isIdempotent);
+    });
   for (let lost: unknown; ; ) {
     try {
       return { kind: "written", stat: await write() };
@@ -100,21 +116,21 @@ export async function compareAndSet(
       else if (lost === undefined && isConflict(error)) return { kind: "overtaken" };
       else if (lost === undefined || !(isConflict(error) || isServerUnavailable(error))) throw lost ?? error;
     }
-    let fate: WriteOutcome | undefined;
-    while (fate === undefined) {
-      fate = await look().catch((error: unknown) => {
+    let outcome: WriteOutcome | undefined;
+    while (outcome === undefined) {
+      outcome = await determineOutcome().catch((error: unknown) => {
         if (isServerUnavailable(asNotApplied(error)) && isAwaited(lost)) return undefined;
         throw lost;
       });
     }
-    if (fate.kind === "unknown") throw lost;
-    if (fate.kind !== "not-applied") return fate;
-    // The transaction sees the version of the base, but it is the result of another write: the data was restored.
+    if (outcome.kind === "unknown") throw lost;
+    if (outcome.kind !== "not-applied") return outcome;
+    // The transaction sees the base's version, but a different write produced it: the data was restored from a backup.
     if (isOutdated) throw lost;
   }
 }
 
-/** The sync leaves together with the read. It keeps a lagging server from showing a znode that was deleted. */
+/** The sync is pipelined with the read. It prevents a lagging server from returning a znode that has been deleted. */
 async function currentStat(client: Client, path: string, callOptions: CallOptions): Promise<Stat | undefined> {
   try {
     return (await Promise.all([client.sync(path, callOptions), client.exists(path, callOptions)]))[1];
@@ -132,8 +148,8 @@ function assertFollows(written: Stat, base: Stat, path: string): void {
   throw new ZnodeReplacedError(message, { op: "set", path });
 }
 
-/** The fate of a write of `data` over `base`, judged by the znode's current state. */
-function fateIn(
+/** Infers from the znode's current state whether `data` was written on top of `base`. */
+function inferOutcome(
   found: Znode | undefined,
   base: Znode | undefined,
   data: Uint8Array,
@@ -143,7 +159,8 @@ function fateIn(
   if (found === undefined) return { kind: "unknown" };
   const isSame = isStoredIn(found, data);
   if (isSame && isIdempotent) return { kind: "written", stat: found.stat };
-  // Only one write could follow the base. Other bytes mean that it was someone else's; the same bytes may come from either.
+  // Only one write can follow the base. Different bytes came from another client; identical bytes may have come from
+  // either.
   const isNext =
     base === undefined
       ? found.stat.version === 0
@@ -156,27 +173,30 @@ export function isStoredIn(node: Znode | undefined, data: Uint8Array): boolean {
   return node !== undefined && Buffer.compare(node.data ?? new Uint8Array(), data) === 0;
 }
 
-/** Whether the server refused a write because someone else wrote first. */
+/** True if the server rejected a write because another client wrote first. */
 export function isConflict(error: unknown): boolean {
   return error instanceof BadVersionError || error instanceof NodeExistsError || error instanceof NoNodeError;
 }
 
-/** Whether the fate of a write is unknown. */
+/** True if the response to a write was lost. */
 function isUnknown(error: unknown): boolean {
   return isConnectionOrSessionLoss(error) && error.outcome === "unknown";
 }
 
-/** Whether nothing was done for want of a server: there may be one later. */
+/** True if no server was available and nothing was applied. Safe to retry. */
 export function isServerUnavailable(error: unknown): boolean {
   return isConnectionOrSessionLoss(error) && error.outcome === "not-applied";
 }
 
-/** Whether the connection or the session was lost: the next one may do better. */
+/** True if the connection or the session was lost. The call may succeed on the next one. */
 export function isConnectionOrSessionLoss(error: unknown): error is ConnectionLossError | SessionExpiredError {
   return error instanceof ConnectionLossError || error instanceof SessionExpiredError;
 }
 
-/** The error of a call that has changed nothing, even if its answer was lost: a read that failed, or a write that was never sent. */
+/**
+ * Sets `outcome: "not-applied"` on the error of a call that cannot have changed anything: a read, or a write that was
+ * never sent.
+ */
 export function asNotApplied(error: unknown): unknown {
   const Loss = [ConnectionLossError, ClosedError].find((type) => error instanceof type);
   if (Loss === undefined) return error;
@@ -185,27 +205,22 @@ export function asNotApplied(error: unknown): unknown {
 }
 
 /**
- * The newest data at the time of this call. It takes two round trips: if both requests left together, a reconnect could bring the read to a server
- * that lags.
+ * Reads the znode after a quorum sync, so that the result includes every write that completed before this call. Takes
+ * two round trips. Returns undefined if the znode does not exist.
  */
 export async function readNewest(
   client: Pick<Client, "get" | "sync">,
   path: string,
-  callOptions: CallOptions,
+  options: CallOptions,
 ): Promise<Znode | undefined> {
-  // A deposed leader answers a plain sync until it learns of its successor.
-  await client.sync(path, { signal: callOptions.signal, timeoutMs: callOptions.timeoutMs, quorum: true });
-  return readBase(client, path, callOptions);
+  const { signal, timeoutMs } = options;
+  return await quorumRead(client, path, { signal, timeoutMs }, () => readBase(client, path, options));
 }
 
-/** Milliseconds. The longer one is for dozens of callers that meet: failed attempts cost the servers as much as others. */
-const shortestMs = 2;
-const longestMs = 4_000;
+/** The high maximum is for dozens of competing callers: a failed write costs the servers as much as a successful one. */
+const conflictBackoff: BackoffOptions = { initialMs: 2, maxMs: 4_000, jitter: 1 };
 
-/**
- * How long to wait after so many failures in a row, milliseconds: a random part of a time that doubles each time, so that callers that met once do
- * not meet again.
- */
+/** The delay after consecutive version conflicts: exponential backoff with full jitter, so that the same callers do not collide again. */
 export function conflictBackoffMs(failures: number): number {
-  return Math.min(longestMs, shortestMs * 2 ** failures) * systemRandom.float();
+  return backoffMs(failures, conflictBackoff);
 }

@@ -98,6 +98,56 @@ export {
 } from "../transport/default-transport.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type BuiltInCodecName,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Codec,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type CodecValue,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  codecOf,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type LoadedCodec,
+} from "../value/codecs.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type DecodeResult as Reading,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type EncodedValue as Written,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  Format,
+} from "../value/format.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  decompress as unzipped,
+} from "../value/gzip.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  formatIssue as issueInWords,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Invalid,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type InvalidReason,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type ValueIssue,
+} from "../value/issues.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  checkedSchema,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Schema,
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  validate,
+} from "../value/schema.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  TextError,
+} from "../value/text-error.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  utf8,
+} from "../value/utf8.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type OneShot,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type OneShotKind,
@@ -174,44 +224,6 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   watchOnce,
 } from "./deletion-watch.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type BuiltInCodecName,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Codec,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type CodecValue,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  checkedSchema,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  codecOf,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type DecodeResult as Reading,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  decompress as unzipped,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type EncodedValue as Written,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  Format,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  formatIssue as issueInWords,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Invalid,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type InvalidReason,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type LoadedCodec,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Schema,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  TextError,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  utf8,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type ValueIssue,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  validate,
-} from "./format.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   catchNoAuth as unlessUnreadable,

@@ -1,4 +1,4 @@
-import { QuorateError, type QuorateErrorDetails, type Stat } from "@quorate/protocol";
+import { ErrorCode, QuorateError, type QuorateErrorDetails, type Stat } from "@quorate/protocol";
 import { callOptionNames } from "../arguments/arguments.ts";
 import { pause } from "../async/abort.ts";
 import { type CallOptions, withCallerSignal } from "../async/deadline.ts";
@@ -6,30 +6,26 @@ import type { Client } from "../client/client.ts";
 import type { Outcome } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
 import type { Znode } from "../operations/znode-types.ts";
+import type { EncodedValue, Format } from "../value/format.ts";
+import { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "../value/issues.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
 import { type CompareAndSetOptions, compareAndSet, conflictBackoffMs } from "./compare-and-set.ts";
-import {
-  type EncodedValue,
-  type Format,
-  formatIssue,
-  type Invalid,
-  type InvalidReason,
-  type ValueIssue,
-} from "./format.ts";
 
 export interface TypedValueOptions<Value, E extends InvalidValueError>
   extends Pick<CompareAndSetOptions, "acl" | "parents"> {
   readonly format: Format<Value>;
-  /** The value while the znode is missing or empty. It is checked when it is first needed, and is never written by itself. Default: none. */
+  /** The value while the znode is missing or empty. It is validated on first use, and never written automatically. Default: none. */
+  readonly fallback?: unknown;
+  /** @deprecated Use `fallback`. */
   readonly standIn?: unknown;
-  /** The recipe's own error for a value that does not fit. */
+  /** The recipe's error class for an invalid value. */
   readonly InvalidError: new (
     about: string,
     details: InvalidValueDetails,
   ) => E;
 }
 
-/** A znode whose data is a value: codec and schema read it, and compare-and-set changes it. */
+/** A znode that holds a typed value. Reads decode and validate it, and writes use compare-and-set. */
 export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> {
   readonly path: string;
   readonly format: Format<Value>;
@@ -38,92 +34,108 @@ export class TypedValue<Value, E extends InvalidValueError = InvalidValueError> 
   readonly #queue = new AttemptQueue();
   /** The number of changes in progress. */
   #changes = 0;
-  /** The bytes of the stand-in value: each reader gets its own copy from them. */
-  #standIn: Uint8Array | undefined;
+  readonly #fallback: unknown;
+  /** The encoded fallback value. Each reader decodes its own copy. */
+  #fallbackData: Uint8Array | undefined;
 
   constructor(client: Client, path: string, options: TypedValueOptions<Value, E>) {
     this.path = path;
     this.format = options.format;
     this.#client = client;
     this.#options = options;
-  }
-
-  /** @throws the recipe's error if the stand-in value does not fit */
-  async read(node: Znode | undefined, op: string): Promise<Present<Value> | { readonly kind: "missing" } | Invalid> {
-    const reading = node === undefined ? ({ kind: "missing" } as const) : await this.format.read(node.data);
-    if (reading.kind === "value") return { ...reading, isStored: true };
-    if (reading.kind === "invalid" || this.#options.standIn === undefined) return reading;
-    this.#standIn ??= (await this.written(this.#options.standIn, op, "the initial value")).data;
-    const standIn = await this.format.read(this.#standIn);
-    return standIn.kind === "value" ? { ...standIn, isStored: false } : standIn;
-  }
-
-  /** @throws the recipe's error if the znode holds a value that does not fit; NoNodeError if there is no value */
-  async valueIn(node: Znode | undefined, op: string): Promise<Present<Value>> {
-    const reading = await this.read(node, op);
-    if (reading.kind === "value") return reading;
-    if (reading.kind === "missing") throw new NoNodeError(noNodeCode, { op, path: this.path });
-    throw this.refusal("what is stored is refused", reading, op, node);
-  }
-
-  /** @throws the recipe's error for a value that no reader could read */
-  async written(value: unknown, op: string, name = "the value"): Promise<EncodedValue<Value>> {
-    const written = await this.format.write(value);
-    if (written.kind === "value") return written;
-    throw this.refusal(`${name} is refused`, written, op);
-  }
-
-  /** @param node the znode that holds the value; default none: the value was about to be written */
-  refusal(what: string, { reason, issues }: Invalid, op: string, node?: Znode): E {
-    const { version, mzxid } = node?.stat ?? {};
-    const { path } = this;
-    return new this.#options.InvalidError(`${op} ${path}: ${what}`, { op, path, reason, issues, version, mzxid });
+    // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
+    const { standIn, fallback = standIn } = options;
+    this.#fallback = fallback;
   }
 
   /**
-   * Changes the value by compare-and-set. `attempt` reads the znode, and writes over the version that it read. If it returns undefined, because
-   * someone else wrote first, it is called again after a random time. Retries run one at a time, and so do first attempts while many
-   * changes are in progress.
+   * Decodes a znode. Returns the fallback value, if there is one, for a missing or empty znode.
+   *
+   * @throws the recipe's error if the fallback value is invalid
+   */
+  async read(node: Znode | undefined, op: string): Promise<Present<Value> | { readonly kind: "missing" } | Invalid> {
+    const result = node === undefined ? ({ kind: "missing" } as const) : await this.format.read(node.data);
+    if (result.kind === "value") return { ...result, isStored: true };
+    if (result.kind === "invalid" || this.#fallback === undefined) return result;
+    this.#fallbackData ??= (await this.encode(this.#fallback, op, "the initial value")).data;
+    const fallback = await this.format.read(this.#fallbackData);
+    return fallback.kind === "value" ? { ...fallback, isStored: false } : fallback;
+  }
+
+  /** @throws the recipe's error if the stored value is invalid; NoNodeError if there is no value */
+  async valueIn(node: Znode | undefined, op: string): Promise<Present<Value>> {
+    const result = await this.read(node, op);
+    if (result.kind === "value") return result;
+    if (result.kind === "missing") throw new NoNodeError(ErrorCode.NO_NODE, { op, path: this.path });
+    throw this.invalidError("the stored value is invalid", result, op, node);
+  }
+
+  /** @throws the recipe's error if the value cannot be encoded, or if readers would reject it */
+  async encode(value: unknown, op: string, name = "the value"): Promise<EncodedValue<Value>> {
+    const encoded = await this.format.write(value);
+    if (encoded.kind === "value") return encoded;
+    throw this.invalidError(`${name} is invalid`, encoded, op);
+  }
+
+  /**
+   * Creates the recipe's error for an invalid value.
+   *
+   * @param node the znode that holds the value; omit it for a value that was about to be written
+   */
+  invalidError(summary: string, { reason, issues }: Invalid, op: string, node?: Znode): E {
+    const { version, mzxid } = node?.stat ?? {};
+    const { path } = this;
+    return new this.#options.InvalidError(`${op} ${path}: ${summary}`, { op, path, reason, issues, version, mzxid });
+  }
+
+  /** @deprecated Use `encode()`. */
+  written(value: unknown, op: string, name?: string): Promise<EncodedValue<Value>> {
+    return this.encode(value, op, name);
+  }
+
+  /** @deprecated Use `invalidError()`. */
+  refusal(summary: string, invalid: Invalid, op: string, node?: Znode): E {
+    return this.invalidError(summary, invalid, op, node);
+  }
+
+  /**
+   * Changes the value by compare-and-set. `attempt` reads the znode and writes conditionally on the version that it
+   * read. After a version conflict it returns undefined, and is called again after a random backoff. Retries run one at
+   * a time, and so do first attempts while many changes are in progress.
    *
    * @throws the errors of `attempt` and of `compareAndSet()`; TimeoutError, AbortedError with the `outcome`
    */
   change<Result>(
     op: string,
-    callOptions: CallOptions,
-    attempt: (write: Write, inner: CallOptions, overtaken: number) => Promise<Result | undefined>,
+    options: CallOptions,
+    attempt: (write: Write, inner: CallOptions, conflicts: number) => Promise<Result | undefined>,
   ): Promise<Result> {
     let outcome: Outcome = "not-applied";
     const { path, format } = this;
     const { acl, parents } = this.#options;
-    return withCallerSignal(
-      callOptions,
-      { op, path, options: callOptionNames, outcome: () => outcome },
-      async (inner) => {
-        const write: Write = async (base, data, together) => {
-          outcome = "unknown";
-          const bytes = format.packedLike(base?.data, data);
-          const result = await compareAndSet(this.#client, path, base, bytes, { ...inner, acl, parents, ...together });
-          if (result.kind === "written") return result.stat;
-          outcome = "not-applied";
-          return undefined;
-        };
-        const isCrowded = ++this.#changes > maxConcurrentChanges;
-        try {
-          for (let overtaken = 0; ; overtaken++) {
-            const run = (): Promise<Result | undefined> => attempt(write, inner, overtaken);
-            const result = await (overtaken === 0 && !isCrowded ? run() : this.#queue.run(inner.signal, run));
-            if (result !== undefined) return result;
-            await pause(conflictBackoffMs(overtaken), inner.signal);
-          }
-        } finally {
-          this.#changes--;
+    return withCallerSignal(options, { op, path, options: callOptionNames, outcome: () => outcome }, async (inner) => {
+      const write: Write = async (base, data, extra) => {
+        outcome = "unknown";
+        const bytes = format.packedLike(base?.data, data);
+        const result = await compareAndSet(this.#client, path, base, bytes, { ...inner, acl, parents, ...extra });
+        if (result.kind === "written") return result.stat;
+        outcome = "not-applied";
+        return undefined;
+      };
+      const isContended = ++this.#changes > maxConcurrentChanges;
+      try {
+        for (let conflicts = 0; ; conflicts++) {
+          const run = (): Promise<Result | undefined> => attempt(write, inner, conflicts);
+          const result = await (conflicts === 0 && !isContended ? run() : this.#queue.run(inner.signal, run));
+          if (result !== undefined) return result;
+          await pause(conflictBackoffMs(conflicts), inner.signal);
         }
-      },
-    );
+      } finally {
+        this.#changes--;
+      }
+    });
   }
 }
-
-const noNodeCode = -101;
 
 /** Further changes wait locally, where they cost no requests. */
 const maxConcurrentChanges = 64;
@@ -132,35 +144,41 @@ const maxConcurrentChanges = 64;
 export interface Present<Value> {
   readonly kind: "value";
   readonly value: Value;
-  /** False for the stand-in value while nothing is stored. */
+  /** False for the fallback value. */
   readonly isStored: boolean;
 }
 
-/** Writes over `base` and over nothing else, like `compareAndSet()`. Undefined if someone else wrote first. */
+/**
+ * Writes only if the znode still matches `base`, like `compareAndSet()`. Resolves with undefined after a version
+ * conflict.
+ */
 export type Write = (
   base: Znode | undefined,
   data: Uint8Array,
   options?: Pick<CompareAndSetOptions, "isIdempotent" | "isUnconditional" | "transaction">,
 ) => Promise<Stat | undefined>;
 
-/** The details of a value that does not fit. */
+/** Describes an invalid value. */
 export interface InvalidValueDetails extends QuorateErrorDetails, Pick<Invalid, "reason" | "issues"> {
   /** The version of the znode that holds the value; undefined if the value was about to be written. */
   readonly version?: number | undefined;
   readonly mzxid?: bigint | undefined;
 }
 
-/** A value does not fit: a znode holds it, or the recipe refused it before anything was sent. Each recipe has its own subclass with a code. */
+/**
+ * A stored value is invalid, or the recipe rejected a value before sending it. Each recipe has a subclass with its own
+ * code.
+ */
 export abstract class InvalidValueError extends QuorateError {
   static override readonly name: string = "InvalidValueError";
   readonly reason: InvalidReason;
-  /** The offences and their places, without any value. */
+  /** The problems and their locations. They never include the value. */
   readonly issues: readonly ValueIssue[];
 
   constructor(about: string, details: Partial<InvalidValueDetails> = {}) {
     const { reason = "undecodable", issues = [] } = details;
-    const offences = issues.map(formatIssue).join("; ");
-    super(offences === "" ? about : `${about}: ${offences}`, details);
+    const problems = issues.map(formatIssue).join("; ");
+    super(problems === "" ? about : `${about}: ${problems}`, details);
     this.reason = reason;
     this.issues = issues;
   }

@@ -6,14 +6,15 @@ import type { Znode } from "../operations/znode-types.ts";
 import { timers } from "../time/timers.ts";
 
 /**
- * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares only its version, which starts
- * again at 0 in a recreated znode and goes back in a restored one. So a write has to follow directly on a response that showed its base.
+ * The base of a compare-and-set is the state of the znode that the new value was computed from. The server compares
+ * only its version, which restarts at 0 in a recreated znode and goes back in a restored one. So a write must be sent
+ * immediately after a response that confirms its base.
  */
 
 /** When each stat of the current tick was received, by `performance.now()`. A fake clock does no harm here: a jump costs one more read. */
 const receivedAt = new WeakMap<Stat, number>();
 
-/** A tick can last long if a callback blocks the event loop. Milliseconds. */
+/** A tick can take a long time if a callback blocks the event loop. */
 const maxAgeMs = 20;
 
 /** Records that a server has just returned this stat. */
@@ -22,12 +23,18 @@ export function markFresh(stat: Stat): void {
   timers.nextTick(() => receivedAt.delete(stat));
 }
 
-/** Whether a server returned this state a moment ago, and the process has not waited for anything since. Another read would prove no more. */
+/**
+ * True if a server has just returned this state and the process has not waited for I/O since, so another read would
+ * prove nothing more.
+ */
 export function isFresh({ stat }: Znode): boolean {
   return performance.now() - (receivedAt.get(stat) ?? Number.NEGATIVE_INFINITY) <= maxAgeMs;
 }
 
-/** Reads the base for `writeOver()`, which does not read it again if it is called in the same tick. Undefined if the znode does not exist. */
+/**
+ * Reads the base for `compareAndSet()`, which skips its own check if it is called in the same tick. Returns undefined
+ * if the znode does not exist.
+ */
 export async function readBase(
   client: Pick<Client, "get">,
   path: string,
@@ -38,7 +45,7 @@ export async function readBase(
   return node;
 }
 
-/** Whether both stats show the result of the same write. It compares the time too, because a restored ensemble uses zxids again. */
+/** Whether both stats result from the same write. Compares the time too, because a restored ensemble reuses zxids. */
 export function isSameWrite(one: Stat | undefined, other: Stat | undefined): boolean {
   return (
     one?.czxid === other?.czxid &&

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { assertDepth } from "./decoded-size.ts";
 
-/** Why a value has no JSON, and the keys that lead to the cause. It shows no data. */
+/** Why a value cannot be serialized as JSON, and the keys that lead to the cause. It includes no data. */
 export interface JsonIssue {
   readonly message: string;
   readonly path: readonly PropertyKey[];
@@ -51,7 +51,7 @@ export function findJsonIssue(value: unknown): JsonIssue | undefined {
     const cause = visit({ "": value }, "");
     return cause === undefined ? undefined : { message: `cannot be written as JSON: ${cause}`, path };
   } catch {
-    // A Proxy may throw at any step, and toJSON() may nest without end.
+    // A Proxy may throw at any step, and toJSON() may nest forever.
     return undefined;
   }
 }

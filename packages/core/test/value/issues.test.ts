@@ -2,7 +2,9 @@ import { type } from "arktype";
 import * as v from "valibot";
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
-import { builtInCodecs, Format, formatIssue, safeIssues, type ValueIssue } from "../../src/recipe/format.ts";
+import { builtInCodecs } from "../../src/value/codecs.ts";
+import { Format } from "../../src/value/format.ts";
+import { formatIssue, safeIssues, type ValueIssue } from "../../src/value/issues.ts";
 
 const { json } = builtInCodecs;
 

@@ -1,9 +1,10 @@
 import { assertDepth, DecodedSize, sizes, valueLimits } from "./decoded-size.ts";
 
 /**
- * `JSON.parse()` for untrusted text. Rejects a value beyond the limits of depth and decoded size, a large one before it is allocated.
+ * `JSON.parse()` for untrusted input. Rejects a value that exceeds the depth or size limit; a large value is rejected
+ * before it is allocated.
  *
- * @param maxDecodedBytes lower it for values of which a process holds many
+ * @param maxDecodedBytes lower it if the process keeps many such values in memory
  * @throws LimitError, SyntaxError
  */
 export function parseJson(text: string, maxDecodedBytes: number = valueLimits.decodedBytes): unknown {

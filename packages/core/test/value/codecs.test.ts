@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type BuiltInCodecName, codecOf, Format } from "../../src/recipe/format.ts";
+import { type BuiltInCodecName, codecOf } from "../../src/value/codecs.ts";
+import { Format } from "../../src/value/format.ts";
 
 const context = { op: "open", path: "/a" };
 

@@ -1,8 +1,10 @@
 import { gzipSync } from "node:zlib";
 import { describe, expect, it, vi } from "vitest";
-import { DecodedSize } from "../../src/recipe/decoded-size.ts";
-import { builtInCodecs, codecOf, Format, safeIssues } from "../../src/recipe/format.ts";
-import { parseJson } from "../../src/recipe/parse-json.ts";
+import { builtInCodecs, codecOf } from "../../src/value/codecs.ts";
+import { DecodedSize } from "../../src/value/decoded-size.ts";
+import { Format } from "../../src/value/format.ts";
+import { safeIssues } from "../../src/value/issues.ts";
+import { parseJson } from "../../src/value/parse-json.ts";
 
 const json = new Format(builtInCodecs.json);
 const nested = (depth: number): string => `${'{"a":'.repeat(depth)}1${"}".repeat(depth)}`;

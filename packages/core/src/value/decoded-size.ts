@@ -2,17 +2,17 @@ import { types } from "node:util";
 import { isPlainObject } from "../runtime/realm.ts";
 import { LimitError } from "./text-error.ts";
 
-/** A heap of 256 MB survives any data within these limits, while it also holds the previous value. */
+/** Any data within these limits can be decoded in a 256 MB heap that also holds the previous value. */
 export const valueLimits = {
   /** Bytes of text, after decompression. */
   textBytes: 16_777_216,
   /** Levels of nested objects and arrays. `isDeepStrictEqual()` overflows the default stack before 1,500. */
   depth: 1_000,
-  /** The estimate of `DecodedSize`. */
+  /** Bytes of memory, as `DecodedSize` estimates them. */
   decodedBytes: 33_554_432,
 } as const;
 
-/** Estimated bytes, to which each character of a string or a key adds one. */
+/** Estimated sizes in bytes. Each character of a string or a key adds one byte. */
 export const sizes = { object: 64, dictionary: 192, primitive: 24, key: 16 } as const;
 
 /** Estimates the memory that decoded values take. Every method throws a `LimitError` as soon as a limit is exceeded. */
@@ -55,7 +55,7 @@ export class DecodedSize {
     } else if (!isPlain && types.isMap(value)) {
       for (const entry of value) for (const item of entry) this.#visit(item, ancestors, instances);
     } else {
-      // V8 gives each object without a prototype a hash table of its own, and a date is as large.
+      // V8 allocates a separate hash table for each object without a prototype. A date is about as large.
       if (!isPlain || Object.getPrototypeOf(value) === null) this.add(sizes.dictionary - sizes.object);
       let slots = 0;
       for (const key of Object.keys(value)) {

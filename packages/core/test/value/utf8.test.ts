@@ -1,6 +1,8 @@
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { codecOf, Format, utf8 } from "../../src/recipe/format.ts";
+import { codecOf } from "../../src/value/codecs.ts";
+import { Format } from "../../src/value/format.ts";
+import { utf8 } from "../../src/value/utf8.ts";
 
 const text = "Zürich ✓ 😀\r\n";
 const littleEndian = Buffer.from(`\ufeff${text}`, "utf16le");

@@ -1,6 +1,8 @@
 import { gzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
-import { codecOf, Format, isGzip } from "../../src/recipe/format.ts";
+import { codecOf } from "../../src/value/codecs.ts";
+import { Format } from "../../src/value/format.ts";
+import { isGzip } from "../../src/value/gzip.ts";
 
 const context = { op: "test", path: "/" };
 const json = new Format(codecOf("json", context));
@@ -19,7 +21,7 @@ describe("compressed text", () => {
     expect(reasonOf(zipped('{"a":1}').subarray(0, 12))).toEqual(invalid("is not valid gzip"));
     // 100 MB in 100 kB.
     const bomb = zipped(Buffer.alloc(100 * 1024 * 1024, " "));
-    expect(reasonOf(bomb)).toEqual(invalid("is compressed from more than 16777216 bytes"));
+    expect(reasonOf(bomb)).toEqual(invalid("decompresses to more than 16777216 bytes"));
     expect(json.packedLike(bomb, Buffer.from("1"))).toEqual(zipped("1"));
     expect(reasonOf(zipped("{"))).toEqual(invalid("is not valid JSON"));
   });

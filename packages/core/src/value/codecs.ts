@@ -1,0 +1,111 @@
+import { types } from "node:util";
+import { invalidArgument } from "../arguments/ranges.ts";
+import { type MaybePromise } from "../async/promises.ts";
+import { InvalidArgumentError } from "../errors/client-errors.ts";
+import { type ValueIssue } from "./issues.ts";
+import { findJsonIssue } from "./json-issue.ts";
+import { parseBoundedJson } from "./parse-json.ts";
+import { utf8 } from "./utf8.ts";
+
+/**
+ * Converts between a znode's bytes and a value. A custom codec may be asynchronous. Its errors are never reported,
+ * because they may quote the data.
+ */
+export interface Codec<Value = unknown> {
+  /** Identifies the codec in messages and in snapshot files. Default `"custom"`. */
+  readonly name?: string | undefined;
+  decode(data: Uint8Array): MaybePromise<Value>;
+  encode(value: Value): MaybePromise<Uint8Array | string>;
+}
+
+/**
+ * - `json`: any JSON value.
+ * - `text`: UTF-8.
+ * - `bytes`: the bytes as they are.
+ */
+export type BuiltInCodecName = "json" | "text" | "bytes";
+
+/** The type of value that a codec produces when there is no schema. */
+export type CodecValue<C> = C extends "text"
+  ? string
+  : C extends "bytes"
+    ? Uint8Array
+    : C extends Codec<infer Value>
+      ? Value
+      : unknown;
+
+/** A codec ready for use. */
+export interface LoadedCodec extends Codec {
+  readonly name: string;
+  /** For messages, as in "is not valid JSON". */
+  readonly label: string;
+  /** Whether empty data decodes to a value. If false, an empty znode counts as missing. */
+  readonly acceptsEmpty: boolean;
+  /** Explains why `encode()` failed for a value, without showing data. */
+  readonly findIssue?: ((value: unknown) => ValueIssue | undefined) | undefined;
+}
+
+/**
+ * Resolves a `codec` option, which is either a codec or the name of one.
+ *
+ * @param otherNames further codec names that the caller accepts, for the error message
+ * @throws InvalidArgumentError
+ */
+export function codecOf(
+  codec: BuiltInCodecName | Codec,
+  context: { readonly op: string; readonly path: string },
+  otherNames: readonly string[] = [],
+): LoadedCodec {
+  if (typeof codec === "string") {
+    if (Object.hasOwn(builtInCodecs, codec)) return builtInCodecs[codec];
+    const names = [...Object.keys(builtInCodecs), ...otherNames].join(", ");
+    throw invalidArgument("codec", `one of ${names}`, codec, context);
+  }
+  if (typeof codec?.decode !== "function" || typeof codec.encode !== "function") {
+    throw new InvalidArgumentError("codec must be a codec name or an object with decode() and encode()", context);
+  }
+  const { name = "custom" } = codec;
+  return {
+    name: `own:${name}`,
+    label: name,
+    acceptsEmpty: true,
+    decode: (data) => codec.decode(data),
+    encode: (value) => codec.encode(value),
+  };
+}
+
+/** The codecs that need no third-party parser. */
+export const builtInCodecs: Readonly<Record<BuiltInCodecName, LoadedCodec>> = {
+  json: {
+    name: "json",
+    label: "JSON",
+    acceptsEmpty: false,
+    decode: (data) => parseBoundedJson(utf8(data)),
+    encode: jsonOf,
+    findIssue: findJsonIssue,
+  },
+
+  text: { name: "text", label: "UTF-8 text", acceptsEmpty: true, decode: utf8, encode: textOf },
+
+  bytes: {
+    name: "bytes",
+    label: "bytes",
+    acceptsEmpty: true,
+    decode: (data) => Uint8Array.from(data),
+    encode: (value) => {
+      if (!types.isUint8Array(value)) throw new TypeError("the value must be a Uint8Array");
+      return Uint8Array.from(value);
+    },
+  },
+};
+
+function jsonOf(value: unknown): string {
+  const text = JSON.stringify(value) as string | undefined;
+  if (text === undefined) throw new TypeError("the value has no JSON representation");
+  return text;
+}
+
+function textOf(value: unknown): string {
+  if (typeof value !== "string") throw new TypeError("the value must be a string");
+  return value;
+}

@@ -1,0 +1,167 @@
+import { types } from "node:util";
+import { chain, isPromise, type MaybePromise } from "../async/promises.ts";
+import { type LoadedCodec } from "./codecs.ts";
+import { DecodedSize, valueLimits } from "./decoded-size.ts";
+import { compressLike, decompress, maxTextBytes } from "./gzip.ts";
+import { type Invalid } from "./issues.ts";
+import { type Schema, validate } from "./schema.ts";
+import { LimitError, TextError } from "./text-error.ts";
+
+/**
+ * Combines a codec and a schema to convert between bytes and validated values. Never throws, and never includes data in
+ * its messages. Decompresses text that Curator has compressed. Data that exceeds `valueLimits` is invalid for both
+ * readers and writers.
+ */
+export class Format<Value> {
+  readonly codec: LoadedCodec;
+  readonly #schema: Schema<Value> | undefined;
+
+  constructor(codec: LoadedCodec, schema?: Schema<Value>) {
+    this.codec = codec;
+    this.#schema = schema;
+  }
+
+  /**
+   * Decodes and validates the data.
+   *
+   * @param total see `decode()`
+   */
+  read(data: Uint8Array | null, total?: DecodedSize): MaybePromise<DecodeResult<Value>> {
+    return chain(this.decode(data, total), (decoded) =>
+      decoded.kind === "value" ? this.validate(decoded.value) : decoded,
+    );
+  }
+
+  /**
+   * @param total a shared size limit for values that are kept in memory together. Invalid data counts too, which bounds
+   *   the time spent on it.
+   */
+  decode(stored: Uint8Array | null, total?: DecodedSize): MaybePromise<DecodeResult<unknown>> {
+    const size = new DecodedSize();
+    // Parsers return slices of the text, which keep all of it in memory.
+    let textBytes = stored?.length ?? 0;
+    const counted = (result: DecodeResult<unknown>): DecodeResult<unknown> => {
+      try {
+        total?.add(Math.max(textBytes, size.bytes));
+        return result;
+      } catch (error) {
+        return result.kind === "invalid" ? result : this.#undecodable(error);
+      }
+    };
+    const failed = (error: unknown): DecodeResult<unknown> => {
+      if (error instanceof LimitError) textBytes = Math.max(textBytes, valueLimits.textBytes);
+      return counted(this.#undecodable(error));
+    };
+    const measured = (value: unknown): DecodeResult<unknown> => {
+      size.addValue(value);
+      return counted({ kind: "value", value });
+    };
+    try {
+      const data = this.#isText ? decompress(stored ?? empty) : (stored ?? empty);
+      textBytes = Math.max(textBytes, data.length);
+      if (!this.codec.acceptsEmpty && data.length === 0) return { kind: "missing" };
+      // Text above the decompression limit could not be written to a compressed znode, so the limit applies to all
+      // text.
+      if (this.#isText && data.length > maxTextBytes)
+        throw new LimitError(`exceeds the text limit of ${maxTextBytes} bytes`);
+      const decoded = this.codec.decode(data);
+      return isPromise(decoded) ? decoded.then(measured).then(undefined, failed) : measured(decoded);
+    } catch (error) {
+      return failed(error);
+    }
+  }
+
+  validate(decoded: unknown): MaybePromise<DecodeResult<Value>> {
+    return validate(this.#schema, decoded);
+  }
+
+  /** Encodes the value and decodes it again, so that a writer cannot store a value that every reader would reject. */
+  async write(value: unknown): Promise<({ readonly kind: "value" } & EncodedValue<Value>) | Invalid> {
+    const data = await this.#encode(value);
+    if (data === undefined) return exceededLimit(value) ?? this.#unencodable(value);
+    const result = await this.read(data);
+    if (result.kind === "value") return { kind: "value", data, value: result.value };
+    return result.kind === "invalid" ? result : unencodable("is empty");
+  }
+
+  /** Returns the bytes to store: `data`, compressed if the znode's previous data was compressed. */
+  packedLike(before: Uint8Array | null | undefined, data: Uint8Array): Uint8Array {
+    return this.#isText ? compressLike(before, data) : data;
+  }
+
+  /** The `bytes` codec passes data through unchanged, and a custom codec may handle compression itself. */
+  get #isText(): boolean {
+    const { name } = this.codec;
+    return name !== "bytes" && !name.startsWith("own:");
+  }
+
+  async #encode(value: unknown): Promise<Uint8Array | undefined> {
+    try {
+      const encoded = await this.codec.encode(value);
+      if (typeof encoded === "string") return Buffer.from(encoded);
+      return types.isUint8Array(encoded) ? encoded : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  #unencodable(value: unknown): Invalid {
+    const issue = this.codec.findIssue?.(value);
+    return unencodable(issue?.message ?? `cannot be written as ${this.codec.label}`, issue?.path);
+  }
+
+  #undecodable(error: unknown): Invalid {
+    if (error instanceof TextError) return undecodable(error.message);
+    const position = positionOf(error);
+    const at = position === undefined ? "" : ` (line ${position.line}, column ${position.column})`;
+    return undecodable(`is not valid ${this.codec.label}${at}`);
+  }
+}
+
+const empty = new Uint8Array();
+
+/** Checks a value before it is encoded. An encoder overflows the stack on a deep value, and that error does not name the limit. */
+export function exceededLimit(value: unknown): Invalid | undefined {
+  try {
+    new DecodedSize().addValue(value);
+    return undefined;
+  } catch (error) {
+    return error instanceof LimitError ? unencodable(error.message) : undefined;
+  }
+}
+
+function undecodable(message: string): Invalid {
+  return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };
+}
+
+function unencodable(message: string, path: readonly PropertyKey[] = []): Invalid {
+  return { kind: "invalid", reason: "unencodable", issues: [{ message, path }] };
+}
+
+/**
+ * The 1-based position of a YAML or TOML syntax error. The parsers' messages are not used, because they quote the
+ * document.
+ */
+function positionOf(error: unknown): { readonly line: number; readonly column: number } | undefined {
+  const { line, column, linePos } = (error ?? {}) as {
+    readonly line?: unknown;
+    readonly column?: unknown;
+    readonly linePos?: readonly { readonly line: number; readonly col: number }[];
+  };
+  const first = Array.isArray(linePos) ? linePos[0] : undefined;
+  if (first !== undefined) return { line: Number(first.line), column: Number(first.col) };
+  return typeof line === "number" && typeof column === "number" ? { line, column } : undefined;
+}
+
+/** The content of a znode, or of a tree of znodes. */
+export type DecodeResult<Value> =
+  | { readonly kind: "value"; readonly value: Value }
+  /** The znode does not exist, or is empty. */
+  | { readonly kind: "missing" }
+  | Invalid;
+
+/** The bytes to write, and the value that readers will decode from them. */
+export interface EncodedValue<Value> {
+  readonly data: Uint8Array;
+  readonly value: Value;
+}
