@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * What a driver has to do on a Node.js version to count as running on it: a session, znodes, a watch and a lock, with the packages as they are
- * published, on an embedded server.
+ * Checks that a driver works on the current Node.js version. Uses the published form of the packages to open a session
+ * on an embedded server, and exercises znodes, a watch and a lock.
  *
  *   smoke.mjs wire|native <folder whose node_modules has the binding for this Node.js>
  */
@@ -34,9 +34,14 @@ await client.delete("/a");
 await client.close();
 await server.close();
 
-/** The one in this repository is compiled for the Node.js it was installed with. @param {string} place */
-function useBindingOf(place) {
-  const require = createRequire(join(place, "package.json"));
+/**
+ * Loads the binding from `folder`, because the one in this repository is compiled for the Node.js version that
+ * installed it.
+ *
+ * @param {string} folder
+ */
+function useBindingOf(folder) {
+  const require = createRequire(join(folder, "package.json"));
   const name = "zookeeper";
   const path = require.resolve(name);
   const resolve = /** @type {any} */ (Module)._resolveFilename;

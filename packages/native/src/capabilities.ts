@@ -1,8 +1,8 @@
 import type { Capability } from "@quorate/core";
 
 /**
- * The capabilities of the binding. It has no multi, no ACL at creation, no addWatch and removeWatches, no whoAmI, getEphemerals and
- * getAllChildrenNumber, no TLS, SASL and read-only mode; and its get_acl ends the process when the answer is an error.
+ * The capabilities of the binding. It lacks multi, ACLs on create, addWatch, removeWatches, whoAmI, getEphemerals,
+ * getAllChildrenNumber, TLS, SASL and read-only mode. Its get_acl crashes the process if the server returns an error.
  */
 export const capabilities: ReadonlySet<Capability> = new Set<Capability>([
   "create2",

@@ -6,18 +6,19 @@ import { capabilities } from "./capabilities.ts";
 import { NativeConnection } from "./connection/native-connection.ts";
 
 /**
- * The driver over ZooKeeper's C client: the npm package `zookeeper` 7.3, which is a peer dependency and compiled when it is installed. It
- * suits teams that standardise on that client. The default driver of `@quorate/core` does more (see `capabilities`) and needs nothing
- * compiled.
+ * A driver that uses ZooKeeper's C client, for teams that standardise on it. It needs the npm package `zookeeper` 7.3,
+ * a peer dependency that is compiled on installation. The default driver of `@quorate/core` supports more features (see
+ * `capabilities`) and needs no native code.
  *
- * @throws UnsupportedError in a worker thread, where the C client would end the process; or if the package `zookeeper` is not installed
+ * @throws UnsupportedError in a worker thread, where the C client would crash the process; or if the package
+ *   `zookeeper` is not installed
  */
 export function native(): Driver {
-  // This check comes first: nothing may touch the binding in a worker thread.
+  // Check this first: the binding must not even be loaded in a worker thread.
   if (!isMainThread) {
     throw new UnsupportedError(
-      "the native driver does not run in worker threads: the C client's binding would end the process there; " +
-        "the default driver (wireDriver of @quorate/core) does",
+      "the native driver does not run in worker threads, where the C client's binding would crash the process; " +
+        "use the default driver (wireDriver of @quorate/core) instead",
       { op: "connect" },
     );
   }

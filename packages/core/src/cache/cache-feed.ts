@@ -9,60 +9,65 @@ import { type CacheReader, type Patrolled, Turns } from "./cache-reader.ts";
 import { type CachedNode, type CacheScope, depthOf, isSameState, isStored, NodeStore } from "./cached-node.ts";
 import { WorkQueue } from "./work-queue.ts";
 
-/** Requests in flight at once. */
+/** The maximum number of concurrent requests. */
 const width = 512;
 const retryDelayMs = 500;
 
 /**
- * - `walk`: look at the whole scope again
- * - `visit`: compare a znode, its list of children and everything below with the store
- * - `enter`: store a znode that is not in the store, and everything below it. Most znodes have no children, so their lists need no request
- * - `look`: compare a znode and its list of children with the store
- * - `read`: store the current state of a znode, or its absence
+ * - `walk`: sync, then compare the whole scope again
+ * - `visit`: compare a znode, its child list and all its descendants with the store
+ * - `enter`: add a new znode and its descendants to the store. Most znodes are leaves, so no child list has to be
+ *   requested
+ * - `check`: compare a znode and its child list with the store
+ * - `read`: store the current state of a znode, or remove it if it is missing
  */
 type Task = "walk" | "visit" | "enter" | "look" | "read";
 
-/** Why a read gives no znode. */
+/** Why a read returned no znode. */
 type Absence = "missing" | "unreadable";
 
 /**
- * Keeps a store equal to the server. Events only say where to look: the store takes nothing but answers to reads sent after the event, and the reads
- * of one znode follow one another, so that nothing overwrites a newer state. After a gap the feed compares everything again.
+ * Keeps a store in sync with the server. Events only say which znode to read: the store is updated solely from reads
+ * sent after the event, and the reads of one znode run in sequence, so an older state never overwrites a newer one.
+ * After a gap, the feed compares the whole scope again.
  *
- * The servers report no changes of a znode that the client may not read, and no change of an ACL. So the feed looks again at stored and at unreadable
- * znodes from time to time (`Patrol`).
+ * The server sends no events for ACL changes, or for znodes that the client has no read permission for. So the feed
+ * also polls stored and unreadable znodes ({@link AclPoller}).
  */
 export class CacheFeed implements Patrolled {
   readonly #reader: CacheReader;
   readonly #scope: CacheScope;
   readonly #store: NodeStore;
-  /** Existing znodes that never could be read and are not part of the view. */
+  /** Znodes that exist but were never readable, and are therefore excluded from the cache. */
   readonly #leftOut = new NodeStore(() => {});
   readonly #watch: Subscription;
   readonly #work: WorkQueue<Task>;
   readonly #awaitingIdle: (() => void)[] = [];
   #isComplete = false;
   /**
-   * Whether the server in use has synchronised since the last gap. Its answers are the truth then, even if they are older than the store: the
-   * ensemble was set up anew meanwhile, or from a backup, and counts its zxids from there.
+   * Whether the current server has completed a sync since the last gap. If so, its responses are authoritative even if
+   * they are older than the store: the ensemble was recreated or restored from a backup, and its zxids went backwards.
    */
   #isSynced = false;
   /** Whether the store has ignored a response as too old. Only a sync can tell a lagging server from a restored one. */
   #isAhead = false;
   #isClosed = false;
-  /** False until the first look, which finds all earlier changes. */
+  /** False until the initial read starts. Earlier events are ignored, because that read finds their changes. */
   #isFollowing = false;
   /** Whether the ACL forbids listing the root. */
   #isBlind = false;
   #isToldUnreadable = false;
   readonly #closedTurns = new Turns(() => this.unreadable);
   readonly #heldTurns = new Turns(() => this.#store.paths());
-  /** Follows the list of children that contains unreadable znodes, if the cache stores such: the servers do report changes of that list. */
+  /**
+   * If the cache stores unreadable znodes, watches the child list that contains them. The server does report changes to
+   * that list.
+   */
   readonly #list: ListWatch;
   #settleLoaded: { resolve(): void; reject(error: Error): void } | undefined;
   #failure: Error | undefined;
 
-  /** Resolves when everything has been read for the first time; rejects with the error that made it impossible. */
+  /** Resolves when the initial load is complete, and rejects if it fails. */
   readonly loaded: Promise<void>;
   /** Resolves when the feed has ended: with the error, or with undefined if it was closed. Never rejects. */
   readonly ended: Promise<Error | undefined>;
@@ -93,7 +98,7 @@ export class CacheFeed implements Patrolled {
     reader.patrol.join(this);
   }
 
-  /** Whether the store may differ from the server by more than the changes that are on their way. */
+  /** Whether the store may differ from the server by more than the changes in flight. */
   get isStale(): boolean {
     const isOutdated = this.#isBlind || (!this.#scope.unreadable && this.#store.unreadable.size > 0);
     return this.#isClosed || !this.#isComplete || !this.#watch.current || isOutdated;
@@ -104,7 +109,7 @@ export class CacheFeed implements Patrolled {
     return [...(isRootApart ? [this.#scope.root] : []), ...this.#store.unreadable, ...this.#leftOut.unreadable];
   }
 
-  /** Whether the feed still has to read a reported change or a missing part. */
+  /** Whether the feed still has to read a reported change or finish a load. */
   get isPending(): boolean {
     return !this.#isClosed && (!this.#isComplete || !this.#work.isIdle);
   }
@@ -113,7 +118,7 @@ export class CacheFeed implements Patrolled {
   async settled(): Promise<void> {
     do {
       if (this.isPending) await new Promise<void>((resolve) => this.#awaitingIdle.push(resolve));
-      // Events that arrived together with the last answer are noted before the next turn.
+      // Yield once, so that events that arrived together with the last response are handled.
       await new Promise<void>((resolve) => timers.setImmediate(resolve));
     } while (this.isPending);
   }
@@ -177,7 +182,7 @@ export class CacheFeed implements Patrolled {
       : new ClosedError(`cache ${details.path}: closed before it was complete`, details);
   }
 
-  /** Final. */
+  /** Ends the feed permanently. */
   #fail(error: Error): void {
     this.#failure ??= error;
     void this.close();
@@ -210,18 +215,18 @@ export class CacheFeed implements Patrolled {
     }
   }
 
-  /** The server of a new session may lag behind the state that the last session saw. */
+  /** Syncs first, because the server of a new session may lag behind the state that the previous session saw. */
   async #walk(path: string): Promise<void> {
     try {
       await this.#reader.sync(path);
       this.#isSynced = true;
     } catch {
-      // The server may be cut off from the quorum and serve reads only: its data is all there is.
+      // The server may be in read-only mode. Its data is still the best available.
     }
     this.#work.add("visit", path, true);
   }
 
-  /** A read of its own decides each difference. */
+  /** Schedules a separate read for each difference found. */
   async #compare(path: string, isDeep: boolean): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const depth = depthOf(this.#scope, path);
@@ -231,7 +236,7 @@ export class CacheFeed implements Patrolled {
     if (depth >= maxDepth) return;
     if (path === root) this.#setBlind(children === undefined);
     const known = new Set([...this.#store.names(path), ...this.#leftOut.names(path)]);
-    // If the ACL forbids the list, the feed asks for the known children.
+    // If the ACL forbids listing, check the known children instead.
     const present = new Set(children ?? known);
     for (const name of known) {
       if (!present.has(name)) this.#work.add("read", joinPath(path, name), isDeep);
@@ -243,14 +248,14 @@ export class CacheFeed implements Patrolled {
     }
   }
 
-  /** A child that is created after this read has an event of its own. */
+  /** A child that is created after this read triggers its own event. */
   async #enter(path: string, isRound: boolean): Promise<void> {
     await this.#read(path, isRound, "enter");
     const children = this.#store.get(path)?.stat.numChildren ?? 0;
     if (children > 0 && depthOf(this.#scope, path) < this.#scope.maxDepth) this.#work.add("visit", path, isRound);
   }
 
-  /** Gives an empty list if the znode does not exist, and undefined if its children may not be listed. */
+  /** `children` is empty if the znode does not exist, and undefined if the ACL forbids listing them. */
   async #look(path: string, depth: number): Promise<{ stat?: Stat; children: readonly string[] | undefined }> {
     try {
       if (depth < this.#scope.maxDepth) return await this.#reader.list(path);
@@ -271,7 +276,7 @@ export class CacheFeed implements Patrolled {
     } else {
       const parent = parentPath(path);
       const isAwaited = this.#work.has("read", parent) || this.#work.has("enter", parent);
-      // No child appears before its parent.
+      // A child must not appear in the store before its parent.
       if (path !== this.#scope.root && !this.#store.has(parent) && isAwaited)
         return this.#work.add(task, path, isRound);
       if (found === "unreadable") this.#conceal(path);
@@ -287,41 +292,44 @@ export class CacheFeed implements Patrolled {
     const before = this.#store.get(path);
     const wasClosed = before?.unreadable === true || this.#leftOut.has(path);
     this.#leftOut.remove(path);
-    // While the watch is away, the answer may come from the next session's server, which lags behind.
+    // While the watch is not armed, the response may come from the next session's server, which may be lagging.
     this.#store.put(node, this.#isSynced && this.#watch.current);
     const isStoredNow = this.#store.get(path) === node;
     this.#isAhead ||= !isStoredNow;
     const isAnother = isStoredNow && before !== undefined && before.stat.czxid !== node.stat.czxid;
-    // The old znode's children have gone with it, or could not be listed.
+    // The children were deleted with the old znode, or could not be listed until now.
     if ((isAnother || wasClosed) && depthOf(this.#scope, path) < this.#scope.maxDepth) {
       this.#work.add("visit", path, isRound);
     }
   }
 
-  /** The last state stays: there is nothing newer to read, and the znode still exists. */
+  /** Keeps the last known state, because the znode still exists and no newer state can be read. */
   #conceal(path: string): void {
     const isHeld = this.#store.has(path);
     if (isHeld || this.#scope.unreadable) this.#store.conceal(path);
     else this.#leftOut.conceal(path);
-    if (!this.#scope.unreadable) this.#tellUnreadable(path, isHeld ? "what was read last stays" : "it is left out");
+    if (!this.#scope.unreadable) this.#tellUnreadable(path, isHeld ? "keeping its last known state" : "excluding it from the cache");
   }
 
   #setBlind(isBlind: boolean): void {
     this.#isBlind = isBlind;
-    if (isBlind) this.#tellUnreadable(this.#scope.root, "what is known of its children stays");
+    if (isBlind) this.#tellUnreadable(this.#scope.root, "keeping its last known children");
   }
 
-  /** Warns once, until everything may be read again. */
+  /** Logs one warning, and no more until all znodes have become readable again. */
   #tellUnreadable(path: string, consequence: string): void {
     if (this.#isToldUnreadable) return;
     this.#isToldUnreadable = true;
-    this.#reader.logger.warn(`cache ${this.#scope.root}: ${path} may not be read by its ACL: ${consequence}`);
+    this.#reader.logger.warn(`cache ${this.#scope.root}: no read permission for ${path}; ${consequence}`);
   }
 
-  /** Follows the root's list for a cache of children. For a cache that holds the root, follows the parent's list while the root cannot be read. */
+  /**
+   * For a children cache, watches the root's child list. For a cache that includes the root, watches the parent's child
+   * list while the root is unreadable.
+   */
   #followList(): void {
     const { root, minDepth, data, unreadable } = this.#scope;
-    // With data, an unreadable root that appears is not worth a watch: the patrol finds it.
+    // In a cache with data, the creation of an unreadable root is not worth a watch. Polling detects it.
     if (!unreadable || (minDepth === 0 && (data !== false || root === "/"))) return;
     const isRootRead = minDepth === 0 && this.#store.has(root) && !this.#store.unreadable.has(root);
     const list = minDepth === 0 ? parentPath(root) : root;
@@ -340,7 +348,10 @@ export class CacheFeed implements Patrolled {
     }
   }
 
-  /** @throws any other error; also NoAuthError of the root while a cache opens that could then hold nothing */
+  /**
+   * @throws any error other than NoNodeError and NoAuthError; also NoAuthError for the root during the initial load, if
+   *   the cache would stay empty
+   */
   #absenceIn(error: unknown, path: string): Absence {
     if (error instanceof NoNodeError) return "missing";
     const { root, minDepth, unreadable } = this.#scope;
@@ -360,13 +371,13 @@ function isTransient(error: unknown): boolean {
   return retryable === true || code === "SESSION_EXPIRED";
 }
 
-/** Whether the application asked for this end. */
+/** Whether the application caused this error by closing or aborting. */
 function isOrdinaryEnd(error: unknown): boolean {
   const { code } = error as { readonly code?: unknown };
   return code === "ABORTED" || code === "CLOSED";
 }
 
-/** Follows one list of children at a time, or none. */
+/** Watches at most one child list at a time. */
 export class ListWatch {
   readonly #watch: (path: string) => Watch;
   readonly #changed: () => void;
@@ -377,7 +388,7 @@ export class ListWatch {
     this.#changed = changed;
   }
 
-  /** @param path undefined for none */
+  /** @param path undefined to stop watching */
   follow(path: string | undefined): void {
     if (this.#list?.path === path) return;
     void this.#list?.close();
@@ -388,7 +399,7 @@ export class ListWatch {
   async #read(list: Watch): Promise<void> {
     try {
       await list.ready;
-      // Finds changes from before the watch.
+      // Pick up changes made before the watch was armed.
       this.#changed();
       for await (const _ of list) this.#changed();
     } catch {
@@ -400,7 +411,8 @@ export class ListWatch {
 /**
  * Reads a znode without its data.
  *
- * @param isMarked whether to find out that the znode may not be read: some servers tell its stat all the same, and then do not report its end
+ * @param detectUnreadable whether to check for read permission. Some servers return the stat of an unreadable znode,
+ *   but do not report its deletion
  */
 async function statAlone(
   reader: Pick<CacheReader, "get" | "stat">,

@@ -7,7 +7,10 @@ import { timers } from "../time/timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
 
-/** The part of a client that a cache needs, with the application's paths. Reads reject with NoNodeError if the znode does not exist. */
+/**
+ * The client operations that a cache needs, with application paths. Reads reject with NoNodeError if the znode does not
+ * exist.
+ */
 export interface CacheReader {
   get(path: string): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }>;
   stat(path: string): Promise<Stat>;
@@ -19,7 +22,7 @@ export interface CacheReader {
   readonly logger: Logger;
 }
 
-/** While a server is connected, reads leave at once, many reads of one cache in one write. */
+/** While a server is connected, reads are sent immediately, and concurrent reads of one cache are batched. */
 export function cacheReader(
   caller: Pick<RequestExecutor, "call" | "chroot">,
   shared: Pick<CacheReader, "watch" | "patrol" | "logger">,
@@ -43,12 +46,14 @@ export function cacheReader(
   };
 }
 
-/** The time between two rounds, milliseconds. */
+/** The time between two polls. */
 const intervalMs = 5_000;
-/** Znodes per round, over all caches of a client: an idle client costs the servers little more than its heartbeat. */
+/**
+ * Znodes per poll, across all caches of a client. This keeps the load of an idle client close to that of its heartbeat.
+ */
 const width = 8;
 
-/** Goes round all items, a few at a time. */
+/** Cycles through a changing collection, a few items at a time. */
 export class Turns {
   readonly #all: () => Iterable<string>;
   #rest: Iterator<string> = [][Symbol.iterator]();
@@ -57,7 +62,7 @@ export class Turns {
     this.#all = all;
   }
 
-  /** Gives no item twice. */
+  /** Returns up to `count` distinct items. */
   next(count: number): Iterable<string> {
     const taken = new Set<string>();
     for (let rounds = 0; taken.size < count && rounds < 2; ) {
@@ -73,13 +78,13 @@ export class Turns {
 }
 
 export interface Patrolled {
-  /** Looks at the next `count` znodes, or at fewer. */
+  /** Checks up to `count` znodes, continuing where the last call stopped. */
   lookAgain(count: number): void;
 }
 
 /**
- * Makes the caches of one client look again, a few znodes at a time: the servers report no change of an ACL, and report nothing about a znode to a
- * session that may not read it.
+ * Polls the caches of one client, a few znodes at a time. The server sends no events for ACL changes, or for znodes
+ * that the session has no read permission for.
  */
 export class Patrol {
   readonly #caches = new Set<Patrolled>();
@@ -102,7 +107,7 @@ export class Patrol {
   #round(): void {
     const next = [...this.#caches].slice(0, width);
     for (const cache of next) {
-      // Moves the cache to the end of the line.
+      // Move the cache to the back of the queue.
       this.#caches.delete(cache);
       this.#caches.add(cache);
       cache.lookAgain(Math.floor(width / next.length));

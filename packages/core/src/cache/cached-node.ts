@@ -4,23 +4,23 @@ import { joinPath, nodeName, parentPath } from "../znode/path.ts";
 /** A znode as last read. Treat `data` as read-only: all callers get the same bytes. */
 export interface CachedNode {
   readonly path: string;
-  /** Null for a znode without data, and in a cache that keeps none of it. */
+  /** Null if the znode has no data, or if the cache does not store data. */
   readonly data: Uint8Array | null;
   /**
-   * The stat from the read of this state of the data. The fields about its children (`cversion`, `pzxid`, `numChildren`) and its ACL (`aversion`) may
-   * be older than the server's: no watch reports their changes alone.
+   * The stat that was read with this data. The fields for children (`cversion`, `pzxid`, `numChildren`) and the ACL
+   * (`aversion`) may be out of date, because a change to them alone does not update the cache.
    */
   readonly stat: Stat;
   /**
-   * Set while this client may not read the znode. Data and stat are those of the last read; if there was none, data is null and every number of the
-   * stat is -1.
+   * Set while this client has no read permission for the znode. `data` and `stat` are from the last successful read. If
+   * there was none, `data` is null and every field of `stat` is -1.
    */
   readonly unreadable?: true | undefined;
 }
 
 const unknown = -1n;
 
-/** The stat of an existing znode that never could be read. */
+/** The stat of a znode that exists but was never readable. */
 export const unknownStat: Stat = {
   czxid: unknown,
   mzxid: unknown,
@@ -36,16 +36,16 @@ export const unknownStat: Stat = {
 };
 
 /**
- * Whether two reads found the same state of a znode. Two ensembles, one set up in place of the other, can give the same zxids: the time tells their
- * states apart.
+ * Whether two reads returned the same state of a znode. Also compares the time, because an ensemble that replaces
+ * another one can reuse its zxids.
  */
 export function isSameState(one: Stat, other: Stat): boolean {
   return one.czxid === other.czxid && one.mzxid === other.mzxid && one.mtime === other.mtime;
 }
 
 /**
- * A change of a cache. `updated` includes a znode that was deleted and created again unseen, with another `czxid`, and a znode that may no longer, or
- * again, be read. The `node` of a removed znode is its last state.
+ * A change to a cache. `updated` also covers a znode that was deleted and recreated between two reads (it has a
+ * different `czxid`), and one that became unreadable or readable again. For `removed`, `node` is the last known state.
  */
 export type CacheChange =
   | { readonly type: "added"; readonly path: string; readonly node: CachedNode }
@@ -66,8 +66,9 @@ function netChange(first: CacheChange, last: CacheChange): CacheChange | undefin
 }
 
 /**
- * Merges to at most one change for each path, from the state before its first change to the state after its newest. A removal takes the place of the
- * newest change and any other change that of the first, so that parents still come before, and go after, their children.
+ * Merges changes into at most one per path, from the state before the first change to the state after the last. A
+ * removal takes the position of the last change, and any other change that of the first. So parents are still added
+ * before their children and removed after them.
  */
 export function coalesce(changes: readonly CacheChange[]): CacheChange[] {
   const spans = new Map<string, { readonly first: number; last: number }>();
@@ -89,7 +90,7 @@ export class NodeStore {
   readonly #nodes = new Map<string, CachedNode>();
   /** Names of the stored children of each path that has any. */
   readonly #names = new Map<string, Set<string>>();
-  /** Paths of the stored znodes that may not be read. */
+  /** Paths of the stored znodes that are unreadable. */
   readonly #unreadable = new Set<string>();
   readonly #changed: (change: CacheChange) => void;
 
@@ -141,7 +142,7 @@ export class NodeStore {
     if (!isSame) this.#changed({ type: "updated", path, node, before });
   }
 
-  /** Marks an existing znode that may not be read. Its known state stays. */
+  /** Marks an existing znode as unreadable, keeping its last known state. */
   conceal(path: string): void {
     if (this.#unreadable.has(path)) return;
     const { data, stat } = this.#nodes.get(path) ?? { data: null, stat: unknownStat };
@@ -191,7 +192,7 @@ export class NodeStore {
   }
 }
 
-/** Says which part of a znode's data a cache keeps. It must give the same for the same znode, and must not throw. */
+/** Selects the part of a znode's data that a cache stores. It must be deterministic and must not throw. */
 export type KeptData = (znode: CachedNode) => Uint8Array | null;
 
 /** The part of the tree that a cache keeps. */
@@ -200,11 +201,11 @@ export interface CacheScope {
   /** Levels below the root: 0 is the root itself. */
   readonly minDepth: number;
   readonly maxDepth: number;
-  /** Whether the cache keeps the data, a part of it, or the stat alone. */
+  /** Whether the cache stores all data, part of it, or only the stat. */
   readonly data: boolean | KeptData;
-  /** Whether the cache also stores znodes that it never could read. */
+  /** Whether the cache also stores znodes that were never readable. */
   readonly unreadable: boolean;
-  /** The path of the watch. Default the root. */
+  /** Where the watch is set. Default: the root. */
   readonly watchAt: string | undefined;
 }
 

@@ -1,15 +1,15 @@
 import { timers } from "../time/timers.ts";
 
 export interface WorkQueueOptions<Kind extends string> {
-  /** The most items that run at once. */
+  /** The maximum number of items that run concurrently. */
   readonly width: number;
-  /** Milliseconds until the queue tries failed work again. */
+  /** The delay before failed work is retried. */
   readonly retryDelayMs: number;
-  /** Rejects if the queue must try again later. */
+  /** If the promise rejects, the work is retried later. */
   work(kind: Kind, path: string, isRound: boolean): Promise<void>;
   /** Called when all work of a round is done. */
   roundDone(): void;
-  /** Called when no work waits, runs or needs another try. */
+  /** Called when no work is queued, running or waiting for a retry. */
   idle(): void;
 }
 
@@ -18,13 +18,14 @@ interface Item<Kind extends string> {
   readonly path: string;
   state: "queued" | "running" | "failed";
   isRound: boolean;
-  /** Set if the same work was added again while it ran. */
+  /** Set if the same work was added again while it was running. */
   again: { isRound: boolean } | undefined;
 }
 
 /**
- * Runs work on paths in the order in which it was added, so that requests keep that order. The same path and kind never runs twice at once: if it is
- * added while it runs, it runs once more afterwards. The number of different paths bounds the queue.
+ * Runs work on paths in FIFO order, so that requests are sent in that order. The same kind of work never runs
+ * concurrently on one path: if it is added while it is running, it runs once more afterwards. The queue's size is
+ * therefore bounded by the number of distinct paths.
  */
 export class WorkQueue<Kind extends string> {
   readonly #options: WorkQueueOptions<Kind>;
@@ -58,17 +59,17 @@ export class WorkQueue<Kind extends string> {
     this.#pump();
   }
 
-  /** Whether no work waits, runs or needs another try. */
+  /** Whether no work is queued, running or waiting for a retry. */
   get isIdle(): boolean {
     return this.#items.size === 0;
   }
 
-  /** Whether this work waits, runs or needs another try. */
+  /** Whether this work is queued, running or waiting for a retry. */
   has(kind: Kind, path: string): boolean {
     return this.#items.has(`${kind} ${path}`);
   }
 
-  /** Tries failed work again at once. */
+  /** Retries failed work immediately. */
   retryNow(): void {
     timers.clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -78,7 +79,7 @@ export class WorkQueue<Kind extends string> {
     this.#pump();
   }
 
-  /** Begins no more work. */
+  /** Drops queued work and accepts no more. */
   close(): void {
     this.#isClosed = true;
     timers.clearTimeout(this.#timer);
@@ -133,7 +134,7 @@ export class WorkQueue<Kind extends string> {
     if (this.#isClosed) return;
     item.state = "failed";
     if (item.again?.isRound === true) {
-      // The next try serves both.
+      // The retry covers both the failed run and the one added since.
       if (item.isRound) this.#round--;
       item.isRound = true;
     }

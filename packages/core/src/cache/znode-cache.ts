@@ -22,21 +22,21 @@ import {
 } from "./cached-node.ts";
 
 export interface CacheSettings {
-  /** Whether the cache keeps the data, a part of it, or the stat alone. */
+  /** Whether the cache stores all data, part of it, or only the stat. */
   readonly data: boolean | KeptData;
-  /** Whether the cache also holds znodes that it never could read. */
+  /** Whether the cache also stores znodes that were never readable. */
   readonly unreadable: boolean;
-  /** The path of the watch. Default the root. */
+  /** Where the watch is set. Default: the root. */
   readonly watchAt: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
 /**
- * A copy of znodes in memory. A watch keeps it equal to the server: over reconnects and new sessions, and when the root is deleted and comes back.
- * Reading it takes no round trip.
+ * An in-memory copy of znodes, so reads need no round trip. A watch keeps it in sync with the server across reconnects
+ * and new sessions, and when the root is deleted and recreated.
  *
- * The cache leaves out znodes that the client may not read. A held znode that becomes unreadable stays as it was last read, marked `unreadable`,
- * until it is deleted or may be read again.
+ * The cache omits znodes that the client has no read permission for. A cached znode that becomes unreadable keeps its
+ * last state and is marked `unreadable` until it is deleted or becomes readable again.
  */
 abstract class ZnodeCache implements AsyncDisposable {
   /** The root. */
@@ -55,49 +55,50 @@ abstract class ZnodeCache implements AsyncDisposable {
     void this.#feed.ended.then((error) => this.#ended(error));
   }
 
-  /** Resolves with the first full view. */
+  /** Resolves when the initial load is complete. */
   get loaded(): Promise<void> {
     return this.#feed.loaded;
   }
 
-  /** Resolves when the cache has ended: with the server's refusal, or with undefined if it was closed. Never rejects. */
+  /** Resolves when the cache ends: with the server's error, or with undefined if it was closed. Never rejects. */
   get ended(): Promise<Error | undefined> {
     return this.#feed.ended;
   }
 
-  /** Number of znodes held. */
+  /** The number of cached znodes. */
   get size(): number {
     return this.#store.size;
   }
 
   /**
-   * Whether the cache may be out of date by more than the changes that are on their way: while no server is connected, until everything was compared
-   * after that, while a held znode may not be read any more, and for good after the end. A cache opened with `unreadable: true` marks each such znode
-   * instead, and is out of date only while its root may not be listed.
+   * Whether the cache may be out of date by more than the changes in flight. True while disconnected, until the resync
+   * after that is complete, while a cached znode is unreadable, and permanently once the cache has ended. With
+   * `unreadable: true`, unreadable znodes are marked instead, and permissions make the cache stale only if the root's
+   * children cannot be listed.
    */
   get stale(): boolean {
     return this.#feed.isStale;
   }
 
-  /** Paths of the existing znodes that are known to be unreadable: those that the cache holds and those that it leaves out. */
+  /** The paths of all existing znodes that are known to be unreadable, whether they are cached or omitted. */
   get unreadable(): readonly string[] {
     return this.#feed.unreadable;
   }
 
-  /** Grows with every change: a value derived from the cache stays valid while this number stays the same. */
+  /** Increases with every change. A value derived from the cache is valid as long as this number is unchanged. */
   get revision(): number {
     return this.#revision;
   }
 
   /**
-   * Whether the cache has heard of a change that it does not hold yet. While nothing is pending, the cache holds the state of one moment: all or
-   * nothing of each transaction.
+   * Whether the cache has been notified of a change that it has not applied yet. While this is false, the cache is a
+   * consistent snapshot: it reflects each transaction completely or not at all.
    */
   get pending(): boolean {
     return this.#feed.isPending;
   }
 
-  /** Resolves when nothing is pending: at once or, while no server is connected, after one was. Also resolves when the cache ends. Never rejects. */
+  /** Resolves when nothing is pending, which may require a reconnect first, or when the cache ends. Never rejects. */
   settled(): Promise<void> {
     return this.#feed.settled();
   }
@@ -107,7 +108,7 @@ abstract class ZnodeCache implements AsyncDisposable {
     return this.#store.get(path);
   }
 
-  /** Names of the children held, in no particular order. */
+  /** The names of the cached children, in no particular order. */
   children(path: string): readonly string[] {
     return this.#store.names(path);
   }
@@ -118,8 +119,8 @@ abstract class ZnodeCache implements AsyncDisposable {
   }
 
   /**
-   * The changes from the moment of this call on. If more than 1024 wait for the reader, they are merged to one for each path, with the newest state.
-   * Finishes when the cache ends; throws if the server refused to go on.
+   * Yields the changes from this call on. If more than 1024 are unread, they are merged into one per path, with the
+   * latest state. Iteration ends when the cache ends, and throws if a server error ended it.
    */
   changes(options: ChangesOptions = {}): AsyncIterableIterator<CacheChange, undefined> {
     checkOptions(options, signalOptionNames, { op: "changes", path: this.path });
@@ -130,7 +131,7 @@ abstract class ZnodeCache implements AsyncDisposable {
     return stream;
   }
 
-  /** The cache's content stays readable afterwards. Idempotent. */
+  /** Stops updating the cache. Its contents remain readable. Idempotent. */
   async close(): Promise<void> {
     await this.#feed.close();
     await this.#feed.ended;
@@ -152,14 +153,14 @@ abstract class ZnodeCache implements AsyncDisposable {
 }
 
 export interface ChangesOptions {
-  /** Finishes the iteration. */
+  /** Aborting it ends the iteration. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The most changes that wait for a reader one by one; more are merged to one for each path. */
+/** The maximum number of unread changes before they are merged into one per path. */
 const limit = 1024;
 
-/** One reader's changes. */
+/** The stream of changes for one consumer. */
 class ChangeStream implements AsyncIterableIterator<CacheChange, undefined> {
   readonly #queue = new EventQueue<CacheChange>({ limit, compact: coalesce });
   readonly #unfollow: () => void;
@@ -175,7 +176,7 @@ class ChangeStream implements AsyncIterableIterator<CacheChange, undefined> {
     this.#queue.push(change);
   }
 
-  /** The reader gets the waiting changes before the end or the error. */
+  /** Ends the stream. The consumer receives the queued changes before an error. */
   end(error: Error | undefined): void {
     this.#unfollow();
     if (error === undefined) this.#queue.end();
@@ -203,22 +204,26 @@ export interface CacheOptions {
   /** Default `"tree"`. */
   readonly mode?: CacheMode | undefined;
   /**
-   * Default true. False keeps the stats alone: `data` is null everywhere. A function gets each znode that is read, and returns the part of its data
-   * to keep, so that a cache of a large tree needs little memory. It should copy a part: a view of the data keeps all of it in memory.
+   * Default true. With false, the cache stores only stats, and `data` is always null. A function receives each znode
+   * that is read and returns the part of its data to store, which saves memory in a large tree. It should return a
+   * copy, because a view keeps the whole buffer alive.
    */
   readonly data?: boolean | KeptData | undefined;
   /**
-   * Whether the cache includes znodes that the client may not read: it marks each as `unreadable` and reports when it appears and disappears. Default
-   * false: the cache includes only those that it could read before.
+   * Whether to include znodes that the client has no read permission for. They are marked `unreadable`, and their
+   * creation and deletion are reported. Default false: only those that were readable earlier are included.
    */
   readonly unreadable?: boolean | undefined;
-  /** Levels below the root that are kept, for mode `"tree"`. Default: all. */
+  /** In mode `"tree"`, how many levels below the root to cache. Default: all. */
   readonly maxDepth?: number | undefined;
-  /** The path itself, or a znode above it. One watch there serves this cache and others, as with `watch()`. Default the path itself. */
+  /**
+   * The path itself or an ancestor. Several caches can share one server-side watch there, as with `watch()`. Default:
+   * the path itself.
+   */
   readonly watchAt?: string | undefined;
-  /** Ends the cache, also while it is being opened. */
+  /** Aborting it ends the cache, even during the initial load. */
   readonly signal?: AbortSignal | undefined;
-  /** Time limit for the opening alone, milliseconds. Default: none. */
+  /** Timeout for the initial load. Default: none. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -240,9 +245,10 @@ export interface CacheTypes {
 }
 
 /**
- * Resolves with the first full view. A missing root gives an empty cache that fills when the root appears. Waits while no server can be reached.
+ * Resolves when the initial load is complete, waiting for a connection if necessary. If the root does not exist, the
+ * cache is empty until it is created.
  *
- * @throws InvalidArgumentError, NoAuthError (the root may not be read), TimeoutError, AbortedError, ClosedError
+ * @throws InvalidArgumentError, NoAuthError (no read permission for the root), TimeoutError, AbortedError, ClosedError
  */
 export function openCache<Mode extends CacheMode = "tree">(
   reader: CacheReader,
@@ -289,20 +295,16 @@ function makeCache(reader: CacheReader, path: string, options: CacheOptions): No
     case "tree":
       return new TreeCache(reader, path, { ...settings, maxDepth: checkedDepth(maxDepth, path) });
     default:
-      throw refused("mode", mode, `"node", "children" or "tree"`, path);
+      throw invalidArgument("mode", `"node", "children" or "tree"`, mode, { op: "cache", path });
   }
 }
 
 function checkedDepth(maxDepth: number, path: string): number {
-  if (maxDepth === Number.POSITIVE_INFINITY || (Number.isInteger(maxDepth) && maxDepth >= 0)) return maxDepth;
-  throw refused("maxDepth", maxDepth, "a whole number from 0 up", path);
+  if (maxDepth === Number.POSITIVE_INFINITY) return maxDepth;
+  return checkInteger("maxDepth", maxDepth, { min: 0 }, { op: "cache", path });
 }
 
-function refused(option: string, value: unknown, wanted: string, path: string): InvalidArgumentError {
-  return new InvalidArgumentError(`${option} ${describeValue(value)} is not ${wanted}`, { op: "cache", path });
-}
-
-/** One znode. Made by `client.cache(path, { mode: "node" })`. */
+/** Caches one znode. Created by `client.cache(path, { mode: "node" })`. */
 export class NodeCache extends ZnodeCache {
   constructor(reader: CacheReader, path: string, settings: CacheSettings) {
     super(reader, { root: path, minDepth: 0, maxDepth: 0 }, settings);
@@ -314,8 +316,8 @@ export class NodeCache extends ZnodeCache {
 }
 
 /**
- * The children of a znode, without that znode itself. Made by `client.cache(path, { mode: "children" })`. The server reports deeper changes as well:
- * they cost traffic, but no memory.
+ * Caches the children of a znode, but not the znode itself. Created by `client.cache(path, { mode: "children" })`. The
+ * server also sends events for deeper descendants, which cost traffic but no memory.
  */
 export class ChildrenCache extends ZnodeCache {
   constructor(reader: CacheReader, path: string, settings: CacheSettings) {
@@ -327,7 +329,7 @@ export class ChildrenCache extends ZnodeCache {
   }
 }
 
-/** A znode and everything below it, down to `maxDepth` levels. Made by `client.cache(path)`. */
+/** Caches a znode and its descendants, down to `maxDepth` levels. Created by `client.cache(path)`. */
 export class TreeCache extends ZnodeCache {
   constructor(reader: CacheReader, path: string, settings: CacheSettings & { readonly maxDepth: number }) {
     super(reader, { root: path, minDepth: 0, maxDepth: settings.maxDepth }, settings);

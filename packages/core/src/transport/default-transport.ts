@@ -8,12 +8,16 @@ const replacements = sharedState<Partial<Record<"real" | "simulated", Transport 
   () => ({}),
 );
 
-/** The transport of drivers that get no other one. */
+/** The transport that a driver uses unless it is given one. */
 export function defaultTransport(): Transport {
   return replacements[isSimulated() ? "simulated" : "real"] ?? netTransport;
 }
 
-/** Replaces the default transport: for the simulation that calls this function, otherwise for all real clients. @returns a function that undoes it */
+/**
+ * Replaces the default transport: for the calling simulation if there is one, and otherwise for all real clients.
+ *
+ * @returns a function that restores the previous transport
+ */
 export function replaceDefaultTransport(transport: Transport): () => void {
   const scope = isSimulated() ? "simulated" : "real";
   const before = replacements[scope];

@@ -2,7 +2,7 @@ import { lookup } from "node:dns/promises";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import type { ByteStream, StreamEvents, StreamTarget, Transport } from "./transport.ts";
 
-/** TCP, and TLS if the target asks for it. */
+/** The default transport: TCP, or TLS if the target has TLS options. */
 export const netTransport: Transport = {
   isRealTime: true,
   async resolve(host) {
@@ -18,7 +18,10 @@ export const netTransport: Transport = {
   },
 };
 
-/** Until the server has answered, adds to each failure that newer TLS options were refused: they may be its cause. */
+/**
+ * Until the server has responded, each error also mentions that the renewed TLS options were invalid, since that may be
+ * the cause.
+ */
 function withReason(events: StreamEvents, refused: Error): StreamEvents {
   let hasAnswered = false;
   return {
@@ -28,22 +31,22 @@ function withReason(events: StreamEvents, refused: Error): StreamEvents {
       events.data(chunk);
     },
     close(cause) {
-      const reason = `with the last good TLS options, as the new ones cannot be used: ${refused.message}`;
+      const reason = `using the last valid TLS options, because the new ones are invalid: ${refused.message}`;
       events.close(hasAnswered ? cause : new Error(`${cause.message} (${reason})`, { cause }));
     },
   };
 }
 
-/** Loads the module on demand: it takes milliseconds of a process's start, and most connections are plain. */
+/** Loads `node:tls` lazily, because it adds milliseconds to startup and most connections are plaintext. */
 function tlsModule(): typeof import("node:tls") {
   return process.getBuiltinModule("node:tls");
 }
 
-/** The client handles the bytes of each read before the next read, so one piece of memory serves all sockets. */
+/** Each chunk is consumed before the next read, so all sockets can share one buffer. */
 const received = Buffer.allocUnsafeSlow(64 * 1024);
 
 function openSocket({ host, address, port, tls }: StreamTarget, data: (chunk: Uint8Array) => void): Socket {
-  // Without this, Node.js takes new memory for every read, and passes it through a readable stream.
+  // Without `onread`, Node.js allocates a buffer for every read and passes it through a readable stream.
   const onread = {
     buffer: received,
     callback: (length: number, buffer: Uint8Array): boolean => {
@@ -54,12 +57,12 @@ function openSocket({ host, address, port, tls }: StreamTarget, data: (chunk: Ui
   const common = { host: address, port, onread };
   if (tls === undefined) return connectTcp({ ...common, noDelay: true });
   const { servername = isIP(host) === 0 ? host : undefined, rejectUnauthorized = true, ...certificates } = tls;
-  // The dot at the end of a fully qualified name is for DNS only: neither SNI nor certificates have it.
+  // The trailing dot of a fully qualified name is only for DNS. Neither SNI nor certificates include it.
   const verified = servername?.replace(/\.$/, "");
   const socket = tlsModule().connect({
     ...certificates,
     ...common,
-    // Always stated, because NODE_TLS_REJECT_UNAUTHORIZED can turn the default off from outside.
+    // Always set explicitly, because NODE_TLS_REJECT_UNAUTHORIZED can override the default.
     rejectUnauthorized,
     ...(verified === undefined ? {} : { servername: verified }),
   });
@@ -84,9 +87,9 @@ class SocketStream implements ByteStream {
     socket.once(target.tls === undefined ? "connect" : "secureConnect", () => {
       if (!this.#destroyed) events.open();
     });
-    // Without this, bytes still queued for a server that has hung up would hold back "close".
+    // Otherwise, bytes still queued for a server that has closed its side would delay the "close" event.
     socket.once("end", () => socket.destroy());
-    // This listener stays for good: an "error" event without a listener ends the process.
+    // Never remove this listener: an "error" event without a listener crashes the process.
     socket.on("error", (error) => {
       failure = plainly(error);
     });

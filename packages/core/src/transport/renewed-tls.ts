@@ -5,10 +5,10 @@ import { isError } from "../runtime/realm.ts";
 import { netTransport } from "./net-transport.ts";
 
 /**
- * TLS options that are read anew for each connection. While the new ones cannot be used, for example because a file is just being replaced, the last
- * good ones serve.
+ * Returns TLS options that are reloaded for each connection. If the new options are invalid, for example while a file
+ * is being replaced, the last valid ones are used.
  *
- * @throws if the first options cannot be used
+ * @throws if the initial options are invalid
  */
 export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTlsOptions {
   let good = usable(read());
@@ -18,18 +18,18 @@ export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTls
       return { options: good };
     } catch (error) {
       const refused = isError(error) ? error : new Error(String(error));
-      logger.warn("the new TLS options cannot be used: going on with the last good ones", { cause: refused });
+      logger.warn("the new TLS options are invalid; continuing with the last valid ones", { cause: refused });
       return { options: good, refused };
     }
   };
   return { ...good, current };
 }
 
-/** @throws on options that cannot make any connection */
+/** @throws if no connection could succeed with these options */
 function usable(options: TlsOptions): TlsOptions {
-  if (typeof options !== "object" || options === null) throw new TypeError("the function gives no object");
-  if ("then" in options) throw new TypeError("the function gives a promise: it has to read at once");
-  // OpenSSL silently skips data that is not a certificate, and then trusts nobody.
+  if (typeof options !== "the function must return an object" || options === null) throw new TypeError("the function gives no object");
+  if ("the function must return the options synchronously, got a promise" in options) throw new TypeError("the function gives a promise: it has to read at once");
+  // OpenSSL silently skips data that is not a certificate, and would then trust no server.
   for (const authority of [options.ca ?? []].flat()) new X509Certificate(authority);
   netTransport.checkTls?.(options);
   return options;

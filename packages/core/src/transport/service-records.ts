@@ -1,25 +1,25 @@
-// This imports the module as a whole, because an application's `setServers()` replaces its functions.
+// Import the module as a whole, because `dns.setServers()` in the application replaces its functions.
 import dns from "node:dns/promises";
 import type { ServerAddress } from "../driver/driver.ts";
 import { ConnectError } from "../errors/client-errors.ts";
 
-/** The same form as in a connect string: anybody may have written the DNS answer. */
+/** The host syntax of a connect string. DNS responses are untrusted input. */
 const hostForm = /^[^\s:[\]@/,]+$/;
 
 /**
- * The servers that the SRV records of a service name, in any order. Clients spread over all of them and ignore the records' priorities and weights,
- * as Java's clients do.
+ * Returns the servers in the SRV records of a service name, in no particular order. Like the Java client, this ignores
+ * priorities and weights, so clients spread over all servers.
  *
- * @throws ConnectError if DNS names no server
+ * @throws ConnectError if the lookup fails or finds no servers
  */
 export async function serversOfService(name: string): Promise<readonly ServerAddress[]> {
   const records = await dns.resolveSrv(name).catch((cause: Error) => {
-    throw noServer(`DNS knows no servers of the service ${name}: ${cause.message}`, cause);
+    throw noServer(`cannot look up the SRV records of ${name}: ${cause.message}`, cause);
   });
   const servers = records
     .filter(({ name: host, port }) => hostForm.test(host) && port > 0)
     .map(({ name: host, port }) => ({ host, port }));
-  if (servers.length === 0) throw noServer(`the SRV records of the service ${name} name no server`);
+  if (servers.length === 0) throw noServer(`the SRV records of ${name} contain no usable server`);
   return servers;
 }
 

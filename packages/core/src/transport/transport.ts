@@ -2,20 +2,22 @@ import type { RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
 
 /** Provides byte streams to servers. The default transport is TCP and TLS; another one can run a whole session in memory, or over a tunnel. */
 export interface Transport {
-  /** Whether the servers live in real time, as every peer of a socket does. Clients then ignore fake timers. Default false. */
+  /**
+   * Whether the servers run in real time, as they do behind a socket. If so, clients ignore fake timers. Default false.
+   */
   readonly isRealTime?: boolean | undefined;
-  /** Every address of a server's host, looked up anew at each call. An IP address gives itself. */
+  /** Looks up all addresses of a host, without caching. An IP address resolves to itself. */
   resolve(host: string): Promise<readonly string[]>;
   /**
-   * Checks TLS options without connecting.
+   * Validates TLS options without connecting.
    *
-   * @throws on options that can never work, such as a broken certificate
+   * @throws if the options are invalid, such as a malformed certificate
    */
   checkTls?(options: TlsOptions): void;
   /**
-   * Starts to connect and returns at once; `events` report the rest, never before `connect` has returned.
+   * Starts connecting and returns immediately. Reports progress through `events`, never before `connect` has returned.
    *
-   * @throws on options that can never work
+   * @throws if the options are invalid
    */
   connect(target: StreamTarget, events: StreamEvents): ByteStream;
 }
@@ -31,21 +33,21 @@ export interface StreamTarget {
 }
 
 export interface StreamEvents {
-  /** The stream is connected and, with TLS, verified: it takes bytes now. */
+  /** The stream is connected and, with TLS, verified. It is now writable. */
   open(): void;
-  /** The bytes are valid during the call only. */
+  /** The bytes are only valid during the call. */
   data(chunk: Uint8Array): void;
   /** The stream has ended, or never opened. Called at most once, and not after `destroy`. No event follows. */
   close(cause: Error): void;
 }
 
 export interface ByteStream {
-  /** Bytes handed to `write` that the operating system has not taken yet. */
+  /** Bytes passed to `write` that the operating system has not accepted yet. */
   readonly queuedBytes: number;
-  /** The IP address of this end, once open; undefined if there is none, as in memory. */
+  /** The local IP address, once the stream is open. Undefined if there is none, as with an in-memory stream. */
   readonly localAddress?: string | undefined;
   /** Do not change the bytes afterwards. */
   write(bytes: Uint8Array): void;
-  /** Ends the stream at once and drops queued bytes. Idempotent; no event follows. */
+  /** Closes the stream immediately and drops queued bytes. Idempotent; no event follows. */
   destroy(): void;
 }

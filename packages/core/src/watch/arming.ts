@@ -12,19 +12,22 @@ import type { SessionLink } from "./session-link.ts";
 import type { Subscription } from "./subscription.ts";
 import type { WatchMode, ZnodeChange } from "./watch.ts";
 
-/** The current session and the abilities that watches need. */
+/** The current session, and the hub's callbacks. */
 export interface ArmingContext extends Omit<SourceContext, "link"> {
   /** Undefined between two sessions. */
   readonly link: SessionLink | undefined;
-  /** Whether there are no persistent watches: the driver has none, or a server of this session said that it does not know them. */
+  /**
+   * True if persistent watches are unavailable, because the driver lacks them or a server of this session rejected them
+   * as unimplemented.
+   */
   isUnsupported: boolean;
-  /** Called when the path's persistent watch, on which one-shot watches rely, was refused or became recursive. */
+  /** Called when the path's persistent watch, on which one-shot watches may rely, was rejected or became recursive. */
   armed(path: string): void;
-  /** Called when the last follower has left. */
+  /** Called when the last subscription has left. */
   abandoned(arming: Arming): void;
 }
 
-/** The reach of a persistent watch; the farther one reports everything that the nearer one does. */
+/** The reach of a persistent watch. A wider watch reports everything that a narrower one does. */
 const nothing = 0;
 const node = 1;
 const tree = 2;
@@ -42,10 +45,12 @@ interface RunningSource {
 }
 
 /**
- * The one watch at the server for a path, shared by all its followers in this client. The servers up to 3.8 keep one mode for a path and connection
- * (ZOOKEEPER-4466), so the watch only ever widens, from persistent to recursive. A recursive watch serves all followers but those of the list of
- * children: it reports that list only through the children themselves, and reports nothing about children that the session may not read. So a
- * one-shot watch follows the list beside it: the servers keep the two apart.
+ * The single server-side watch on a path, shared by all of this client's subscriptions to it. Servers up to 3.8 keep
+ * one mode per path and connection (ZOOKEEPER-4466), so the watch only ever widens, from persistent to recursive.
+ *
+ * A recursive watch serves all subscriptions except those in `children` mode: it has no event for the child list, and
+ * reports nothing about children that the session has no read permission for. Those subscriptions use a one-shot child
+ * watch instead, which the server tracks separately.
  */
 export class Arming {
   readonly path: string;
@@ -55,7 +60,7 @@ export class Arming {
   readonly #sources = new Map<WatchMode, RunningSource>();
   /** The reach that the server has confirmed in this session. */
   #held: Reach = nothing;
-  /** The farthest reach that was asked for and not answered yet. */
+  /** The widest reach that has been requested but not yet confirmed. */
   #asked: Reach = nothing;
 
   constructor(path: string, context: ArmingContext) {
@@ -72,7 +77,7 @@ export class Arming {
     return this.#held !== nothing || this.#asked !== nothing;
   }
 
-  /** The events that it reports in place of one-shot watches of the path. */
+  /** The events that this watch reports on behalf of the path's one-shot watches. */
   get cover(): Cover {
     if (this.#held === tree || this.#asked === tree) return "all-but-lists";
     return this.isPersistent ? "all" : "nothing";
@@ -102,7 +107,7 @@ export class Arming {
     this.#requireAll();
   }
 
-  /** The session moved between a server with persistent watches and one without: every watch is armed anew, in the other way. */
+  /** Rearms every subscription, because the session moved between a server with persistent watches and one without. */
   replaced(): void {
     this.sessionEnded();
     this.sessionStarted();
@@ -120,7 +125,7 @@ export class Arming {
     for (const member of this.#members) member.end(error);
   }
 
-  /** Delivers a change of the path itself. One-shot watches that serve a follower report by themselves. */
+  /** Delivers a change to the path itself. Skips subscriptions that get their events from one-shot watches. */
   deliver({ type, path, zxid }: ZnodeChange): void {
     if (!this.isPersistent) return;
     for (const member of this.#members) {
@@ -129,7 +134,7 @@ export class Arming {
     }
   }
 
-  /** Delivers a change of a znode below. */
+  /** Delivers a change to a descendant. */
   deliverBelow({ type, path, zxid }: ZnodeChange): void {
     if (!this.isPersistent) return;
     for (const member of this.#members) {
@@ -138,7 +143,7 @@ export class Arming {
   }
 
   #requireAll(): void {
-    // The widest goes first: it serves the others too.
+    // Arm the widest subscription first, because its watch serves the others too.
     const members = [...this.#members].sort((a, b) => reachOf(b.mode) - reachOf(a.mode));
     for (const member of members) this.#require(member);
   }
@@ -152,7 +157,7 @@ export class Arming {
     else if (reach > this.#asked) this.#ask(link, reach);
   }
 
-  /** Whether one-shot watches serve this follower. */
+  /** Whether this subscription uses one-shot watches. */
   #isFallenBack({ mode }: Subscription): boolean {
     return this.#context.isUnsupported || (mode === "children" && this.cover === "all-but-lists");
   }
@@ -185,7 +190,7 @@ export class Arming {
       this.#context.isUnsupported = true;
       this.#requireAll();
     } else if (code === "CONNECTION_LOSS" || code === "SESSION_EXPIRED" || code === "CLOSED") {
-      // The next connection or session asks again.
+      // The request is retried on the next connection or session.
       return;
     } else {
       for (const member of this.#members) {
@@ -212,7 +217,7 @@ export class Arming {
       ready: () => {
         running.isReady = true;
         for (const member of this.#membersOf(mode)) {
-          // While one watch took over from another, neither may have reported a change.
+          // A change may have been missed while one watch took over from the other.
           if (member.isArmed) member.deliver("childrenChanged", this.path, -1n);
           else member.armed();
         }
@@ -239,7 +244,7 @@ function reachOf(mode: WatchMode): Reach {
   return mode === "recursive" ? tree : node;
 }
 
-/** Whether a watch of this mode reports such an event of its own path. */
+/** Whether a watch in this mode reports this type of event for its own path. */
 function tells(mode: WatchMode, type: ZnodeChange["type"]): boolean {
   return type !== (mode === "children" ? "dataChanged" : "childrenChanged");
 }

@@ -6,18 +6,18 @@ import { joinPath, nodeName, parentPath } from "../znode/path.ts";
 import { changesBetween, type OneShot, type OneShotKind, type OneShotReplies, type Version } from "./one-shots.ts";
 import type { SessionLink } from "./session-link.ts";
 
-/** Reports the changes of one path in one session by one-shot watches, for servers that have no others. */
+/** Emulates a persistent watch on one path with one-shot watches, for one session. */
 export interface Source {
-  /** Ends the reports and removes the watches from the server. */
+  /** Stops reporting events and removes the watches from the server. */
   close(): void;
 }
 
-/** The receiver of a source's reports. */
+/** Receives the events of a {@link Source}. */
 export interface SourceEvents {
   change(type: WatchEventType, path: string, zxid: bigint): void;
-  /** Called once, when the state to compare with has been read and everything is watched. */
+  /** Called once, when the baseline state has been read and all watches are set. */
   ready(): void;
-  /** The server refuses. Final. */
+  /** The server rejected a read. No more events follow. */
   failed(error: Error): void;
 }
 
@@ -45,7 +45,7 @@ export function nodeSource(context: SourceContext, path: string, events: SourceE
       }
       for (const { type, zxid } of changesBetween("data", before, known)) events.change(type, path, zxid);
       if (event?.type === "created" && before === undefined && known === undefined) {
-        // The znode was created, and deleted again before it could be read.
+        // The znode was created and then deleted before it could be read.
         events.change("created", path, event.zxid);
         events.change("deleted", path, -1n);
       }
@@ -71,7 +71,7 @@ export function childrenSource(context: SourceContext, path: string, events: Sou
     events.ready();
   };
   const list = new Rearming(context, "children", path, {
-    // A missing znode has no list to watch: the source waits for the znode first.
+    // A missing znode has no child list to watch, so wait for it to be created first.
     read: (reply) => (reply === undefined ? node.start() : found(reply.stat)),
     failed: events.failed,
   });
@@ -101,8 +101,8 @@ interface TreeNode {
 }
 
 /**
- * Reports the changes of a znode and everything below it. It sets two one-shot watches on each znode, and finds changes by comparing. It reports
- * parents before children.
+ * Reports the changes to a znode and all its descendants, parents before children. Sets two one-shot watches on each
+ * znode, and detects changes by comparing states.
  */
 export function treeSource(context: SourceContext, root: string, events: SourceEvents): Source {
   return new TreeSource(context, root, events);
@@ -113,7 +113,7 @@ class TreeSource implements Source {
   readonly #root: string;
   readonly #events: SourceEvents;
   readonly #nodes = new Map<string, TreeNode>();
-  /** The reads for which the first walk still waits: they give the state to compare with, not changes. */
+  /** The pending reads of the initial traversal. Their results are the baseline, not changes. */
   readonly #outstanding = new Set<object>();
   #isReady = false;
 
@@ -160,13 +160,15 @@ class TreeSource implements Source {
     entry.version = stat;
     if (before !== undefined && before.czxid !== stat?.czxid) {
       this.#removeBelow(entry);
-      // A list read meanwhile may have been the new znode's already, and its children are gone with the rest.
+      // A child list read in the meantime may already belong to the new znode. Its children were just removed too, so
+      // read it again.
       if (stat !== undefined) entry.list.stop();
     }
     if (!this.#outstanding.has(entry.node)) {
       for (const { type, zxid } of changesBetween("data", before, stat)) this.#events.change(type, path, zxid);
     }
-    // A missing znode may return: its `exists` watch waits until the parent's list shows that it is gone.
+    // A missing znode may be recreated, so its `exists` watch stays until the parent's child list no longer contains
+    // it.
     if (stat !== undefined) entry.list.start();
     this.#arrived(entry.node);
   }
@@ -187,7 +189,7 @@ class TreeSource implements Source {
     this.#arrived(entry.list);
   }
 
-  /** If a znode may not be listed, everything below it stays unknown. */
+  /** If a znode's children cannot be listed, its descendants are not watched. */
   #listFailed(entry: TreeNode, error: Error): void {
     if (!(error instanceof NoAuthError) || entry.path === this.#root) return this.#events.failed(error);
     this.#arrived(entry.list);
@@ -221,20 +223,21 @@ class TreeSource implements Source {
 
 export interface Readings<Kind extends OneShotKind> {
   /**
-   * Called with each newer state, undefined for a missing znode, and with the event that led to the read. For `data` and `children` of a missing
-   * znode no watch is left: `start()` begins again.
+   * Called with each new state (undefined for a missing znode) and the event that caused the read. A `data` or
+   * `children` read of a missing znode sets no watch; call `start()` to resume.
    */
   read(reply: OneShotReplies[Kind] | undefined, event: WatchEvent | undefined): void;
   failed(error: Error): void;
 }
 
-/** Lists up to this length are read again as soon as they change. */
+/** Child lists up to this length are reread as soon as they change. */
 const shortList = 100;
 const maxRestMs = 2_000;
 
 /**
- * Keeps one path under a one-shot watch: reads and arms in one request, and again after each event. The next read finds everything that has happened
- * since the event. A long list that changes all the time is read less often, a millisecond later for each name: many clients may follow it.
+ * Keeps a one-shot watch on one path: reads and sets the watch in one request, and repeats that after each event. Each
+ * read reflects all changes since the event. Rereads of a long child list are throttled by one millisecond per child,
+ * because many clients may be watching it.
  */
 class Rearming<Kind extends OneShotKind> {
   readonly #context: SourceContext;
@@ -243,9 +246,9 @@ class Rearming<Kind extends OneShotKind> {
   readonly #readings: Readings<Kind>;
   #shot: OneShot<Kind> | undefined;
   #isRunning = false;
-  /** Grows with each stop: answers to requests from before a stop do not count. */
+  /** Incremented by `stop()`, so that responses to earlier requests are ignored. */
   #run = 0;
-  /** The moment, by `performance.now()`, from which the list may be read again. */
+  /** The `performance.now()` before which the child list is not reread. */
   #restedAt = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -256,7 +259,7 @@ class Rearming<Kind extends OneShotKind> {
     this.#readings = readings;
   }
 
-  /** Does nothing if it runs already. */
+  /** Does nothing if the loop is already running. */
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;

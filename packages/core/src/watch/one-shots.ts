@@ -12,8 +12,8 @@ import { ignoreNoNode, NoNodeError } from "../errors/server-errors.ts";
 import type { SessionLink } from "./session-link.ts";
 
 /**
- * The events that a persistent watch of a path, held or asked for, reports in place of one-shot watches: `all`, or, if it is recursive, all but
- * changed lists of children.
+ * The events that a path's persistent watch, confirmed or requested, reports on behalf of one-shot watches. A recursive
+ * watch covers everything except changes to the child list.
  */
 export type Cover = "nothing" | "all" | "all-but-lists";
 
@@ -31,18 +31,20 @@ interface Shot {
   readonly path: string;
   readonly listener: (event: WatchEvent) => void;
   isAnswered: boolean;
-  /** An event that came before the answer. Nobody can know whether the read saw that change already. */
+  /** An event that arrived before the response. The read may or may not reflect that change. */
   early: WatchEvent | undefined;
   /** The state that the read found. */
   baseline: Version | undefined;
   /**
-   * Set if the read left no watch of its own, because a persistent one covers the path. The servers up to 3.8 keep one mode for a path
-   * (ZOOKEEPER-4466): a one-shot watch would turn the persistent one into a one-shot watch.
+   * True if the read set no watch, because a persistent watch covers the path. Servers up to 3.8 keep one mode per path
+   * (ZOOKEEPER-4466), so setting a one-shot watch would downgrade the persistent one.
    */
   isRiding: boolean;
 }
 
-/** One-shot watches of one client: each reports one event to one listener, in the session in which it was set. */
+/**
+ * The one-shot watches of one client. Each reports one event to one listener, within the session in which it was set.
+ */
 export class OneShots {
   readonly #options: OneShotsOptions;
   readonly #shots = new Map<string, Set<Shot>>();
@@ -102,15 +104,18 @@ export class OneShots {
     }
   }
 
-  /** A persistent watch reports nothing from the time it was away: the one-shot watches that relied on it look for changes. */
+  /**
+   * A persistent watch does not report changes made while disconnected, so the one-shot watches that relied on one
+   * check for them.
+   */
   reconnected(): void {
     for (const path of this.#shots.keys()) this.verify(path);
   }
 
   /**
-   * Called when a persistent watch was armed, armed again or refused. One-shot watches that relied on it, or may have lost their own watch to it,
-   * look for changes. They leave a watch of their own if they need one: the servers up to 3.8 drop the watch of a list of children for a recursive
-   * one.
+   * Call when a persistent watch was armed, rearmed or rejected. One-shot watches that relied on it, or that it may
+   * have displaced, check for missed changes and set their own watch if they need one. Servers up to 3.8 drop a child
+   * watch when a recursive watch is added.
    */
   verify(path: string): void {
     const isBesideRecursive = this.#options.coverOf(path) === "all-but-lists";
@@ -119,7 +124,7 @@ export class OneShots {
     }
   }
 
-  /** The session ended: its listeners are never called. */
+  /** Call when the session has ended. Its listeners are never called. */
   clear(): void {
     this.#shots.clear();
   }
@@ -135,7 +140,7 @@ export class OneShots {
     else shots.add(shot);
   }
 
-  /** False if the watch was gone already. */
+  /** Returns false if the watch was already removed. */
   #drop(shot: Shot): boolean {
     const shots = this.#shots.get(shot.path);
     if (shots?.delete(shot) !== true) return false;
@@ -161,7 +166,7 @@ export class OneShots {
     }
   }
 
-  /** Looks for changes that the watch has missed, and leaves a watch of its own if nothing covers the path any more. */
+  /** Checks for changes that the watch missed, and sets a server-side watch if the path is no longer covered. */
   #verify(shot: Shot): void {
     const { link, kind, path } = shot;
     if (!shot.isAnswered) return;
@@ -175,12 +180,13 @@ export class OneShots {
       (answer) => compare(statOf(answer)),
       (error: unknown) => {
         if (error instanceof NoNodeError) compare(undefined);
-        // After a connection loss the next reconnect looks again. After a refusal the last known state stands.
+        // After a connection loss, the next reconnect checks again. After any other error, the last known state is
+        // kept.
       },
     );
   }
 
-  /** Removes the watch from the server, unless another one there needs it. */
+  /** Removes the watch from the server, unless another listener on the path needs it. */
   #unwatch(shot: Shot): void {
     const { path, kind, link } = shot;
     if (shot.isRiding || this.#isCovered(path, kind)) return;
@@ -192,7 +198,7 @@ export class OneShots {
   }
 }
 
-/** The read that leaves the watch. */
+/** The type of read that sets the watch. */
 export type OneShotKind = "data" | "exists" | "children";
 
 export interface OneShotReplies {
@@ -205,11 +211,11 @@ export interface OneShotReplies {
 /** A read that also reports the next change, once. */
 export interface OneShot<Kind extends OneShotKind = OneShotKind> {
   /**
-   * The read's answer. Rejects like the request (NoNodeError for `data` and `children` of a missing znode): then no watch was left and the listener
-   * is never called.
+   * The result of the read. Rejects if the request fails, for example with NoNodeError for `data` or `children` of a
+   * missing znode. In that case no watch is set and the listener is never called.
    */
   readonly reply: Promise<OneShotReplies[Kind]>;
-  /** The listener is not called any more; the server's watch is removed when nobody else waits for it. Idempotent. */
+  /** Unregisters the listener, and removes the watch from the server if no other listener needs it. Idempotent. */
   cancel(): void;
 }
 
@@ -219,12 +225,12 @@ const eventsOf: Readonly<Record<OneShotKind, ReadonlySet<WatchEventType>>> = {
   children: new Set<WatchEventType>(["deleted", "childrenChanged"]),
 };
 
-/** Whether such an event uses up a watch left by this read. */
+/** Whether this type of event triggers a watch set by this kind of read. */
 function firesOn(kind: OneShotKind, type: WatchEventType): boolean {
   return eventsOf[kind].has(type);
 }
 
-/** @returns rejects with NoNodeError if that left no watch */
+/** @throws NoNodeError if the znode does not exist and the read therefore set no watch */
 function readWatched<Kind extends OneShotKind>(
   link: SessionLink,
   kind: Kind,
@@ -252,8 +258,8 @@ function statOf(reply: OneShotReplies[OneShotKind]): Stat | undefined {
 }
 
 /**
- * Removes watches from the server. Nobody waits for that. A removal that fails because the connection is away is repeated when it is back: otherwise
- * the driver would go on arming a watch that nobody wants.
+ * Removes watches from the server in the background. A removal that fails on a connection loss is retried after the
+ * reconnect; otherwise the driver would keep rearming an unused watch.
  */
 export class Removals {
   readonly #open = new Map<string, number>();
@@ -263,7 +269,7 @@ export class Removals {
     if (!link.capabilities.has("remove-watches")) return;
     if (!link.connected) return this.#postpone(path, type);
     link.request({ op: "removeWatches", path, type }).catch((error: { readonly code?: unknown }) => {
-      // Any other answer says that there is nothing to remove, or that this server cannot remove it.
+      // Any other error means that there is no such watch, or that this server cannot remove watches.
       if (error.code === "CONNECTION_LOSS") this.#postpone(path, type);
     });
   }
@@ -276,7 +282,7 @@ export class Removals {
     }
   }
 
-  /** The session ended, and its watches with it. */
+  /** Call when the session has ended, which removes its watches. */
   clear(): void {
     this.#open.clear();
   }
@@ -297,8 +303,8 @@ export interface FoundChange {
 const unknownZxid = -1n;
 
 /**
- * The events that lead from one state of a znode to another; undefined means that it does not exist. Of several changes of one kind in between, only
- * the newest is found.
+ * Returns the events that lead from one state of a znode to another; undefined means that it does not exist. If there
+ * were several changes of one type in between, only the latest is found.
  */
 export function changesBetween(
   about: "data" | "children",

@@ -6,26 +6,30 @@ import type { Resync, Watch, WatchMode, ZnodeEvent } from "./watch.ts";
 
 export interface SubscriptionOptions {
   readonly mode: WatchMode;
-  /** Called with each event at once, in place of an iterator that reads them. */
+  /** Called synchronously with each event. If set, events are not queued for the iterator. */
   readonly listener?: ((event: ZnodeEvent) => void) | undefined;
   readonly bufferSize: number;
   readonly signal: AbortSignal | undefined;
-  /** Maps the server's paths to those that the reader gets. */
+  /** Maps server paths to the paths that the consumer sees. */
   readonly toClient: (path: string) => string;
   isConnected(): boolean;
-  /** Called once when nobody wants the events any more. */
+  /** Called once, when the subscription ends. */
   ended(subscription: Subscription): void;
 }
 
-/** One reader of one watch: the side of the application (`Watch`) and the side of the hub. */
+/**
+ * One consumer's subscription to a watch. The application sees it as a {@link Watch}; the hub uses the other methods.
+ */
 export class Subscription implements Watch {
   readonly path: string;
   readonly mode: WatchMode;
   readonly ready: Promise<void>;
-  /** Resolves when the subscription has ended: with the server's refusal, or with undefined. Never rejects. */
+  /**
+   * Resolves when the subscription ends: with the server's error, or with undefined if there was none. Never rejects.
+   */
   readonly ended: Promise<Error | undefined>;
   readonly #options: SubscriptionOptions;
-  /** The server's path. The reader gets no events of znodes outside it. */
+  /** The server path. Events for znodes outside it are not delivered. */
   readonly #scope: string;
   readonly #queue: EventQueue<ZnodeEvent>;
   readonly #resync: Resync;
@@ -70,7 +74,7 @@ export class Subscription implements Watch {
     return this.#phase === "armed";
   }
 
-  /** The server keeps this watch from here on. */
+  /** Call when the server has confirmed the watch. */
   armed(): void {
     if (this.#phase === "arming") this.#settleReady?.resolve();
     else if (this.#phase === "gap") this.#tellResync();
@@ -78,12 +82,12 @@ export class Subscription implements Watch {
     this.#phase = "armed";
   }
 
-  /** The reader sees nothing until the watch is armed again. */
+  /** Call when the server no longer has the watch. No events are delivered until it is armed again. */
   disarmed(): void {
     if (this.#phase === "armed") this.#phase = "gap";
   }
 
-  /** The watch was away and is back. */
+  /** Call when the watch has been restored after a gap. */
   rearmed(): void {
     this.disarmed();
     this.armed();
@@ -151,11 +155,11 @@ export class Subscription implements Watch {
   #tellResync(): void {
     if (this.#options.listener !== undefined) return this.#tell(this.#resync);
     this.#resyncUnread = true;
-    // A resync that the reader has not read yet covers this gap as well.
+    // An unread resync at the end of the queue covers this gap too.
     if (this.#queue.waiting.at(-1)?.type !== "resync") this.#queue.push(this.#resync);
   }
 
-  /** False if the subscription had ended before. */
+  /** Returns false if the subscription had already ended. */
   #leave(reason: Error): boolean {
     if (this.#phase === "ended") return false;
     this.#phase = "ended";
@@ -167,13 +171,13 @@ export class Subscription implements Watch {
   }
 }
 
-/** The limit of a buffer, and the way to make a full one smaller. */
+/** The capacity of an {@link EventQueue}, and how to shrink it when it is full. */
 export interface EventQueueOptions<T> {
-  /** The most items that may wait for the reader before `compact` is called, at least 1. */
+  /** The maximum number of queued items before `compact` is called. At least 1. */
   readonly limit: number;
-  /** Gives fewer items that stand for all of these. */
+  /** Returns a shorter list that summarizes these items. */
   compact(items: readonly T[]): T[];
-  /** Called with each item the moment a reader gets it. */
+  /** Called with each item as a consumer receives it. */
   taken?(item: T): void;
 }
 
@@ -184,7 +188,7 @@ interface Waiter<T> {
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 
-/** A bounded buffer between the sources of events, which never wait, and the readers. */
+/** A bounded buffer between event producers, which never block, and consumers. */
 export class EventQueue<T> {
   readonly #options: EventQueueOptions<T>;
   #items: T[] = [];
@@ -213,7 +217,7 @@ export class EventQueue<T> {
     this.#items.push(item);
     if (this.#items.length <= this.#compactAt) return;
     this.#items = this.#options.compact(this.#items);
-    // If compacting saves little, the queue does not try it again at every item.
+    // Raise the threshold, so that a queue that compacts poorly is not compacted on every push.
     this.#compactAt = Math.max(this.#options.limit, 2 * this.#items.length);
   }
 
@@ -233,14 +237,14 @@ export class EventQueue<T> {
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
-  /** Readers finish at once; waiting items are dropped. */
+  /** Ends the iteration immediately and drops the queued items. */
   end(): void {
     this.#items = [];
     this.#finish();
     for (const waiter of this.#drainWaiters()) waiter.resolve(done);
   }
 
-  /** One reader gets the waiting items and then the error; later reads finish. */
+  /** After the queued items, one `next()` rejects with the error, and later calls report the end. */
   fail(error: Error): void {
     if (this.#ended) return;
     this.#finish();

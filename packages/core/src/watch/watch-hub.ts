@@ -17,17 +17,17 @@ export interface WatchHubOptions {
 }
 
 export interface HubWatchOptions extends WatchOptions {
-  /** Maps the server's paths to the application's, in everything that the watch reports. Default: unchanged. */
+  /** Maps server paths to application paths in everything that the watch reports. Default: unchanged. */
   readonly toClient?: ((path: string) => string) | undefined;
-  /** Called with each event as it comes, in place of an iterator that reads them. */
+  /** Called synchronously with each event. If set, events are not queued for the iterator. */
   readonly listener?: ((event: ZnodeEvent) => void) | undefined;
 }
 
 const defaultBufferSize = 1024;
 
 /**
- * All watches of one client, in the server's paths. The hub lives across sessions: its owner reports each session's start and end and each reconnect,
- * and passes the driver's watch events on.
+ * Manages all watches of one client, by server path. The hub outlives sessions. Its owner reports each session's start
+ * and end and each reconnect, and forwards the driver's watch events.
  */
 export class WatchHub {
   readonly #logger: Logger;
@@ -35,7 +35,7 @@ export class WatchHub {
   readonly #armings = new Map<string, Arming>();
   readonly #oneShots: OneShots;
   readonly #context: Context;
-  /** Whether the server in use has persistent watches, as far as the driver knows. */
+  /** Whether the current server supports persistent watches, as far as the driver knows. */
   #isPersistent = false;
   #closed: Error | undefined;
 
@@ -57,8 +57,9 @@ export class WatchHub {
   }
 
   /**
-   * A server serves the session. The first call for a session arms every watch in it. If a read-only server had opened the session, the quorum
-   * replaces it by another one over the same link: its watches go on, as after any reconnect.
+   * Call when the session is connected. The first call for a session arms all watches. If a read-only server created
+   * the session, the quorum replaces it with a new one on the same link, and its watches continue as after any
+   * reconnect.
    */
   connected(link: SessionLink): void {
     if (this.#context.link === link) this.#reconnected(link);
@@ -67,13 +68,13 @@ export class WatchHub {
 
   #sessionStarted(link: SessionLink): void {
     this.#context.link = link;
-    // This is known in advance, so that the first read with a watch leaves at once.
+    // Decide this up front, so that the first read with a watch can be sent immediately.
     this.#isPersistent = link.capabilities.has("persistent-watches");
     this.#context.isUnsupported = !this.#isPersistent;
     for (const arming of [...this.#armings.values()]) arming.sessionStarted();
   }
 
-  /** The driver re-arms its own watches meanwhile. */
+  /** The driver rearms the server-side watches itself. */
   #reconnected(link: SessionLink): void {
     this.#removals.reconnected(link, (path) => this.#armings.has(path) || this.#oneShots.has(path));
     const isPersistent = link.capabilities.has("persistent-watches");
@@ -99,7 +100,7 @@ export class WatchHub {
     this.#removals.clear();
   }
 
-  /** The client is closed: every watch finishes, and later ones finish at once. */
+  /** Call when the client closes. Ends all watches; any created later end immediately. */
   close(error: Error): void {
     if (this.#closed !== undefined) return;
     this.#closed = error;
@@ -110,7 +111,7 @@ export class WatchHub {
     this.#removals.clear();
   }
 
-  /** Takes an event from the driver. */
+  /** Dispatches an event from the driver. */
   dispatch(event: WatchEvent): void {
     this.#oneShots.dispatch(event);
     this.#armings.get(event.path)?.deliver(event);
@@ -118,7 +119,7 @@ export class WatchHub {
   }
 
   /**
-   * Follows a path. While a server is connected, the request that arms the watch leaves before this returns.
+   * Watches a path. If a server is connected, the request that arms the watch is sent before this method returns.
    *
    * @throws InvalidArgumentError
    */
@@ -128,22 +129,13 @@ export class WatchHub {
     checkCallOptions({ signal }, context);
     const { mode = "node", bufferSize = defaultBufferSize } = options;
     const { watchAt = path } = options;
-    if (!Number.isInteger(bufferSize) || bufferSize < 1) {
-      throw new InvalidArgumentError(
-        `bufferSize ${describeValue(bufferSize)} is not a whole number from 1 up`,
-        context,
-      );
-    }
+    checkInteger("bufferSize", bufferSize, { min: 1 }, context);
     if (mode !== "node" && mode !== "children" && mode !== "recursive") {
-      throw new InvalidArgumentError(`mode ${describeValue(mode)} is not "node", "children" or "recursive"`, context);
+      throw invalidArgument("mode", `"node", "children" or "recursive"`, mode, context);
     }
     if (watchAt !== path && (mode !== "recursive" || !isWithin(path, watchAt))) {
-      throw new InvalidArgumentError(
-        `watchAt ${JSON.stringify(watchAt)} is not above ${path}, or mode not "recursive"`,
-        {
-          op: "watch",
-        },
-      );
+      const rule = `${path} or, in mode "recursive", one of its ancestors`;
+      throw invalidArgument("watchAt", rule, watchAt, { op: "watch" });
     }
     const member = new Subscription(path, {
       mode,
@@ -161,8 +153,9 @@ export class WatchHub {
   }
 
   /**
-   * Reads, leaves a one-shot watch, and calls `listener` once, at the next event of the path in this session; never if the session ends before (see
-   * `link.signal`). An event that comes just before the answer may count. The request is sent before this returns.
+   * Reads a znode with a one-shot watch, and calls `listener` once, on the path's next event in this session. The
+   * listener is never called if the session ends first (see `link.signal`). An event that arrives just before the
+   * response may also trigger it. The request is sent before this method returns.
    */
   once<Kind extends OneShotKind>(
     link: SessionLink,
@@ -181,7 +174,7 @@ export class WatchHub {
     return arming;
   }
 
-  /** Passes the event to the recursive watches above. */
+  /** Delivers the event to the recursive watches on its ancestors. */
   #dispatchUpwards(event: WatchEvent): void {
     for (let path = event.path; path !== "/"; ) {
       path = parentPath(path);
@@ -189,7 +182,7 @@ export class WatchHub {
     }
   }
 
-  /** Removes a persistent watch from the server when nobody needs it any more. */
+  /** Removes the path's persistent watch from the server if it is no longer used. */
   #tidy(path: string): void {
     const arming = this.#armings.get(path);
     if (arming === undefined || arming.isUsed || this.#oneShots.has(path)) return;

@@ -5,13 +5,14 @@ export interface WatchOptions {
   /** Default `"node"`. */
   readonly mode?: WatchMode | undefined;
   /**
-   * The place of the watch at the server, for mode `"recursive"`: the path itself or a znode above it. Many watches below one znode then share one
-   * there, which reports everything below that znode to this client. Default the path itself.
+   * In mode `"recursive"`, where to set the server-side watch: on the path itself or on an ancestor. Many watches below
+   * one znode can then share a single server-side watch, which sends this client all events below that znode. Default:
+   * the path itself.
    */
   readonly watchAt?: string | undefined;
-  /** Ends the watch; its iteration finishes. */
+  /** Aborting it ends the watch and its iteration. */
   readonly signal?: AbortSignal | undefined;
-  /** The most events that wait for the reader; more collapse into one `resync`. Default 1024, at least 1. */
+  /** The maximum number of unread events. On overflow they are replaced by one `resync`. Default 1024, at least 1. */
   readonly bufferSize?: number | undefined;
 }
 
@@ -23,32 +24,37 @@ export const watchOptions: OptionNames<WatchOptions> = defineCallOptions({
 });
 
 /**
- * The events of a path, as an async iterable. The watch is armed as soon as it is made: it sees all later changes of this client. It survives
- * reconnects and new sessions, and reports each gap by one `resync`.
+ * The events of a path, as an async iterable. The watch is armed as soon as it is created, so it sees all later writes
+ * by this client. It survives reconnects and new sessions, and reports each gap with one `resync`.
  *
- * All iterations share one stream of events. Leaving a `for await` ends the watch and removes it from the server. Iteration finishes when the watch,
- * its signal or the client ends it, and throws the error if the server refuses the watch.
+ * All iterators share one stream of events. Leaving a `for await` loop ends the watch and removes it from the server.
+ * Iteration ends when the watch or the client is closed or the signal aborts, and throws if the server rejects the
+ * watch.
  */
 export interface Watch extends AsyncIterable<ZnodeEvent, undefined>, AsyncDisposable {
   readonly path: string;
   readonly mode: WatchMode;
   /**
-   * Resolves when the server has armed the watch for the first time; waits for a connection if there is none. Rejects with the server's refusal, or
-   * with AbortedError or ClosedError if the watch ended before. You need not handle the rejection.
+   * Resolves when the server has first armed the watch, waiting for a connection if necessary. Rejects with the
+   * server's error, or with AbortedError or ClosedError if the watch ends first. Ignoring the promise causes no
+   * unhandled rejection.
    */
   readonly ready: Promise<void>;
   /**
-   * Whether the reader has missed nothing up to now, as far as the client can know: the watch is armed, a server is connected, and the reader has
-   * come back for more after the latest `resync`.
+   * Whether the consumer is up to date, as far as the client can tell: the watch is armed, a server is connected, and
+   * the consumer has requested another event since the latest `resync`.
    */
   readonly current: boolean;
-  /** Ends the watch and drops waiting events. Idempotent. */
+  /** Ends the watch and drops unread events. Idempotent. */
   close(): Promise<void>;
 }
 
 /**
- * The changes that a watch follows. `node`: the znode is created, changed and deleted. `children`: its list of children changes, and the znode itself
- * is created and deleted. `recursive`: like `node`, for the znode and everything below it.
+ * The changes that a watch reports:
+ *
+ * - `node`: the znode is created, changed or deleted.
+ * - `children`: its list of children changes, or the znode itself is created or deleted.
+ * - `recursive`: like `node`, for the znode and all its descendants.
  */
 export type WatchMode = "node" | "children" | "recursive";
 
@@ -56,14 +62,14 @@ export type WatchMode = "node" | "children" | "recursive";
 export interface ZnodeChange {
   readonly type: WatchEventType;
   readonly path: string;
-  /** The zxid of the change if it is known (servers 3.9 and newer tell it), else -1. */
+  /** The zxid of the change, or -1 if it is unknown. Servers send it since ZooKeeper 3.9. */
   readonly zxid: bigint;
 }
 
 /**
- * The watch may have missed changes: the connection was away, the session is a new one, or the reader was too slow. A reader that needs the state has
- * to read it again, through the same client: the server answers such reads once the watch is armed. Comes once for each gap; the watch sees all
- * changes after such a read again.
+ * The watch may have missed changes, because of a disconnect, a new session or a slow consumer. A consumer that needs
+ * the current state must read it again through the same client. The server processes that read after the watch is
+ * armed, so the watch reports every later change. Emitted once per gap.
  */
 export interface Resync {
   readonly type: "resync";

@@ -22,7 +22,7 @@ export interface WireContext {
   readonly serverAt: (address: string, port: number) => KnownServer;
 }
 
-/** The properties of a server that serves the session. */
+/** Describes the server that a session is connected to. */
 export interface Host {
   readonly readOnly: boolean;
   readonly serverVersion: ServerVersion;
@@ -39,30 +39,33 @@ export interface AttemptContext extends WireContext {
 }
 
 export interface AttemptEvents {
-  /** @returns the address that this attempt should call, if any */
+  /** @returns the address that this attempt should connect to, if any */
   resolved(attempt: Attempt, addresses: readonly string[]): string | undefined;
-  /** The stream is open, and the server can be asked for the session. */
+  /** The stream is open, so the attempt can send its ConnectRequest. */
   ready(): void;
-  /** The session exists and this server has it. */
+  /** The server has created or resumed the session. */
   opened(attempt: Attempt): void;
-  /** The handshake is complete. The connection is the session's from now on. */
+  /** The handshake is complete. From now on the session owns the connection. */
   serves(attempt: Attempt, connection: SessionConnection, host: Host): void;
   failed(attempt: Attempt, cause: Error): void;
-  /** A late or dismissed attempt has nothing left to wait for. */
+  /** A late or dismissed attempt has finished. */
   gone(attempt: Attempt): void;
   verdict(verdict: Verdict): void;
-  /** The connection that serves the session broke. */
+  /** The session's established connection broke. */
   broken(connection: SessionConnection, cause: Error): void;
 }
 
-/** One attempt at one server, by its name or at one of its addresses. `Stage` describes its course. */
+/**
+ * One attempt to connect to one server, by host name or at one of its addresses. {@link Stage} describes its life
+ * cycle.
+ */
 export class Attempt {
   readonly server: ServerAddress;
   /** `performance.now()` */
   readonly startedAt: number = timers.performance.now();
   /**
-   * Each attempt has its own ticket, as several servers may be asked for a new session: the answer of a server that is not needed must not count as a
-   * sign of life of the session in use.
+   * Each attempt has its own state, because a new session may be requested from several servers. A response from a
+   * server that lost the race must not count as an acknowledgement for the session in use.
    */
   readonly ticket: Ticket = blankTicket();
   readonly #context: AttemptContext;
@@ -76,7 +79,7 @@ export class Attempt {
   #stopLookup: () => void = nothing;
   #hasSession = false;
 
-  /** @param withinMs time limit of the attempt as a whole, milliseconds */
+  /** @param timeoutMs timeout for the whole attempt */
   constructor(context: AttemptContext, server: ServerAddress, withinMs: number, events: AttemptEvents) {
     this.server = server;
     this.#context = context;
@@ -94,19 +97,19 @@ export class Attempt {
   }
 
   /**
-   * How long this server takes to answer, milliseconds: TCP and TLS give the first measure, and the session's opening the next. A proxy in front of a
-   * slow server accepts connections at once.
+   * This server's latency in milliseconds: the longer of the TCP/TLS setup and the session handshake. The setup alone
+   * is not enough, because a proxy in front of a slow server accepts connections immediately.
    */
   get answersAfterMs(): number {
     return this.#answersAfterMs;
   }
 
-  /** The connection between the session's opening and the end of the handshake. */
+  /** The connection, while the session is open but the handshake is not complete. */
   get authenticating(): SessionConnection | undefined {
     return this.#stage === "authenticating" ? this.#connection : undefined;
   }
 
-  /** Whether calling `candidate` would repeat this attempt. */
+  /** Whether connecting to `candidate` would duplicate this attempt. */
   isAt({ server, address }: Candidate): boolean {
     if (server.port !== this.server.port) return false;
     if (address === undefined) return this.#stage === "resolving" && server.host === this.server.host;
@@ -114,9 +117,9 @@ export class Attempt {
   }
 
   /**
-   * Begins with the server's name.
+   * Starts the attempt by resolving the server's host name.
    *
-   * @param patienceMs how long to wait for fresh addresses if others are known
+   * @param staleAfterMs how long to wait for DNS before falling back to cached addresses
    */
   resolve(patienceMs: number): void {
     this.#stopLookup = this.#context.lookups.ask(this.server.host, patienceMs, {
@@ -141,19 +144,19 @@ export class Attempt {
           open: () => this.#ready(),
           watch: watchFired,
           verdict: (verdict) => {
-            // The pending request is rejected too, and the handshake knows whether that matters.
+            // The pending request is rejected too, and the handshake decides whether that is fatal.
             if (this.#stage !== "authenticating" || !wantsIdentity(verdict)) this.#verdict(verdict);
           },
           broken: (cause) => this.#broken(cause),
         },
       );
     } catch (error) {
-      // A broken certificate, for example, is reported and retried like every other failure.
+      // Report and retry this error (an invalid certificate, for example) like any other failure.
       this.#fail(error as Error);
     }
   }
 
-  /** Asks the server for a new session, or to go on with that of `session`. */
+  /** Sends the ConnectRequest, which resumes `session` if it is resumable and creates a new session otherwise. */
   ask(session: Ticket): void {
     Object.assign(this.ticket, session);
     this.#enter("asked");
@@ -164,21 +167,24 @@ export class Attempt {
     });
   }
 
-  /** Fails the attempt because the server has been silent since it was asked. */
+  /** Fails the attempt because the server has not responded to the ConnectRequest. */
   giveUp(): void {
     this.#silent(timers.performance.now() - this.#since);
   }
 
   /**
-   * Another server serves the session. If this one was asked for a new session, it may still open that: the attempt waits for the answer, and ends
-   * that session.
+   * Cancels the attempt because another server won. If this server may still create a new session, the attempt waits
+   * for the response and closes that session.
    */
   dismiss(): void {
     if (this.#mayOpenAnother) this.#linger("dismissed");
     else this.end();
   }
 
-  /** Releases everything at once. Idempotent; no event follows. If the connection serves the session, its owner releases it. */
+  /**
+   * Releases all resources immediately. Idempotent; no event follows. Does not close an established connection, which
+   * the session owns.
+   */
   end(): void {
     if (this.#stage === "over" || this.#stage === "serving") return;
     this.#enter("over");
@@ -187,7 +193,7 @@ export class Attempt {
     this.#connection?.end(disconnected);
   }
 
-  /** Whether the server was asked for a new session, and has not answered yet. */
+  /** Whether a request for a new session is still waiting for its response. */
   get #mayOpenAnother(): boolean {
     return (this.#stage === "asked" || this.#stage === "late") && !this.ticket.resumable;
   }
@@ -211,7 +217,10 @@ export class Attempt {
     else this.#events.ready();
   }
 
-  /** The server has the session, but hung up on a question: the handshake goes on over another connection. */
+  /**
+   * The server has the session but closed the connection on a version probe. Continues the handshake on a new
+   * connection.
+   */
   #goOn(): void {
     if (this.#stage !== "authenticating") return;
     this.#hasSession = true;
@@ -232,7 +241,7 @@ export class Attempt {
     this.#events.opened(this);
     const known = serverAt(this.#address as string, this.server.port);
     const serverVersion = await authenticate({ connection, ticket: this.ticket, credentials, options, known });
-    // The cast undoes a narrowing that ignores the wait.
+    // The cast undoes TypeScript's narrowing, which ignores the `await` above.
     if ((this.#stage as Stage) !== "authenticating") return;
     timers.clearTimeout(this.#timer);
     this.#stopLookup();
@@ -257,13 +266,13 @@ export class Attempt {
     this.#events.failed(this, cause);
   }
 
-  /** Late answers of a silent server are useful all the same: the addresses of its name, and a new session. */
+  /** Reports a timeout, but keeps listening: a late DNS response or a late new session is still useful. */
   #silent(ms: number): void {
     const missing = {
-      resolving: `no answer from DNS for ${this.server.host}`,
+      resolving: `no response from DNS for ${this.server.host}`,
       connecting: `no connection to ${this.#address}`,
     };
-    const what = missing[this.#stage as keyof typeof missing] ?? "no end of the handshake";
+    const what = missing[this.#stage as keyof typeof missing] ?? "the handshake did not complete";
     if (this.#stage === "resolving") this.#enter("over");
     else if (this.#mayOpenAnother) this.#linger("late");
     else this.end();
@@ -277,7 +286,10 @@ export class Attempt {
   }
 }
 
-/** How long a server may still answer after it was asked for a new session in vain, so that the session it opens can be ended. Milliseconds. */
+/**
+ * How long an abandoned attempt waits for the response to its ConnectRequest, so that it can close the orphaned
+ * session.
+ */
 const strayMs = 30_000;
 
 function wantsIdentity(verdict: Verdict): boolean {

@@ -11,25 +11,30 @@ import { AuthFailedError, errorFromServer, isSessionOver } from "../errors/serve
 import { pathOf } from "./refusals.ts";
 import type { Verdict } from "./session-connection.ts";
 
-/** The first byte of a TLS record that refuses our bytes. An answer to the handshake is too short to start with anything but 0. */
+/** The first byte of a TLS alert record. A ConnectResponse is short, so its length prefix always starts with 0. */
 export const tlsAlert = 0x15;
 
+/** The error for a plaintext connection to a TLS port. */
 export function speaksTls(): ProtocolError {
-  return new ProtocolError("the server speaks TLS on this port");
+  return new ProtocolError("the server expects TLS on this port");
 }
 
-/** Servers give no reason for hanging up on a handshake: these are the possible ones. */
+/**
+ * The error for a connection that closed during the handshake. The server gives no reason, so the message lists the
+ * possible ones.
+ */
 export function hungUpEarly(cause: Error): Error {
-  const reasons = "it may be behind this client, cut off from the quorum, crowded, or not agree on the use of TLS";
-  return new Error(`${cause.message} before the handshake was answered: ${reasons}`, { cause });
+  const reasons =
+    "the server may be lagging behind this client, cut off from the quorum, at its connection limit, or configured differently for TLS";
+  return new Error(`${cause.message} during the handshake: ${reasons}`, { cause });
 }
 
-/** An answer to ConnectRequest is longer than this. */
+/** The size of a reply header. A ConnectResponse is longer. */
 export const replyHeaderBytes = 16;
 
 /**
- * A read-only server without local sessions does not answer a ConnectRequest for a new session. It sends the header of a failed reply instead:
- * creating a session is a write.
+ * Creating a session is a write, so a read-only server without local sessions rejects it. Instead of a ConnectResponse,
+ * it sends a reply header with an error code.
  */
 export function sessionRefused(reader: Reader): QuorateError {
   const { err } = ReplyHeader.read(reader);
@@ -37,8 +42,8 @@ export function sessionRefused(reader: Reader): QuorateError {
 }
 
 /**
- * The meaning of an error code for the session as a whole. Any answer may carry it, even the answer to a ping: a server that insists on
- * authentication gives it to the first request of any kind, and hangs up.
+ * Returns the session failure that an error code implies, if any. Any response may carry such a code, even a ping's: a
+ * server that requires authentication rejects the first request of any kind and closes the connection.
  */
 export function verdictIn(errorCode: number): Verdict | undefined {
   if (isSessionOver(errorCode)) return { kind: "expired" };
@@ -47,20 +52,24 @@ export function verdictIn(errorCode: number): Verdict | undefined {
 }
 
 /**
- * Whether the refusal of a credential is about the credential. If not, the server could not check it, and the client presents it again over the next
- * connection.
+ * Whether the error code means that the credential is wrong. Otherwise the server could not check it, and the client
+ * sends it again on the next connection.
  */
 export function isCredentialRefused(errorCode: number): boolean {
   return !isSessionOver(errorCode) && !errorFromServer(errorCode).retryable;
 }
 
-/** Another connection serves the session, or this server has not heard yet that the session came here. */
+/**
+ * The error for SESSION_MOVED: another connection owns the session, or this server has not yet learned that the session
+ * moved to it.
+ */
 export function sessionMoved(operation: Operation, cause: QuorateError): ConnectionLossError {
   return notApplied(operation, "the session moved to another server", cause);
 }
 
+/** The error for a request that is rejected because too many bytes are waiting to be sent. */
 export function congested(operation: Operation): ConnectionLossError {
-  return notApplied(operation, "the server does not read what is sent to it");
+  return notApplied(operation, "the send buffer is full because the server is not reading");
 }
 
 function notApplied(operation: Operation, what: string, cause?: QuorateError): ConnectionLossError {

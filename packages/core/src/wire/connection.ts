@@ -41,11 +41,12 @@ import { confirm, type Ticket } from "./ticket.ts";
 import type { RearmFrame, WatchBook } from "./watch-book.ts";
 
 /**
- * The most bytes that may wait for a server that does not read. Beyond it requests are refused at once; the heartbeat ends such a connection soon.
+ * The maximum number of bytes buffered for a server that is not reading. Further requests are rejected immediately, and
+ * the heartbeat soon closes the connection.
  */
 const maxQueuedBytes = 64 * 1024 * 1024;
 
-/** One connection to one server: it sends and receives frames, and matches answers to requests. */
+/** One connection to one server. Sends and receives frames, and matches responses to requests. */
 export class Connection implements SessionConnection, Heart {
   readonly #stream: ByteStream;
   readonly #outbox: Outbox;
@@ -59,11 +60,14 @@ export class Connection implements SessionConnection, Heart {
   readonly #rearms = new PendingQueue();
   readonly #onFrame = (frame: Buffer): void => this.#receive(frame);
   #handshake: Pending | undefined;
-  /** The zxid up to which the last connection reported changes: the answers to the handshake's own requests carry later ones. */
+  /**
+   * The last zxid seen on the previous connection. Watches are rearmed from here, because the handshake's responses
+   * carry later zxids.
+   */
   #toldUpTo = 0n;
   #admit: (response: ConnectResponse) => Admission = () => "admitted";
   #xid = 0;
-  /** The error codes of responses that arrived before their turn, by xid. */
+  /** The error codes of responses that arrived out of order, by xid. */
   readonly #earlyErrors = new Map<number, number>();
   #heartbeat: Heartbeat | undefined;
   #rearming: Rearming | undefined;
@@ -71,7 +75,7 @@ export class Connection implements SessionConnection, Heart {
   #ended = false;
   lastReceivedAt: number = timers.performance.now();
 
-  /** @throws on TLS options that can never work */
+  /** @throws if the TLS options are invalid */
   constructor(options: ConnectionOptions, events: ConnectionEvents) {
     this.#ticket = options.ticket;
     this.#watches = options.watches;
@@ -126,7 +130,7 @@ export class Connection implements SessionConnection, Heart {
     return promise;
   }
 
-  /** A server does not count credentials as a sign of life of the session, so a ping goes with them. */
+  /** An auth packet does not reset the session's timeout on the server, so a ping is sent with it. */
   authenticate({ scheme, credential }: Credential): Promise<void> {
     const { promise, pending } = pendingPromise(Xid.auth, undefined, this.#outbox.batch);
     this.#sendOwn(this.#auths, pending, OpCode.auth, (writer) =>
@@ -159,7 +163,7 @@ export class Connection implements SessionConnection, Heart {
   }
 
   dead(silentMs: number): void {
-    this.#break(new Error(`no answer for ${Math.round(silentMs)} ms`));
+    this.#break(new Error(`no response for ${Math.round(silentMs)} ms`));
   }
 
   end(failure: Refusal): void {
@@ -206,7 +210,7 @@ export class Connection implements SessionConnection, Heart {
       this.#decoder.push(chunk, this.#onFrame);
     } catch (error) {
       this.#break(
-        QuorateError.isQuorateError(error) ? error : new ProtocolError("undecodable bytes", { cause: error }),
+        QuorateError.isQuorateError(error) ? error : new ProtocolError("cannot decode the server's response", { cause: error }),
       );
     }
   }
@@ -221,7 +225,7 @@ export class Connection implements SessionConnection, Heart {
     if (xid > 0) return this.#respondedInAnyOrder(xid, zxid, errorCode, reader);
     if (xid === Xid.notification) return this.#events.watch(WatcherEvent.read(reader), zxid);
     const pending = this.#ownQueue(xid).shift();
-    if (pending === undefined) throw new ProtocolError(`an answer with xid ${xid} that nobody asked for`);
+    if (pending === undefined) throw new ProtocolError(`received a response with xid ${xid}, but no such request is pending`);
     if (this.#concernsAll(errorCode, xid === Xid.ping ? "ping" : "setWatches")) {
       pending.reject(errorFromServer(errorCode));
     } else if (xid === Xid.auth) {
@@ -232,7 +236,10 @@ export class Connection implements SessionConnection, Heart {
     }
   }
 
-  /** Whether the error is about the session or the connection, whichever request it answers; then nothing more comes over this connection. */
+  /**
+   * Handles an error that affects the whole session or connection, whichever request it belongs to. Returns true if it
+   * was one; nothing more arrives on this connection then.
+   */
   #concernsAll(errorCode: number, op: string): boolean {
     if (errorCode === 0) return false;
     const verdict = verdictIn(errorCode);
@@ -253,7 +260,7 @@ export class Connection implements SessionConnection, Heart {
     pending.resolve(response as never);
   }
 
-  /** Nobody waits for the answer: the operating system takes so small a write before the stream is released. */
+  /** Does not wait for the response. The operating system accepts such a small write before the stream is destroyed. */
   #endUnused(): void {
     this.#outbox.add(1, { op: "closeSession" });
     this.#outbox.flush();
@@ -268,7 +275,7 @@ export class Connection implements SessionConnection, Heart {
       case Xid.setWatches:
         return this.#rearms;
       default:
-        throw new ProtocolError(`an answer with the unknown xid ${xid}`);
+        throw new ProtocolError(`received a response with unknown xid ${xid}`);
     }
   }
 
@@ -291,10 +298,10 @@ export class Connection implements SessionConnection, Heart {
   #replied(xid: number, zxid: bigint, errorCode: number, reader: Reader): void {
     const pending = this.#requests.first;
     if (pending?.operation === undefined || pending.xid !== xid) {
-      throw new ProtocolError(`an answer with xid ${xid} where ${pending?.xid ?? "none"} was due`);
+      throw new ProtocolError(`received a response with xid ${xid}, expected ${pending?.xid ?? "none"}`);
     }
     const { operation } = pending;
-    // This reads before anything changes: if the reply cannot be parsed, the request stays among those without an answer.
+    // Decode before changing any state: if the reply cannot be parsed, the request stays pending.
     const reply = errorCode === 0 ? operations[operation.op].reply.read(reader) : undefined;
     this.#requests.shift();
     this.#outbox.answered();
@@ -332,15 +339,15 @@ export class Connection implements SessionConnection, Heart {
   }
 
   /**
-   * Notes that an answer confirmed the session. Credentials and SASL do not count: the server answers them without touching the session
-   * (ZooKeeperServer.processPacket).
+   * Records that a response confirmed the session. Auth and SASL responses do not count, because the server sends them
+   * without touching the session (ZooKeeperServer.processPacket).
    */
   #acknowledge({ batch }: Pending): void {
     if (batch.sentAt !== undefined) confirm(this.#ticket, batch.sentAt, this.lastReceivedAt);
   }
 }
 
-/** Whether the answer may change which watches the server holds. */
+/** Whether the response may change the set of watches on the server. */
 function isAboutWatches(operation: Operation): boolean {
   return "watch" in operation ? operation.watch : watchRequests.has(operation.op);
 }
@@ -349,7 +356,7 @@ const watchRequests: ReadonlySet<OperationName> = new Set<OperationName>(["addWa
 
 const eagerErrors: ReadonlySet<number> = new Set([ErrorCode.NO_AUTH, ErrorCode.INVALID_ACL, ErrorCode.BAD_ARGUMENTS]);
 
-/** The record of a frame of the driver's own, whose answer nobody waits for. */
+/** The pending record of a control frame (a ping or setWatches), whose response no caller waits for. */
 function ownPending(xid: number, batch: Pending["batch"]): Pending {
   return { xid, operation: undefined, batch, resolve: ignore, reject: ignore };
 }
@@ -359,23 +366,24 @@ function ignore(): void {}
 const prefixBytes = 4;
 
 /**
- * The most requests that may be without an answer; more wait here. An answer proves that the session lived when its request was sent, and the server
- * answers pings in turn. Behind thousands of requests that left at one moment, no answer would confirm the session in time. The servers do not take
- * up more at once either (zookeeper.globalOutstandingLimit).
+ * The maximum number of requests in flight; further ones wait in the outbox. A response only proves that the session
+ * was alive when its request was sent, and the server responds to pings in order. After a burst of thousands of
+ * requests, no response would confirm the session in time. The server does not process more concurrently either
+ * (zookeeper.globalOutstandingLimit).
  */
 const maxUnderWay = 1000;
-/** The most requests that leave in one write. */
+/** The maximum number of requests in one write. */
 const batchSize = 250;
 
-/** Frames that wait for answers to earlier ones. */
+/** A complete batch that is waiting for room in the in-flight window. */
 interface Sealed {
   readonly batch: Batch;
   readonly bytes: Buffer;
 }
 
 /**
- * Collects frames and hands them to the stream in one write once the tick is over. By then the continuations of every reply decoded from one chunk
- * have run too, so that their requests share that write.
+ * Collects frames and writes them to the stream together at the end of the tick. By then the continuations of all
+ * replies decoded from one chunk have run, so their requests share the write.
  */
 export class Outbox {
   readonly #stream: ByteStream;
@@ -396,8 +404,8 @@ export class Outbox {
   }
 
   /**
-   * `performance.now()` of the last write. While frames wait for answers, it is the current moment: the next answer confirms the session and lets
-   * them leave, and a ping would only wait behind them.
+   * `performance.now()` of the last write, or the current time while batches are held back. No ping is needed then: it
+   * would only queue up after them, and the next response confirms the session anyway.
    */
   get lastSentAt(): number {
     return this.#sealed.length > 0 ? timers.performance.now() : this.#lastSentAt;
@@ -408,12 +416,12 @@ export class Outbox {
     return this.#batch;
   }
 
-  /** Bytes that the operating system has not taken yet. */
+  /** Bytes that the operating system has not accepted yet. */
   get queuedBytes(): number {
     return this.#writer.length + this.#sealedBytes + this.#stream.queuedBytes;
   }
 
-  /** @throws TooLargeError, or EncodingError for a value that does not fit its type; nothing is sent then */
+  /** @throws TooLargeError, or EncodingError if a value is invalid for its type; nothing is sent in either case */
   add(xid: number, operation: Operation): void {
     const writer = this.#writer;
     const { type, request } = operations[operation.op];
@@ -429,13 +437,13 @@ export class Outbox {
     this.#schedule();
   }
 
-  /** Adds a frame of the driver's own. Such frames are small, or split before they come here. */
+  /** Adds a control frame, without a size check: control frames are small, or already split by the caller. */
   addOwn(write: (writer: Writer) => void): void {
     this.#writer.frame(() => write(this.#writer));
     this.#schedule();
   }
 
-  /** Call this for the answer to each request. */
+  /** Call once for the response to each request. */
   answered(): void {
     this.#underWay--;
     if (this.#sealed.length > 0) this.#send();
@@ -447,7 +455,7 @@ export class Outbox {
     this.#send();
   }
 
-  /** Drops all frames that the stream did not get yet. */
+  /** Drops all frames that have not been written yet. */
   close(): void {
     this.#closed = true;
   }
@@ -487,24 +495,25 @@ function emptyBatch(): Batch {
   return { sentAt: undefined, requests: 0 };
 }
 
+/** The error for a request that exceeds the server's size limit. */
 export function tooLarge(operation: Operation, bytes: number, limit: number): TooLargeError {
   const { op } = operation;
-  const message = `${op}: ${bytes} bytes are more than the ${limit} a server accepts (jute.maxbuffer)`;
+  const message = `${op}: the request has ${bytes} bytes, but the server accepts at most ${limit} (jute.maxbuffer)`;
   return new TooLargeError(message, { op, path: pathOf(operation) });
 }
 
-/** The requests of one write: they share the moment at which they left. */
+/** The requests of one write, which share a send time. */
 export interface Batch {
   /** `performance.now()` of the write; undefined until then. */
   sentAt: number | undefined;
-  /** The number of requests, without the driver's own frames. */
+  /** The number of requests, excluding control frames. */
   requests: number;
 }
 
-/** A request that waits for its answer. */
+/** A request that is waiting for its response. */
 export interface Pending {
   readonly xid: number;
-  /** Undefined for the driver's own frames: pings, credentials, watches. */
+  /** Undefined for control frames: pings, auth packets and setWatches. */
   readonly operation: Operation | undefined;
   readonly batch: Batch;
   resolve(value: never): void;
@@ -519,7 +528,9 @@ function keepSettlers(resolve: (value: never) => void, reject: (error: Error) =>
   rejectOfNewest = reject;
 }
 
-/** A promise with its pending record. One executor serves every call, so that a request costs no closure of its own. */
+/**
+ * Creates a promise and its pending record. All calls share one executor function, so a request allocates no closure.
+ */
 function pendingPromise(
   xid: number,
   operation: Operation | undefined,
@@ -529,7 +540,7 @@ function pendingPromise(
   return { promise, pending: { xid, operation, batch, resolve: resolveOfNewest, reject: rejectOfNewest } };
 }
 
-/** A first-in, first-out queue that does not move its other items at each step. */
+/** A FIFO queue whose `shift()` takes amortized constant time. */
 export class PendingQueue {
   #items: (Pending | undefined)[] = [];
   #head = 0;
@@ -567,22 +578,22 @@ export class PendingQueue {
 
 const maxXid = 0x7fff_ffff;
 
-/** Goes back to 1 at the end of the range: 0 and the negative numbers have meanings of their own. */
+/** Wraps around to 1, because 0 and the negative xids are reserved. */
 export function nextXid(xid: number): number {
   return xid >= maxXid ? 1 : xid + 1;
 }
 
 export interface RearmingHooks {
-  /** The current watches. */
+  /** Returns the frames for the current watches. */
   frames(): readonly RearmFrame[];
   send(frame: RearmFrame): void;
-  /** Called if the server has all watches only now: persistent watches did not report earlier changes. */
+  /** Called if rearming succeeded only after a retry. Persistent watches have missed the changes in between. */
   late(): void;
 }
 
 /**
- * Tells the server of watches after a reconnect. An overloaded server may refuse them (THROTTLED_OP). They are then sent again after a pause, as
- * another connection would only add to its load.
+ * Registers the session's watches with the server after a reconnect. If an overloaded server rejects them
+ * (THROTTLED_OP), they are sent again after a delay, because reconnecting would only add to its load.
  */
 export class Rearming {
   readonly #hooks: RearmingHooks;
@@ -597,9 +608,9 @@ export class Rearming {
   }
 
   /**
-   * Takes the server's answer to one of the frames.
+   * Handles the server's response to one of the frames.
    *
-   * @throws the refusal if the server will not take the watches: they would be dead silently
+   * @throws the server's error if it rejects the watches permanently; otherwise they would silently never fire
    */
   answered(errorCode: number): void {
     this.#unanswered--;

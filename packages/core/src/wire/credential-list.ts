@@ -4,11 +4,11 @@ import type { SessionConnection } from "./session-connection.ts";
 
 interface Entry {
   readonly credential: Credential;
-  /** The server's first answer settles it. Only credentials that were added to a running session have a waiter. */
+  /** Settled by the server's first response. Only a credential that was added to a running session has a waiter. */
   readonly waiter?: { resolve(): void; reject(error: Error): void };
 }
 
-/** The credentials of a session. Every connect presents them in the order in which they were added. */
+/** The credentials of a session. They are sent on every new connection, in the order in which they were added. */
 export class CredentialList {
   readonly #entries: Entry[];
 
@@ -16,12 +16,15 @@ export class CredentialList {
     this.#entries = credentials.map((credential) => ({ credential }));
   }
 
-  /** @returns rejects with AuthFailedError if the server refuses one, and with the connection's failure */
+  /** @throws AuthFailedError if the server rejects a credential; the connection's error if it breaks */
   async presentAll(connection: SessionConnection): Promise<void> {
     await Promise.all(this.#entries.map((entry) => present(entry, connection)));
   }
 
-  /** Adds a credential and presents it now if there is a connection; otherwise, or if that breaks first, over the next one. */
+  /**
+   * Adds a credential and sends it now. If there is no connection, or it breaks first, the credential is sent on the
+   * next one.
+   */
   add(credential: Credential, connection: SessionConnection | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const entry = { credential, waiter: { resolve, reject } };
@@ -31,7 +34,7 @@ export class CredentialList {
     });
   }
 
-  /** The session is over: no server will answer the waiters any more. */
+  /** Rejects the waiters, because the session has ended. */
   end(reason: Error): void {
     for (const { waiter } of this.#entries) waiter?.reject(reason);
   }
@@ -42,7 +45,7 @@ async function present({ credential, waiter }: Entry, connection: SessionConnect
     await connection.authenticate(credential);
     waiter?.resolve();
   } catch (error) {
-    // Any other error is the connection's failure: the next connection presents the credential again.
+    // Any other error is a connection failure, and the credential is sent again on the next connection.
     if (error instanceof AuthFailedError) waiter?.reject(error);
     throw error;
   }

@@ -8,10 +8,10 @@ import type { Admission, SessionConnection } from "./session-connection.ts";
 import type { Ticket } from "./ticket.ts";
 
 /**
- * The first half of the handshake: opens or resumes the session over a new connection.
+ * The first half of the handshake: creates or resumes the session on a new connection.
  *
  * @returns whether the server is read-only
- * @throws the connection's failure
+ * @throws the connection's error
  */
 export async function openSession({
   connection,
@@ -36,9 +36,9 @@ export async function openSession({
 }
 
 /**
- * The second half: authenticates the session's owner, and learns the server's version.
+ * The second half of the handshake: authenticates the client and detects the server's version.
  *
- * @throws AuthFailedError when the SASL conversation fails on this side; HungUpError; the connection's failure
+ * @throws AuthFailedError if the client aborts the SASL exchange; ProbeDisconnectError; the connection's error
  */
 export async function authenticate({
   connection,
@@ -58,7 +58,7 @@ export async function authenticate({
   try {
     const presenting = credentials.presentAll(connection);
     if (options.sasl === undefined) {
-      // The question leaves together with the credentials, after them.
+      // The version probe is pipelined after the credentials.
       const [version] = await Promise.all([learn(), presenting]);
       return version;
     }
@@ -66,15 +66,16 @@ export async function authenticate({
     await saslConversation(options.sasl, options.random, (token) => connection.request({ op: "sasl", token }));
     return await learn();
   } finally {
-    // The next watches have to report all changes after this zxid. With the zxid of the answers above, they would skip some.
+    // Restore the zxid. Rearmed watches must report every change since then, and would skip some with the zxid of the
+    // responses above.
     ticket.lastZxid = lastZxid;
   }
 }
 
 /**
- * Whether this server serves the session; if so, notes the data that resumes it.
+ * Evaluates a ConnectResponse. If the server accepted the session, stores the data needed to resume it.
  *
- * @throws ProtocolError when it cannot: another server may do better
+ * @throws ProtocolError if this server cannot serve the session, although another one might
  */
 function admit(
   response: ConnectResponse,
@@ -87,7 +88,7 @@ function admit(
     throw new ProtocolError("the server did not open a session");
   }
   if (resuming && response.sessionId !== ticket.sessionId) {
-    logger.warn("the server has opened a new session in place of the one to be resumed");
+    logger.warn("the server created a new session instead of resuming the existing one");
     return "replaced";
   }
   if (response.readOnly && !mayBeReadOnly) {
@@ -97,7 +98,7 @@ function admit(
   ticket.password = response.passwd ?? new Uint8Array(0);
   ticket.negotiatedTimeoutMs = response.timeOut;
   ticket.marginMs = marginOf(response.timeOut, sessionMarginMs);
-  // A member of the quorum has asked the leader, which counts the session's time anew.
+  // A quorum member has validated the session with the leader, which restarted the session's timeout.
   if (!response.readOnly) ticket.silences = [];
   ticket.resumable ||= !response.readOnly;
   return "admitted";

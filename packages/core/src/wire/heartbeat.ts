@@ -1,20 +1,21 @@
 import { timers } from "../time/timers.ts";
 
 /**
- * The longest time that one search for another server takes while most of them serve. Milliseconds. Measured on three real servers: 1 s with two of
- * them silent, 0.3 s if each name takes 5 s to look up, 1 s over the election of a new leader.
+ * The time to allow for a failover while most servers are healthy. Measured on three real servers: 1 s with two of them
+ * unresponsive, 0.3 s if each DNS lookup takes 5 s, and 1 s during a leader election.
  */
 const searchMs = 2000;
 
 /**
- * How long a connection may owe an answer before it counts as dead. Milliseconds.
+ * How long a response may be outstanding before the connection counts as dead, in milliseconds.
  *
- * A shorter pause of the server costs nothing: its answers come late. So the server gets as long as the session can spare: the time until the local
- * deadline, less the time since the last ping and the time for a search. A short session cannot spare that much: it gives half of the time that is
- * left after the last ping. With the defaults the server gets 3.8 s of 10 s, and more than half of a long timeout. Java's client waits for two
- * thirds, and then has no time left to find another server.
+ * A shorter server pause does no harm, since the responses merely arrive late. So the server gets all the time that the
+ * session can spare: the time until the local deadline, minus one ping interval and the time for a failover. A short
+ * session cannot spare that much, and allows half of the time that remains after the ping interval. With the defaults,
+ * this is 3.8 s of a 10 s timeout, and more than half of a long timeout. The Java client waits for two thirds, which
+ * leaves it no time to find another server.
  *
- * @param lastsMs from the moment an acknowledged request was sent until the client gives up the session
+ * @param lifetimeMs the time from sending an acknowledged request until the client considers the session lost
  */
 export function answerWithinMs(sessionTimeoutMs: number, lastsMs: number = (sessionTimeoutMs * 3) / 4): number {
   const spareMs = Math.max(0, lastsMs - pingEveryMs(sessionTimeoutMs));
@@ -25,22 +26,23 @@ export function pingEveryMs(sessionTimeoutMs: number): number {
   return sessionTimeoutMs / 6;
 }
 
-/** The connection that a {@link Heartbeat} watches. */
+/** The connection that a {@link Heartbeat} monitors. */
 export interface Heart {
   /** `performance.now()` of the last write. */
   readonly lastSentAt: number;
   /** `performance.now()` of the last bytes received. */
   readonly lastReceivedAt: number;
-  /** `performance.now()` of the write of the oldest request without an answer. */
+  /** `performance.now()` at which the oldest request without a response was sent. */
   readonly unansweredSince: number | undefined;
   ping(): void;
-  /** Called after the server was silent for this long. */
+  /** Called when the server has been silent for too long. */
   dead(silentMs: number): void;
 }
 
 /**
- * Keeps a connection proven alive: sends a ping when nothing was sent for a sixth of the session timeout, and counts the connection as dead when a
- * request has had no answer for too long and no byte came for as long. Any byte counts as life: a large reply may be on its way for longer.
+ * Detects a dead connection. Sends a ping when nothing has been sent for a sixth of the session timeout. Declares the
+ * connection dead when a response is overdue and no bytes have arrived for just as long. Any byte counts, because a
+ * large reply may take longer than that to arrive.
  */
 export class Heartbeat {
   readonly #heart: Heart;
@@ -49,7 +51,7 @@ export class Heartbeat {
   #timer: NodeJS.Timeout | undefined;
   #lastLook: NodeJS.Immediate | undefined;
 
-  /** @param withinMs see `answerWithinMs`, which gives the default */
+  /** @param timeoutMs how long a response may be outstanding; see `responseTimeoutMs` for the default */
   constructor(heart: Heart, sessionTimeoutMs: number, withinMs: number = answerWithinMs(sessionTimeoutMs)) {
     this.#heart = heart;
     this.#pingEveryMs = pingEveryMs(sessionTimeoutMs);
@@ -65,7 +67,8 @@ export class Heartbeat {
   #beat(): void {
     const now = timers.performance.now();
     if (now >= this.#deadAt()) {
-      // After a stall of this process the answer may lie in the socket's buffer: the event loop reads once before the verdict.
+      // After this process was stalled, the response may already be in the socket's buffer. Let the event loop poll
+      // once before deciding.
       this.#lastLook = timers.setImmediate(() => this.#verdict());
       return;
     }
@@ -81,7 +84,7 @@ export class Heartbeat {
 
   #schedule(now: number): void {
     const dueAt = Math.min(this.#heart.lastSentAt + this.#pingEveryMs, this.#deadAt());
-    // This rounds up, as timers take whole milliseconds and must not fire just before the time is due.
+    // Round up, because timers use whole milliseconds and must not fire early.
     this.#timer = timers.setTimeout(() => this.#beat(), Math.max(1, Math.ceil(dueAt - now)));
   }
 

@@ -8,54 +8,66 @@ import type { Transport } from "../transport/transport.ts";
 
 type Newer = Exclude<ServerVersion, "3.4">;
 
-/** Servers of each version and newer ones answer its question. The questions change nothing, and cost a server next to nothing. */
+/**
+ * For each version, a request that succeeds only on that version or a newer one. The probes are cheap and change
+ * nothing.
+ */
 const questions: Readonly<Record<Newer, Operation>> = {
-  // Older servers answer this read too: with NO_NODE.
+  // Older servers understand this read too, but return NO_NODE.
   "3.5": { op: "exists", path: "/zookeeper/config", watch: false },
   "3.6": { op: "getEphemerals", prefixPath: "/zookeeper/config" },
   "3.7": { op: "whoAmI" },
 };
 
-/** Most servers are new, and one question is enough for them. */
+/** Most servers are recent, and this order identifies them with one probe. */
 const usualOrder: readonly Newer[] = ["3.7", "3.5", "3.6"];
-/** For an address that had an old server: the first question is the one on which such a server does not hang up. */
+/**
+ * For an address that previously had an old server. Starts with the probe that does not make such a server disconnect.
+ */
 const carefulOrder: readonly Newer[] = ["3.5", "3.7", "3.6"];
 
-/** If this many connections in a row break at a question, the server does not know it, and does not say so. */
+/**
+ * After this many consecutive disconnects during a probe, assume that the server does not support it and gives no error
+ * code.
+ */
 const maxSilences = 2;
 
 interface Knowledge {
   atLeast: ServerVersion;
-  /** A version that the server does not reach; undefined if none is known. */
+  /** The server is older than this version. Undefined if no upper bound is known. */
   below: Newer | undefined;
   silences: number;
   readonly order: readonly Newer[];
 }
 
-/** The server did not know a question, and hangs up on it: the session goes on over the next connection to it. */
+/**
+ * The server closes the connection in response to a version probe. The session continues on a new connection to the
+ * same server.
+ */
 export class HungUpError extends Error {}
 
 /** A driver's view of one server. */
 export interface KnownServer {
   /**
-   * Finds out the server's version, and asks only for the missing facts.
+   * Detects the server's version, sending only the probes whose result is not known yet.
    *
-   * @param ask sends a question over a connection that carries nothing else
-   * @throws HungUpError if another connection has to carry the other questions; the failure of this one
+   * @param send sends a probe on a connection that has no other requests in flight
+   * @throws ProbeDisconnectError if the remaining probes need a new connection; the connection's error
    */
   learn(ask: (question: Operation) => Promise<unknown>): Promise<ServerVersion>;
-  /** Call this at the end of every connection that was in use. */
+  /** Call when an established connection to this server ends. */
   left(): void;
 }
 
 /**
- * The versions of the servers to which this process is connected, by address. A server closes the connection when it does not know a request, and
- * everything else under way there is lost. So the questions come before a session counts as connected.
+ * The versions of the servers that this process is connected to, by address. A server closes the connection when it
+ * receives an unknown request, and all other requests in flight are lost. So the probes run before a session counts as
+ * connected.
  */
 export class KnownServers {
   readonly #known = new Map<string, Knowledge>();
 
-  /** @param capabilities the driver's: it gets no question that needs others */
+  /** @param capabilities the driver's capabilities; probes that need others are skipped */
   at(address: string, port: number, capabilities: ReadonlySet<Capability>): KnownServer {
     const key = `${address} ${port}`;
     const canAsk = (version: Newer): boolean =>
@@ -70,7 +82,7 @@ export class KnownServers {
           await settle(known, version, ask(questions[version]));
         }
       },
-      // The next server at this address may have another version: it was updated, or is another server.
+      // The next server at this address may have a different version, after an upgrade or a replacement.
       left: () => {
         const known = this.#known.get(key);
         if (known?.atLeast === "3.7") this.#known.delete(key);
@@ -88,7 +100,11 @@ function isOpen({ atLeast, below }: Knowledge, version: Newer): boolean {
   return version > atLeast && (below === undefined || version < below);
 }
 
-/** Notes the meaning of an answer. @throws if the connection is of no more use */
+/**
+ * Records the result of a probe.
+ *
+ * @throws if the connection is no longer usable
+ */
 async function settle(known: Knowledge, version: Newer, answer: Promise<unknown>): Promise<void> {
   try {
     await answer;
@@ -100,11 +116,11 @@ async function settle(known: Knowledge, version: Newer, answer: Promise<unknown>
       known.below = version;
       throw new HungUpError(`the server is older than ${version}`);
     } else if (error instanceof AuthFailedError && error.serverCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH) {
-      // Only newer servers demand an identity. The program may still present one, by `addAuth()`.
+      // Only newer servers can require authentication. The application may still authenticate with `addAuth()`.
       known.atLeast = "3.7";
-      throw new HungUpError("the server wants an identity first");
+      throw new HungUpError("the server requires authentication");
     } else if (error instanceof ServerError && !(error instanceof AuthFailedError)) {
-      // The server knows a request that it refuses.
+      // Any other error shows that the server understood the request.
       known.atLeast = version;
     } else {
       const isSilence = error instanceof ConnectionLossError && version !== "3.5";
@@ -117,7 +133,7 @@ async function settle(known: Knowledge, version: Newer, answer: Promise<unknown>
 
 const byTransport = new WeakMap<Transport, KnownServers>();
 
-/** The knowledge of this process about the servers behind this transport. */
+/** Returns the process-wide version cache for the servers that this transport reaches. */
 export function knownServers(transport: Transport): KnownServers {
   const known = byTransport.get(transport) ?? new KnownServers();
   byTransport.set(transport, known);

@@ -1,17 +1,20 @@
 import { timers } from "../time/timers.ts";
 import type { Transport } from "../transport/transport.ts";
 
-/** Gets the addresses of a name. */
+/** Receives the result of a DNS lookup. */
 export interface Asker {
-  /** The list is never empty. Called once more if a late answer has addresses that the last one did not have. */
+  /**
+   * The list is never empty. Called a second time if a late DNS response contains addresses that the cached list did
+   * not.
+   */
   found(addresses: readonly string[]): void;
   failed(cause: Error): void;
 }
 
 /**
- * Looks up the addresses of names, anew each time, but never twice at once for the same name: the operating system's resolver may hang for long and
- * occupies one of the process' few worker threads meanwhile. Remembers the addresses of each name, even from an answer that came too late for its
- * asker: they serve while the name servers are slow or away.
+ * Resolves host names on every call, but runs at most one lookup per name at a time: the system resolver can hang for a
+ * long time, and occupies one of the few thread pool threads while it does. Caches the addresses of each name, even
+ * from a response that arrived too late for its caller, as a fallback for when DNS is slow or down.
  */
 export class Lookups {
   readonly #transport: Transport;
@@ -22,15 +25,16 @@ export class Lookups {
     this.#transport = transport;
   }
 
-  /** The last addresses of a name; empty if none are known. */
+  /** The cached addresses of a host; empty if there are none. */
   known(host: string): readonly string[] {
     return this.#known.get(host) ?? [];
   }
 
   /**
-   * Reports the addresses of `host`: fresh ones, or the last known ones if no answer comes within `patienceMs` or the lookup fails.
+   * Reports the addresses of `host`. Falls back to the cached ones if the lookup fails or takes longer than
+   * `staleAfterMs`.
    *
-   * @returns a function that stops the reports
+   * @returns a function that cancels further callbacks
    */
   ask(host: string, patienceMs: number, asker: Asker): () => void {
     let told: readonly string[] = [];
@@ -70,7 +74,7 @@ export class Lookups {
 
   async #lookUp(host: string): Promise<readonly string[]> {
     const addresses = await this.#transport.resolve(host);
-    if (addresses.length === 0) throw new Error(`DNS knows no address of ${host}`);
+    if (addresses.length === 0) throw new Error(`DNS returned no addresses for ${host}`);
     this.#known.set(host, addresses);
     return addresses;
   }

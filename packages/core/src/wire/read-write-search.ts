@@ -4,31 +4,31 @@ import type { ByteStream, Transport } from "../transport/transport.ts";
 import type { Lookups } from "./lookups.ts";
 import { type Candidate, ServerList } from "./server-list.ts";
 
-const firstPauseMs = 100;
-const maxPauseMs = 5000;
-/** The search leaves a server that is silent for longer, and asks it again later. */
+const backoff: BackoffOptions = { initialMs: 100, maxMs: 5000, jitter: 0.5 };
+/** The timeout of one probe. A server that exceeds it is probed again in the next round. */
 const maxProbeMs = 1000;
-/** More bytes than any answer to `isro` has. */
+/** Longer than any valid response to `isro`. */
 const maxAnswerBytes = 64;
 
 export interface SearchOptions {
   readonly transport: Transport;
   readonly lookups: Lookups;
-  /** The servers that are listed now. */
+  /** Returns the current server list. */
   readonly servers: () => readonly ServerAddress[];
   readonly driver: DriverOptions;
 }
 
 /**
- * Runs while a read-only server serves the session. It asks one server after the other, over connections of its own and with growing pauses, whether
- * it is part of the quorum (the four-letter word `isro`, which every server that may serve read-only answers).
+ * Looks for a read-write server while the session is on a read-only one. Probes the servers one by one, on separate
+ * connections and with exponential backoff. The probe is the four-letter word `isro`, which every server that allows
+ * read-only mode supports.
  */
 export class ReadWriteSearch {
   readonly #options: SearchOptions;
   readonly #found: (candidate: Candidate) => void;
   readonly #list: ServerList;
-  #pauseMs = firstPauseMs;
-  /** Ends the current probe or pause. */
+  #retries = 0;
+  /** Cancels the current probe or delay. */
   #cancel: () => void = () => {};
 
   constructor(options: SearchOptions, found: (candidate: Candidate) => void) {
@@ -44,8 +44,7 @@ export class ReadWriteSearch {
 
   #pause(): void {
     this.#cancel();
-    const delayMs = this.#pauseMs * (1 - this.#options.driver.random.float() / 2);
-    this.#pauseMs = Math.min(this.#pauseMs * 2, maxPauseMs);
+    const delayMs = backoffMs(this.#retries++, backoff, this.#options.driver.random);
     const timer = timers.setTimeout(() => this.#probeNext(), delayMs);
     this.#cancel = () => timers.clearTimeout(timer);
   }

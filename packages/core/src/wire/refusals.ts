@@ -2,17 +2,20 @@ import { ErrorCode, type MultiReply, type Operation, type QuorateError } from "@
 import { ClosedError, ConnectionLossError, type Outcome, SessionExpiredError } from "../errors/client-errors.ts";
 import { AuthFailedError, errorFromServer } from "../errors/server-errors.ts";
 
-/** Makes the error of a request that gets no answer: `"unknown"`, the default, if it was on its way, `"not-applied"` if it was never sent. */
+/**
+ * Creates the error for a request that will get no response. The outcome is `"unknown"` (the default) if the request
+ * was sent, and `"not-applied"` if it was not.
+ */
 export type Refusal = (operation: Operation | undefined, outcome?: Outcome) => Error;
 
 export const closed: Refusal = (operation, outcome) =>
   new ClosedError(`${nameOf(operation)}: the session was closed`, about(operation, outcome));
 
 export const expired: Refusal = (operation, outcome) =>
-  new SessionExpiredError(`${nameOf(operation)}: the server says the session has expired`, about(operation, outcome));
+  new SessionExpiredError(`${nameOf(operation)}: the server reported that the session has expired`, about(operation, outcome));
 
 export const disconnected: Refusal = (operation, outcome) =>
-  new ConnectionLossError(`${nameOf(operation)}: there is no connection now`, about(operation, outcome));
+  new ConnectionLossError(`${nameOf(operation)}: not connected to a server`, about(operation, outcome));
 
 export function lossOf(cause: Error): Refusal {
   return (operation, outcome) =>
@@ -47,8 +50,8 @@ export function pathOf(operation: Operation): string | undefined {
 }
 
 /**
- * The error of a transaction that was not applied. The server answers such a transaction with success, and with a result for each operation: 0 before
- * the failing one, the code of the failing one, RUNTIME_INCONSISTENCY after it.
+ * Returns the error of a failed transaction. The server responds to one with a successful header and a result for each
+ * operation: 0 before the failing operation, that operation's error code, and RUNTIME_INCONSISTENCY after it.
  */
 export function multiFailure(operation: Operation<"multi">, { results }: MultiReply): QuorateError | undefined {
   let index = -1;

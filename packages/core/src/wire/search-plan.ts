@@ -2,19 +2,23 @@ import type { RandomSource } from "../runtime/random.ts";
 import { backoffMs } from "./backoff.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
-/** The pace of one search, derived from the time that it has. Milliseconds. */
+/** The timing of one reconnect, derived from the time available. */
 export interface Pace {
-  /** From the start of one attempt to the start of the next one beside it. */
+  /** The delay between the starts of two concurrent attempts. */
   readonly staggerMs: number;
-  /** How long a search asks one server alone for the session while another one is ready. */
+  /** How long to wait for one server's ConnectResponse before moving on to another server that is ready. */
   readonly turnMs: number;
-  /** After this long, a silent address gets one more call beside the first: the operating system repeats a lost SYN ever more rarely. */
+  /**
+   * After this long, a second attempt at an unresponsive address is allowed, because the operating system retransmits a
+   * lost SYN less and less often.
+   */
   readonly againMs: number;
 }
 
 /**
- * RFC 8305 (happy eyeballs) starts the next attempt after 250 ms. If there is little time, the search calls all addresses within a quarter of it, and
- * asks all of them within one half. So it finds a server that serves even if that comes last.
+ * RFC 8305 (happy eyeballs) starts the next attempt after 250 ms. When time is short, the client connects to all
+ * addresses within a quarter of it, and requests the session from all of them within half of it. So it finds a healthy
+ * server even if that server is last in the list.
  */
 export function paceOf(leftMs: number, addresses: number): Pace {
   const shareMs = leftMs / Math.max(1, addresses);
@@ -25,11 +29,11 @@ export function paceOf(leftMs: number, addresses: number): Pace {
   };
 }
 
-/** The current attempts, as far as the next step depends on them. */
+/** The facts about the current attempts that the next step depends on. */
 export interface Scene {
-  /** Whether a stream is open over which a server could be asked for the session. */
+  /** Whether an attempt has an open stream and is waiting to send its ConnectRequest. */
   readonly isReady: boolean;
-  /** The moment, by `performance.now()`, from which the next server may be asked; -Infinity while no server is being asked. */
+  /** The `performance.now()` at which the next ConnectRequest may be sent; -Infinity if none is outstanding. */
   readonly turnEndsAt: number;
   isUnderWay(candidate: Candidate): boolean;
 }
@@ -40,8 +44,9 @@ export type Step =
   | { readonly name: "wait"; readonly untilMs: number };
 
 /**
- * Decides the next step of a search: ask a server for the session, call one more, or wait. Its caller tells it the time, and it touches no socket and
- * no timer. It lasts longer than one search: a server that serves for a moment only counts as one more failure of its round.
+ * Decides the next step of a reconnect: request the session from a server, connect to another server, or wait. It uses
+ * no sockets or timers, and the caller passes in the time. The plan outlives a single reconnect, so that a server that
+ * drops the connection right away counts as one more failure in its round.
  */
 export class SearchPlan {
   readonly #servers: ServerList;
@@ -61,7 +66,7 @@ export class SearchPlan {
     return this.#pace;
   }
 
-  /** Begins a search. No pause between two rounds is longer than a tenth of the session timeout. */
+  /** Starts a reconnect. The session timeout limits the backoff between rounds. */
   begin(now: number, pace: Pace, sessionTimeoutMs: number): void {
     this.#pace = pace;
     this.#sessionTimeoutMs = sessionTimeoutMs;
@@ -78,23 +83,23 @@ export class SearchPlan {
       }
       this.#isRoundOver = true;
       this.#failedRounds++;
-      this.#nextCallAt = now + backoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
+      this.#nextCallAt = now + roundBackoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
     }
     return { name: "wait", untilMs: scene.isReady ? Math.min(this.#nextCallAt, scene.turnEndsAt) : this.#nextCallAt };
   }
 
-  /** An attempt has failed: the next call need not wait for it. */
+  /** Call when an attempt has failed, so that the next one starts without waiting for the stagger delay. */
   failed(now: number): void {
     if (!this.#isRoundOver) this.#nextCallAt = now;
   }
 
-  /** The list has more servers for this round. The next call is due at `callAt`. */
+  /** Call when more servers were added to this round. The next attempt is due at `connectAt`. */
   more(callAt: number): void {
     this.#isRoundOver = false;
     this.#nextCallAt = Math.min(this.#nextCallAt, callAt);
   }
 
-  /** Begins a round and forgets earlier failures. */
+  /** Starts a round and resets the backoff. */
   startRound(callAt: number): void {
     this.#isRoundOver = false;
     this.#failedRounds = 0;
@@ -108,4 +113,14 @@ export class SearchPlan {
     while (candidate !== undefined && isUnderWay(candidate)) candidate = this.#servers.next();
     return candidate;
   }
+}
+
+/**
+ * The delay after `failedRounds` rounds through all servers. Jitter keeps the clients of a restarted ensemble from
+ * reconnecting together. The delay is at most a tenth of the session timeout, so that the session does not expire
+ * while the client waits.
+ */
+export function roundBackoffMs(failedRounds: number, sessionTimeoutMs: number, random: RandomSource): number {
+  const maxMs = Math.min(1000, sessionTimeoutMs / 10);
+  return backoffMs(failedRounds - 1, { initialMs: 50, maxMs, jitter: 0.5 }, random);
 }

@@ -7,30 +7,31 @@ import type { SessionConnection, Verdict } from "./session-connection.ts";
 import type { Ticket } from "./ticket.ts";
 
 export interface SearchEvents {
-  /** A server has the session of this `ticket`; the handshake goes on. */
+  /** A server has created or resumed the session. The handshake is not complete yet. */
   opened(ticket: Ticket): void;
-  /** The search is over: this server serves the session. */
+  /** The handshake with this server is complete. */
   found(server: ServerAddress, connection: SessionConnection, host: Host): void;
   failed(server: ServerAddress, cause: Error): void;
   verdict(verdict: Verdict): void;
-  /** The connection of the last successful search broke. */
+  /** The connection that `found` last reported broke. */
   broken(connection: SessionConnection, cause: Error): void;
 }
 
-/** The session that needs a server. */
+/** The session that needs a connection. */
 export interface Wanted {
   readonly ticket: Ticket;
-  /** The time until the session is lost, or until one has to be open. Milliseconds. */
+  /** The time until the session is lost or, for a new session, until the connect timeout. */
   readonly leftMs: number;
 }
 
 /**
- * Looks for a server that serves the session. It carries out the plan, with attempts side by side. The first server that serves wins, and the search
- * drops the others.
+ * Connects a session to a server, initially and after each disconnect. Executes the steps of a {@link ReconnectPlan}
+ * with concurrent attempts. The first attempt to complete its handshake wins, and the others are dismissed.
  *
- * Streams may race freely, but the session may not: a server that is asked to resume it takes it away from the server that was asked before, whose
- * connection would then answer SESSION_MOVED. So the search drops a server that was asked in vain before it asks the next. New sessions do not get in
- * each other's way: there the first answer wins, and the search ends the sessions of the others.
+ * Streams may race freely, but requests to resume a session may not: a server that resumes the session takes it from
+ * the previous server, whose connection then fails with SESSION_MOVED. So an unresponsive server is dropped before the
+ * next one gets the request. New sessions do not interfere with each other: the first response wins, and the other
+ * sessions are closed.
  */
 export class Search {
   readonly #context: AttemptContext;
@@ -41,9 +42,9 @@ export class Search {
   readonly #attempts = new Set<Attempt>();
   readonly #dismissed = new Set<Attempt>();
   #isOn = false;
-  /** The attempt whose turn it is. */
+  /** The attempt that sent the latest ConnectRequest. */
   #asked: Attempt | undefined;
-  /** The number of servers that did not answer in their turn. */
+  /** The number of servers that did not respond within their turn. */
   #silent = 0;
   #isStepping = false;
   #timer: NodeJS.Timeout | undefined;
@@ -58,19 +59,19 @@ export class Search {
     this.#plan = new SearchPlan(this.#servers, random);
   }
 
-  /** The listed servers. */
+  /** The current server list. */
   get servers(): readonly ServerAddress[] {
     return this.#servers.all;
   }
 
-  /** The servers that the search is trying: first the one that is asked for the session, then the newest. */
+  /** The servers being tried: first the one with the outstanding ConnectRequest, then the rest, newest first. */
   get trying(): readonly ServerAddress[] {
     const newestFirst = [...this.#attempts].filter(({ stage }) => stage !== "late").toReversed();
     const servers = [...(this.#asked === undefined ? [] : [this.#asked]), ...newestFirst].map(({ server }) => server);
     return [...new Map(servers.map((server) => [serverName(server), server])).values()];
   }
 
-  /** The connection with the open session, while the handshake goes on. */
+  /** The connection on which the session is open, while its handshake is not complete. */
   get authenticating(): SessionConnection | undefined {
     return this.#asked?.authenticating;
   }
@@ -86,14 +87,16 @@ export class Search {
     this.#step();
   }
 
-  /** Drops all attempts. If a server may still open a session for one of them, that session is ended: see `gone`. */
+  /**
+   * Dismisses all attempts. If a server still creates a session for one of them, that session is closed; see `drain`.
+   */
   stop(): void {
     this.#isOn = false;
     timers.clearTimeout(this.#timer);
     for (const attempt of this.#attempts) this.#dismiss(attempt);
   }
 
-  /** Resolves when no server is left that may have opened an unneeded session. After `timeoutMs` it resolves without the missing answers. */
+  /** Waits up to `timeoutMs` for the dismissed attempts to close their orphaned sessions, then ends the attempts. */
   async gone(timeoutMs: number): Promise<void> {
     if (this.#dismissed.size > 0 && timeoutMs > 0) {
       await new Promise<void>((resolve) => {
@@ -108,13 +111,13 @@ export class Search {
     this.#dismissed.clear();
   }
 
-  /** Makes the next search begin with all servers, without a pause. It turns to `last` when it can reach no other one. */
+  /** Makes the next reconnect start a full round without backoff. `last` is tried after all other servers. */
   startRound(last: ServerAddress): void {
     this.#servers.startRound(last);
     this.#plan.startRound(timers.performance.now());
   }
 
-  /** Makes the search try this candidate before everything else. */
+  /** Tries this candidate before all others. */
   prefer(candidate: Candidate): void {
     this.#servers.prefer(candidate);
   }
@@ -123,7 +126,7 @@ export class Search {
     return this.#servers.has(server);
   }
 
-  /** Attempts at servers that are still listed go on. */
+  /** Replaces the server list. Attempts at servers that are still listed continue. */
   setServers(servers: readonly ServerAddress[]): void {
     this.#servers.replace(servers);
     for (const attempt of this.#attempts) if (!this.isListed(attempt.server)) this.#dismiss(attempt);
@@ -132,9 +135,9 @@ export class Search {
     this.#step();
   }
 
-  /** Does all steps that are due, and sets the timer for the next one. */
+  /** Executes all steps that are due, and schedules the next one. */
   #step(): void {
-    // An attempt may fail as it begins: the loop that began it handles the rest.
+    // An attempt may fail synchronously and re-enter this method. The outer loop continues in that case.
     if (this.#isStepping) return;
     this.#isStepping = true;
     timers.clearTimeout(this.#timer);
@@ -153,7 +156,7 @@ export class Search {
 
   #scene(now: number): Scene {
     const { againMs } = this.#plan.pace;
-    // One open stream that waits for its turn is enough. More of them would only add to the load of a slow server.
+    // One open stream per address is enough. More would only add to the load of a slow server.
     const isEnough = ({ stage, startedAt }: Attempt): boolean =>
       stage === "resolving" || stage === "ready" || now - startedAt < againMs;
     return {
@@ -167,7 +170,10 @@ export class Search {
     return [...this.#attempts].find(({ stage }) => stage === "ready");
   }
 
-  /** A server that is far away gets longer. All servers do once all have been silent: then they are slow rather than dead. */
+  /**
+   * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
+   * the servers are then probably slow rather than dead.
+   */
   #turnMs({ answersAfterMs }: Attempt): number {
     const rounds = Math.floor(this.#silent / Math.max(1, this.servers.length));
     return Math.max(this.#plan.pace.turnMs, 3 * answersAfterMs) * 2 ** Math.min(rounds, 10);

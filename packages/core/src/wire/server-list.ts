@@ -1,13 +1,16 @@
 import type { ServerAddress } from "../driver/driver.ts";
 import { type RandomSource, shuffled } from "../runtime/random.ts";
 
-/** The next thing to try: a server whose name has no addresses yet, or one address of a server. */
+/** The next target to try: a server whose host name is not resolved yet, or one address of a server. */
 export interface Candidate {
   readonly server: ServerAddress;
   readonly address: string | undefined;
 }
 
-/** The order in which a search tries servers: it goes in rounds through a shuffled list, and resolves each name when its turn comes. */
+/**
+ * The order in which servers are tried. Each round goes through a shuffled list, and a host name is resolved when it is
+ * reached.
+ */
 export class ServerList {
   #servers: readonly ServerAddress[];
   readonly #random: RandomSource;
@@ -28,7 +31,7 @@ export class ServerList {
     return this.#round.shift();
   }
 
-  /** @param last the server that has just failed: it comes last in this round */
+  /** @param last the server that has just failed, which is tried last in this round */
   startRound(last?: ServerAddress): void {
     const order = shuffled(this.#servers, this.#random);
     const isLast = (server: ServerAddress): boolean => last !== undefined && sameServer(server, last);
@@ -38,12 +41,12 @@ export class ServerList {
     }));
   }
 
-  /** Puts the addresses of a server's name first in this round. */
+  /** Puts the resolved addresses of a server at the front of this round. */
   resolved(server: ServerAddress, addresses: readonly string[]): void {
     this.#round.unshift(...shuffled(addresses, this.#random).map((address) => ({ server, address })));
   }
 
-  /** Puts this candidate before everything else. */
+  /** Puts this candidate at the front of this round. */
   prefer(candidate: Candidate): void {
     this.#round.unshift(candidate);
   }

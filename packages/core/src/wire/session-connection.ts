@@ -6,30 +6,32 @@ import type { Refusal } from "./refusals.ts";
 import type { Ticket } from "./ticket.ts";
 import type { WatchBook } from "./watch-book.ts";
 
-/** One connection to one server, for the session. A driver over another client of the protocol brings its own. */
+/** A session's connection to one server. A driver that wraps another ZooKeeper client implements this interface. */
 export interface SessionConnection {
   /** The IP address of this end of the connection. */
   readonly localAddress: string | undefined;
   /**
-   * The first exchange of every connection. `admit` judges the answer at once, as the server may hang up right behind it; an error from `admit`
-   * breaks the connection.
+   * The first exchange on every connection. `admit` is called synchronously with the response, because the server may
+   * close the connection right after sending it. If `admit` throws, the connection breaks.
    */
   openSession(request: ConnectRequest, admit: (response: ConnectResponse) => Admission): Promise<ConnectResponse>;
-  /** @returns rejects with AuthFailedError if the server refuses the credential */
+  /** @throws AuthFailedError if the server rejects the credential */
   authenticate(credential: Credential): Promise<void>;
-  /** Takes `closeSession` too. The answer to `create` includes its zxid. */
+  /** Also accepts `closeSession`. The reply to `create` includes its zxid. */
   request(operation: Operation): Promise<never>;
-  /** Tells the server which watches the last one held. `late` is called if it took them only after it had refused some. */
+  /** Registers the session's watches with the server. Calls `late` if that succeeds only after a retry. */
   rearm(late: () => void): void;
-  startHeartbeat(sessionTimeoutMs: number, withinMs: number): void;
-  /** Releases the stream and rejects every request without an answer. Idempotent; no event follows. */
+  startHeartbeat(sessionTimeoutMs: number, responseTimeoutMs: number): void;
+  /** Closes the stream and rejects all pending requests. Idempotent; no event follows. */
   end(failure: Refusal): void;
 }
 
+/** A response from the server that ends the session. */
 export type Verdict = { readonly kind: "expired" } | { readonly kind: "auth-failed"; readonly cause: AuthFailedError };
+
 /**
- * The meaning of an answer to ConnectRequest. `replaced`: the server opened a new session instead of resuming the old one, which has ended. The
- * connection ends the new one at once, as nobody will use it.
+ * The result of a ConnectRequest. `replaced` means that the old session has ended and the server created a new one
+ * instead of resuming it. The connection closes the new session immediately, since it will not be used.
  */
 export type Admission = "admitted" | "expired" | "replaced";
 
@@ -38,9 +40,9 @@ export interface ConnectionEvents {
   open(): void;
   /** A watch fired. `type` is the number on the wire. */
   watch(event: WatcherEvent, zxid: bigint): void;
-  /** The server says that the session is over, or that it does not believe a credential. Final. */
+  /** The server reported that the session has expired, or rejected a credential. The session cannot continue. */
   verdict(verdict: Verdict): void;
-  /** The connection broke; nothing is sent or received any more. The owner still has to call `end`. */
+  /** The connection broke, and nothing more is sent or received. The owner must still call `end`. */
   broken(cause: Error): void;
 }
 
@@ -50,6 +52,7 @@ export interface ConnectionOptions {
   readonly transport: Transport;
   readonly target: StreamTarget;
   readonly maxRequestBytes: number;
+  /** The session's state, which the connection updates as responses arrive. */
   readonly ticket: Ticket;
   readonly watches: WatchBook;
 }

@@ -8,13 +8,14 @@ import type { ConnectionFactory } from "./session-connection.ts";
 import { WireSession } from "./wire-session.ts";
 
 /**
- * The part of a driver that keeps a session connected. It chooses the next server, resolves names anew each time, limits the time of attempts, pauses
- * between rounds, and presents the credentials at every connect. The factory makes the connections that speak with a server.
+ * Creates the part of a driver that keeps a session connected. It picks the next server, resolves host names on every
+ * attempt, times out attempts, backs off between rounds, and sends the credentials on every connection. The driver
+ * supplies `connect`, which creates the connections.
  */
 export function sessionOpener(over: {
   readonly transport: Transport;
   readonly connect: ConnectionFactory;
-  /** The driver's capabilities. Default all. */
+  /** The driver's capabilities. Default: all. */
   readonly capabilities?: Driver["capabilities"] | undefined;
 }): Driver["open"] {
   const { transport, capabilities = allCapabilities } = over;

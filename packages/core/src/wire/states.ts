@@ -3,17 +3,18 @@ import { disconnected, type Refusal } from "./refusals.ts";
 import type { SessionConnection } from "./session-connection.ts";
 
 /**
- * The states of a session:
+ * The states of a driver session:
  *
- * | state     | activity                                       | leads to                                                 |
- * |-----------|------------------------------------------------|----------------------------------------------------------|
- * | searching | attempts at several servers, see {@link Stage} | connected; closed (expired, auth failed)                 |
- * | connected | a server serves requests                       | searching; closing; closed (expired, auth failed)        |
- * | closing   | awaits the answer to closeSession              | closed; searching, for another server to end it at       |
- * | closed    | nothing is left                                |                                                          |
+ * | state     | activity                                       | next states                                    |
+ * |-----------|------------------------------------------------|------------------------------------------------|
+ * | searching | attempts at several servers, see {@link Stage} | connected; closed (expired, auth failed)       |
+ * | connected | a server handles requests                      | searching; closing; closed (expired, auth failed) |
+ * | closing   | waits for the response to closeSession         | closed; searching, to close it on another server |
+ * | closed    | all resources are released                     |                                                |
  *
- * `close()` leads to closed from every state, through closing if a server can be told. While it seeks such a server, a new connection enters closing
- * instead of connected. The `exit` of each state releases everything that the next one does not take over.
+ * `close()` leads to closed from every state, by way of closing if a server is reachable. If `close()` has to find a
+ * server first, the new connection enters closing instead of connected. Each state's `exit` releases everything that
+ * the next state does not take over.
  */
 export type State = (
   | { readonly name: "searching" }
@@ -29,28 +30,29 @@ export type State = (
       readonly name: "closing";
       readonly server: ServerAddress;
       readonly connection: SessionConnection;
-      /** The connection broke before the answer. */
+      /** Called if the connection breaks before the response arrives. */
       broken(): void;
     }
   | { readonly name: "closed"; readonly refusal: Refusal }
 ) & { exit(next: State): void };
 
 /**
- * The stages of an attempt. Several attempts run side by side; `SearchPlan` decides when each one starts, and which one is asked for the session.
+ * The stages of an attempt. Several attempts run concurrently; `ReconnectPlan` decides when each starts and which one
+ * requests the session.
  *
- * | stage          | activity                                                | leads to                     |
- * |----------------|---------------------------------------------------------|------------------------------|
- * | resolving      | asks DNS for the server's addresses                     | connecting                   |
- * | connecting     | TCP and TLS to one address                              | ready                        |
- * | ready          | waits for its turn                                      | asked                        |
- * | asked          | waits until the server opens or resumes the session     | authenticating; late         |
- * | late           | given up, but the server may still open a new session   | authenticating; dismissed    |
- * | authenticating | the server has the session: credentials, SASL           | serving                      |
- * | serving        | the connection is the session's                         |                              |
- * | dismissed      | ends the session that the server may still open         | over                         |
- * | over           | nothing is left                                         |                              |
+ * | stage          | activity                                                 | next stages               |
+ * |----------------|----------------------------------------------------------|---------------------------|
+ * | resolving      | looks up the server's addresses in DNS                   | connecting                |
+ * | connecting     | sets up TCP and TLS to one address                       | ready                     |
+ * | ready          | waits for its turn to send the ConnectRequest            | requested                 |
+ * | requested      | waits for the server to create or resume the session     | authenticating; late      |
+ * | late           | timed out, but the server may still create a new session | authenticating; dismissed |
+ * | authenticating | sends credentials and runs SASL                          | serving                   |
+ * | serving        | the session owns the connection                          |                           |
+ * | dismissed      | closes the session that the server may still create      | ended                     |
+ * | ended          | all resources are released                               |                           |
  *
- * Every stage but serving leads to over: by a failure, or because another server serves the session.
+ * Every stage except serving can lead to ended, after a failure or because another server won.
  */
 export type Stage =
   | "resolving"
@@ -63,17 +65,17 @@ export type Stage =
   | "dismissed"
   | "over";
 
-/** A `close()` that is under way. */
+/** A `close()` in progress. */
 export interface Farewell {
-  /** Makes the errors of the remaining requests. */
+  /** Creates the errors for the remaining requests. */
   readonly refusal: Refusal;
-  /** Whether to look for another server as long as there is none. */
+  /** Whether to reconnect in order to close the session if there is no connection. */
   readonly seek: boolean;
-  /** Called when no server needs to be told any longer. */
+  /** Called when the session is closed on the server, or no longer can be. */
   done(): void;
 }
 
-/** The exit of a state with a connection: it ends the connection unless the next state has it too. */
+/** Ends the connection of the state being left, unless the next state takes it over. */
 export function letGo(connection: SessionConnection, next: State): void {
   if ("connection" in next && next.connection === connection) return;
   connection.end(disconnected);

@@ -1,32 +1,36 @@
 import { elapsedBetween } from "../time/clock.ts";
 import { pingEveryMs } from "./heartbeat.ts";
 
-/** The driver's data about its session: enough to resume it at any server. */
+/** Everything that the driver needs to resume a session on any server. */
 export interface Ticket {
   /** 0 before the first handshake. */
   sessionId: bigint;
-  /** Secret: with it, anyone can take the session over. */
+  /** Secret: anyone who has it can take over the session. */
   password: Uint8Array;
   /** Milliseconds; 0 before the first handshake. */
   negotiatedTimeoutMs: number;
-  /** How much earlier than the servers the client gives the session up, milliseconds. */
+  /** How much earlier than the servers the client considers the session lost. */
   marginMs: number;
-  /** The highest zxid of a reply: a server that is behind must not serve this session. */
+  /** The highest zxid in any reply. A server that lags behind it must not serve this session. */
   lastZxid: bigint;
   /**
-   * Whether a server of the quorum has served this session. If a read-only server opened it, that server alone knows it, and the client asks the
-   * quorum for a new one instead. Nothing is lost with the old one: a read-only server creates no ephemeral znodes.
+   * Whether a quorum member has served this session. A session created by a read-only server exists only on that
+   * server, so the client requests a new one from the quorum. That loses nothing, because a read-only server cannot
+   * create ephemeral znodes.
    */
   resumable: boolean;
-  /** `performance.now()` of the moment the last acknowledged request was sent. */
+  /** `performance.now()` at which the last acknowledged request was sent. */
   acknowledgedAt: number | undefined;
-  /** `performance.now()` of the last answer that confirmed the session; 0 before the first. */
+  /** `performance.now()` of the last response that confirmed the session; 0 before the first. */
   answeredAt: number;
-  /** The silences whose end the leader may not have heard of, the oldest first. */
+  /** The silences that the leader may not yet know have ended, oldest first. */
   silences: Silence[];
 }
 
-/** A time in which the server may have had no request, and which is longer than the time between two pings. Moments by `performance.now()`. */
+/**
+ * A period longer than the ping interval in which the server may have received no request. The times are from
+ * `performance.now()`.
+ */
 interface Silence {
   readonly from: number;
   readonly to: number;
@@ -47,20 +51,21 @@ export function blankTicket(): Ticket {
 }
 
 /**
- * Notes that an answer confirmed the session. A request that left after the local deadline proves nothing: real servers rarely keep the
- * connection of an expired session, and go on answering reads and heartbeats over it. Only the handshake of a new connection makes them ask the
- * leader.
+ * Records that a response confirmed the session. A request sent after the local deadline proves nothing: in rare cases
+ * a real server keeps the connection of an expired session open, and keeps responding to reads and pings on it. Only
+ * the handshake of a new connection makes the server check with the leader.
  *
- * A follower answers by itself, and tells the leader later. If it dies or is cut off first, the leader counts from an earlier request. The margin
- * covers that while requests follow each other closely. It does not cover a silence, so the ticket keeps each one until the server has gone on
- * answering for long enough.
+ * A follower responds on its own and reports the activity to the leader later. If it crashes or is partitioned first,
+ * the leader counts the timeout from an earlier request. The margin covers that as long as requests are frequent. It
+ * does not cover a silence, so each silence is kept until the server has been responding again for long enough.
  */
 export function confirm(ticket: Ticket, sentAt: number, answeredAt: number): void {
   const { acknowledgedAt, negotiatedTimeoutMs, marginMs, silences } = ticket;
   if (acknowledgedAt === undefined) return;
   const betweenRequestsMs = elapsedBetween(acknowledgedAt, sentAt);
   if (betweenRequestsMs > negotiatedTimeoutMs - marginMs) return;
-  // Requests that hang on their way show only in the answers. A server that answers late but steadily has no silence.
+  // Requests delayed in the network show up only as a gap between responses. A server that responds late but steadily
+  // causes no silence.
   const betweenAnswersMs = answeredAt - Math.max(ticket.answeredAt, acknowledgedAt);
   ticket.acknowledgedAt = Math.max(acknowledgedAt, sentAt);
   ticket.answeredAt = answeredAt;
@@ -69,10 +74,13 @@ export function confirm(ticket: Ticket, sentAt: number, answeredAt: number): voi
   if (wasSilent) silences.push({ from: acknowledgedAt, to: answeredAt });
 }
 
-/** A ping's timer and its answer may take a fifth longer before that counts as a silence. */
+/** A ping and its response may be 20% late before the gap counts as a silence. */
 const latePing = 1.2;
 
-/** How long a member can answer without telling the leader, by the margin: the part that the time between two pings leaves, but at least half. */
+/**
+ * How long the margin allows a follower to respond without reporting to the leader: the margin minus one ping interval,
+ * but at least half of the margin.
+ */
 function toldWithinMs({ negotiatedTimeoutMs, marginMs }: Ticket): number {
   return Math.max(marginMs - pingEveryMs(negotiatedTimeoutMs), marginMs / 2);
 }

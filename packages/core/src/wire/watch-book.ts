@@ -14,8 +14,8 @@ import { capabilitySince } from "../driver/capabilities.ts";
 import type { ServerVersion } from "../driver/driver.ts";
 
 /**
- * Java's clients put at most this many bytes of paths into one frame (ClientCnxn.SET_WATCHES_MAX_LENGTH): far enough under the servers' limit of 1 MB
- * that no server refuses it, with any `jute.maxbuffer`.
+ * The Java client's limit for the paths in one frame (ClientCnxn.SET_WATCHES_MAX_LENGTH). It is far enough below the
+ * server's default of 1 MB that no server rejects the frame, whatever its `jute.maxbuffer`.
  */
 const maxFrameBytes = 128 * 1024;
 /** Header, zxid and five counts. */
@@ -36,7 +36,10 @@ export interface RearmFrame {
   write(writer: Writer): void;
 }
 
-/** The watches that the server holds for this session. After a reconnect the client has to tell the new server of them. */
+/**
+ * Tracks the watches that the server holds for this session, so that the client can register them again after a
+ * reconnect.
+ */
 export class WatchBook {
   readonly #paths: Readonly<Record<Kind, Set<string>>> = {
     data: new Set(),
@@ -50,7 +53,7 @@ export class WatchBook {
     return kinds.reduce((sum, kind) => sum + this.#paths[kind].size, 0);
   }
 
-  /** Updates the book after the answer to a request. `reply` is undefined when `errorCode` is not 0. */
+  /** Updates the registry from the response to a request. `reply` is undefined when `errorCode` is not 0. */
   answered(operation: Operation, errorCode: number, reply: unknown): void {
     switch (operation.op) {
       case "getData":
@@ -70,7 +73,7 @@ export class WatchBook {
         this.#paths[operation.mode === AddWatchMode.persistent ? "persistent" : "recursive"].add(operation.path);
         break;
       case "removeWatches":
-        // After NO_WATCHER the server holds none either.
+        // NO_WATCHER also means that the server has no such watch.
         if (errorCode === 0 || errorCode === ErrorCode.NO_WATCHER) this.#forget(operation.path, operation.type);
         break;
       case "multiRead":
@@ -81,7 +84,7 @@ export class WatchBook {
     }
   }
 
-  /** The event of a one-shot watch uses it up. */
+  /** Removes the one-shot watches that this event triggered. */
   fired(type: WatchEventType, path: string): void {
     if (type !== "childrenChanged") {
       this.#paths.data.delete(path);
@@ -90,17 +93,24 @@ export class WatchBook {
     if (type === "childrenChanged" || type === "deleted") this.#paths.child.delete(path);
   }
 
-  /** Another server serves the session. A server before 3.6 cannot hold persistent watches: there are none any more. */
+  /**
+   * Call when the session moves to another server. Drops the persistent watches if that server is older than 3.6 and
+   * cannot hold them.
+   */
   heldBy(version: ServerVersion): void {
     if (capabilitySince["persistent-watches"] <= version) return;
     this.#paths.persistent.clear();
     this.#paths.recursive.clear();
   }
 
-  /** The frames that re-arm everything. Each stays under both limits unless a single path is longer than that. */
+  /**
+   * Returns the frames that rearm all watches. Each frame stays within both size limits, unless a single path exceeds
+   * them.
+   */
   frames(relativeZxid: bigint, maxRequestBytes: number): RearmFrame[] {
     const limit = Math.min(maxFrameBytes, maxRequestBytes) - frameOverheadBytes;
-    // Servers before 3.6 do not know setWatches2, and cannot hold the watches that need it.
+    // Servers before 3.6 do not support setWatches2, so use it only for persistent watches, which those servers never
+    // hold.
     const isOld = this.#paths.persistent.size === 0 && this.#paths.recursive.size === 0;
     const frames: RearmFrame[] = [];
     let paths = noPaths();

@@ -16,7 +16,7 @@ export interface WireDriverOptions {
 
 const driverOptions: OptionNames<WireDriverOptions> = defineOptions({ transport: true });
 
-/** Speaks ZooKeeper's protocol in TypeScript: everything that a server of 3.8 offers a client. */
+/** The default driver: ZooKeeper's wire protocol in TypeScript, with every client feature of ZooKeeper 3.8. */
 export function wireDriver(options: WireDriverOptions = {}): Driver {
   checkOptions(options, driverOptions, { op: "wireDriver" });
   const { transport = defaultTransport() } = options;

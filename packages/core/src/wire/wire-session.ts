@@ -31,6 +31,7 @@ import { blankTicket } from "./ticket.ts";
 import { WatchBook } from "./watch-book.ts";
 import { withoutCreate2 } from "./without-create2.ts";
 
+/** A driver session that stays connected to one of the listed servers. {@link WireState} describes its life cycle. */
 export class WireSession implements DriverSession {
   readonly #context: WireContext;
   readonly #options: DriverOptions;
@@ -111,7 +112,7 @@ export class WireSession implements DriverSession {
     this.#search.setServers(servers);
     const state = this.#state;
     if (state.name !== "connected" || this.#search.isListed(state.server)) return;
-    this.#lost(new Error("the server is no longer listed"));
+    this.#lost(new Error("the server was removed from the server list"));
   }
 
   close(options: CloseOptions = {}): Promise<void> {
@@ -135,13 +136,14 @@ export class WireSession implements DriverSession {
     this.#search.start();
   }
 
-  /** How long the search for a server may take. */
+  /** The time available for finding a server. */
   #leftMs(): number {
     const { connectTimeoutMs = defaultConnectMs } = this.#options;
     const { resumable, acknowledgedAt, negotiatedTimeoutMs, marginMs } = this.#ticket;
     if (!resumable || acknowledgedAt === undefined) return connectTimeoutMs;
     const leftMs = certainUntil(this, negotiatedTimeoutMs, marginMs) - timers.performance.now();
-    // The servers may keep the session for a little longer, and a client that ignores the deadline needs a server too.
+    // Past the deadline the servers may still have the session, and a client that ignores the deadline also needs a
+    // server.
     return leftMs > 0 ? leftMs : negotiatedTimeoutMs / 4;
   }
 
@@ -165,7 +167,7 @@ export class WireSession implements DriverSession {
     const { localAddress } = connection;
     const info = { sessionId, negotiatedTimeoutMs, server, localAddress, readOnly, serverVersion };
     const tell = (): void => this.#events.send("connected", info);
-    // A reader that relies on persistent watches has to read again once they are there.
+    // If rearming needs a retry, report the connection again, so that consumers of persistent watches resync.
     connection.rearm(tell);
     this.#options.logger.info("connected", { server: serverName(server), readOnly, serverVersion });
     tell();
@@ -174,7 +176,7 @@ export class WireSession implements DriverSession {
   #searchReadWrite(): ReadWriteSearch {
     const options = { ...this.#context, servers: () => this.#search.servers, driver: this.#options };
     return new ReadWriteSearch(options, (candidate) => {
-      this.#lost(new Error(`a server of the quorum was found: ${serverName(candidate.server)}`), candidate);
+      this.#lost(new Error(`switching to a read-write server: ${serverName(candidate.server)}`), candidate);
     });
   }
 
@@ -206,7 +208,8 @@ export class WireSession implements DriverSession {
     this.#options.logger.warn("connection lost", { server: serverName(state.server), cause: cause.message });
     state.connection.end(lossOf(cause));
     this.#events.send("disconnected", { cause });
-    // A server that soon hangs up on everyone counts as one more failure of this round, which ends with a pause.
+    // A server that drops connections quickly counts as one more failure in the current round, so the backoff still
+    // applies.
     if (timers.performance.now() - state.since > stableAfterMs) this.#search.startRound(state.server);
     if (preferred !== undefined) this.#search.prefer(preferred);
     this.#seek();
@@ -227,7 +230,8 @@ export class WireSession implements DriverSession {
     this.#events.mute();
     this.#credentials.end(refusal(undefined));
     const isKnown = this.#state.name === "connected" || (seek && this.#ticket.resumable && timeoutMs > 0);
-    // Without a known session there is none to end elsewhere: only the answers of the servers that were asked for one matter.
+    // Without an established session there is nothing to close on another server. Only outstanding requests for a new
+    // session matter.
     if (!isKnown) this.#search.stop();
     const straysMs = isKnown ? Math.min(timeoutMs, strayMs) : timeoutMs;
     await Promise.all([
@@ -237,7 +241,7 @@ export class WireSession implements DriverSession {
     this.#end(refusal);
   }
 
-  /** Resolves when a server has answered, no server can be told, or the time is up. */
+  /** Resolves when a server has responded to closeSession, no server is reachable, or the timeout has passed. */
   #bidFarewell(timeoutMs: number, refusal: Refusal, seek: boolean): Promise<void> {
     return new Promise<void>((resolve) => {
       const timer = timers.setTimeout(resolve, clampDelay(timeoutMs));
@@ -279,21 +283,22 @@ export class WireSession implements DriverSession {
   }
 }
 
-/** How long the driver looks for a new session if the options give no time. Milliseconds. */
+/** How long the driver tries to create a session if the options have no connect timeout. */
 const defaultConnectMs = 15_000;
 
-/** How long the end of a session waits for servers that may have opened another, unneeded one. Milliseconds. */
+/** How long `close()` waits for servers that may have created an orphaned session. */
 const strayMs = 250;
 
-/** After a connection that lived this long, the next search starts without a pause. Milliseconds. */
+/** If a connection lasted this long, the next reconnect starts without backoff. */
 const stableAfterMs = 1000;
 
 function nothing(): void {}
 
 /**
- * Calls the driver's events, each in a microtask of its own. This comes after the promise reactions of every reply decoded before it, so that replies
- * and events reach the application in the order they came. It is also away from the parsing, so that a listener that throws cannot tear it. The error
- * of a listener is logged and goes no further: one faulty listener must not end the session of everyone else.
+ * Delivers each driver event in a microtask of its own. That microtask runs after the promise reactions of all replies
+ * decoded earlier, so the application sees replies and events in arrival order. It also keeps a listener that throws
+ * from interrupting the decoder. A listener's error is only logged, because one faulty listener must not end a shared
+ * session.
  */
 export class EventDispatch {
   readonly #events: DriverEvents;
@@ -317,7 +322,7 @@ export class EventDispatch {
     });
   }
 
-  /** Stops all events, even those that are on their way already. */
+  /** Suppresses all events, including those already scheduled. */
   mute(): void {
     this.#muted = true;
   }

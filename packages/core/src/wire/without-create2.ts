@@ -3,12 +3,12 @@ import { newStat } from "../znode/new-stat.ts";
 
 type Ask = <Name extends OperationName>(operation: Operation<Name>) => Promise<Reply<Name>>;
 type Creation = Operation<"create2">;
-/** A connection's answer to `create`, with the zxid of that create. */
+/** The reply to `create`, to which the connection adds the zxid. */
 export type Created = Reply<"create"> & { readonly zxid: bigint };
 
 const sequential: ReadonlySet<number> = new Set([CreateMode.persistentSequential, CreateMode.ephemeralSequential]);
 
-/** Servers before 3.5 have no `create2`: this asks them for `create` instead, and finds out the stat that goes with it. */
+/** Emulates `create2` for servers before 3.5: sends `create` and reconstructs the stat. */
 export function withoutCreate2<Name extends OperationName>(
   ask: Ask,
   sessionId: bigint,
@@ -25,16 +25,17 @@ function plain(operation: MultiOperation): MultiOperation {
 }
 
 /**
- * Creates a znode and composes its first stat. Everything in it is known without asking, except the server's time, which is looked up. If the lookup
- * fails, the znode was created all the same; and the stat never shows later changes by others. If the znode or the connection is gone already, the
- * times are 0.
+ * Creates a znode and builds its initial stat. Only the server's timestamp needs a read. A failed read does not fail
+ * the create, and the stat never reflects later changes by other clients. If the znode is already deleted or the
+ * connection is lost, the timestamps are 0.
  */
 async function create(ask: Ask, sessionId: bigint, operation: Creation): Promise<Reply<"create2">> {
   const { path: asked, flags } = operation;
   const look = (path: string): Promise<Reply<"exists"> | undefined> =>
     ask({ op: "exists", path, watch: false }).catch(() => undefined);
   const creating = ask({ ...operation, op: "create" });
-  // The lookup leaves together with the create, unless the server makes the name: so answers keep the order of their requests.
+  // Pipeline the read with the create, so that replies keep their request order. A sequential name has to come from the
+  // server first.
   const early = sequential.has(flags) ? undefined : look(asked);
   const { path, zxid } = (await creating) as Created;
   const found = (await (early ?? look(path)))?.stat;

@@ -1,15 +1,20 @@
-/** The parts of the npm package `zookeeper` that this driver uses: the object that the package's classes wrap. Those classes log every argument. */
+/**
+ * The native class that the npm package `zookeeper` wraps. The driver uses it directly, because the package's wrapper
+ * classes log every argument.
+ */
 export interface Binding {
   new (): Handle;
 }
 
-/** Return value of every request: 0, or the code of a refusal. After a refusal the binding never calls the callback. */
+/**
+ * The return value of every request: 0, or an error code. After an error code, the binding never calls the callback.
+ */
 type Refused = number;
 type Done<Rest extends readonly unknown[] = readonly []> = (code: number, text: string, ...rest: Rest) => void;
 
-/** One C client, which is good for one connection here: nothing may use it after its `close`. */
+/** One instance of the C client. The driver uses each for a single connection, and must not touch it after `close`. */
 export interface Handle {
-  /** 3: connected. Any other number: it connects, or it has ended. */
+  /** 3 if connected. Any other value means connecting or closed. */
   readonly state: number;
   /** The binding calls this from within the C client, so it must not throw. */
   emit: (event: string, handle: unknown, detail: unknown) => void;

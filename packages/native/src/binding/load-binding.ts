@@ -2,13 +2,17 @@ import { createRequire } from "node:module";
 import { UnsupportedError } from "@quorate/core";
 import type { Binding, Handle } from "./binding.ts";
 
-/** The object that led to the binding. It is kept because the C client writes to stdout when one is freed before the first session opens. */
+/**
+ * The handle through which the binding was found. It is kept alive because the C client writes to stdout if a handle is
+ * freed before the first session opens.
+ */
 let found: Partial<Handle> | undefined;
 
 /**
  * Loads the peer dependency.
  *
- * @throws UnsupportedError if it is not installed, was not compiled for this Node.js, or has a version that this driver does not know
+ * @throws UnsupportedError if it is not installed, was compiled for another Node.js version, or has an unsupported
+ *   version
  */
 export function loadBinding(): Binding {
   found ??= find();
@@ -23,12 +27,12 @@ function find(): Partial<Handle> {
   } catch (error) {
     const { code } = error as { readonly code?: unknown };
     const why = code === "MODULE_NOT_FOUND" ? "is not installed" : "cannot be loaded";
-    throw unusable(`${why}: install zookeeper@7.3.0 with python3, make and a C++ compiler at hand`, error);
+    throw unusable(`${why}: install zookeeper@7.3.0 (this requires python3, make and a C++ compiler)`, error);
   }
-  // The package does not export the wrapped class. An object that never connects leads to it.
+  // The package does not export the native class, so get it from an instance that never connects.
   const handle = isClass(wrapper) ? (new wrapper({}) as { readonly native?: Partial<Handle> }).native : undefined;
   if (typeof handle?.init !== "function" || typeof handle.a_create !== "function") {
-    throw unusable("is of a version this driver does not know: install zookeeper@7.3.0");
+    throw unusable("has an unsupported version: install zookeeper@7.3.0");
   }
   return handle;
 }
@@ -38,6 +42,6 @@ function isClass(value: unknown): value is new (config: object) => unknown {
 }
 
 function unusable(why: string, cause?: unknown): UnsupportedError {
-  const message = `the native driver needs the npm package zookeeper, which ${why}; the default driver needs nothing`;
+  const message = `the native driver needs the npm package zookeeper, which ${why}; the default driver has no such dependency`;
   return new UnsupportedError(message, { op: "connect", cause });
 }

@@ -2,9 +2,9 @@ import { type Operation, ProtocolError } from "@quorate/protocol";
 import type { Handle } from "../binding/binding.ts";
 
 /**
- * Hands a checked operation to the C client, which calls `done` with the server's code or its own.
+ * Submits a validated operation to the C client, which calls `done` with the server's result code or its own.
  *
- * @returns 0, or the code of a refusal; `done` is not called then
+ * @returns 0, or an error code, in which case `done` is not called
  */
 export function ask(handle: Handle, operation: Operation, done: (code: number) => void): number {
   switch (operation.op) {
@@ -39,15 +39,18 @@ export function ask(handle: Handle, operation: Operation, done: (code: number) =
       return handle.a_reconfig(joiningServers, leavingServers, newMembers, Number(curConfigId), done);
     }
     default:
-      // This cannot happen: the caller checked the capabilities before.
-      throw new ProtocolError(`the C client's binding has no ${operation.op}`);
+      // Unreachable: the caller has already checked the capabilities.
+      throw new ProtocolError(`the C client's binding does not support ${operation.op}`);
   }
 }
 
-/** The binding takes times to live as an int32. The relay puts the whole number in their place. */
+/** The binding takes a TTL as an int32. The relay patches the full 64-bit value into the frame. */
 const maxInt = 2n ** 31n - 1n;
 
-/** The binding would write the text "null" for null. It gets no bytes instead, and the relay puts null in their place. */
+/**
+ * The binding would write null as the string "null". It gets an empty buffer instead, and the relay patches null into
+ * the frame.
+ */
 function bytesOf(data: Uint8Array | null): Uint8Array {
   return data ?? new Uint8Array(0);
 }

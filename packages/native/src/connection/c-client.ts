@@ -5,17 +5,17 @@ import type { Door } from "../relay/loopback.ts";
 import { ask } from "./ask.ts";
 
 export interface CClientEvents {
-  /** The C client has taken the server's answer to its handshake. */
+  /** The C client has processed the server's handshake response. */
   connected(): void;
-  /** The C client has taken an answer, which the relay has read already. The C client calls this from within. */
+  /** The C client has processed a response, which the relay has already read. Called from inside the C client. */
   answered(): void;
-  /** The C client has given up its connection by itself. */
+  /** The C client has dropped its connection on its own. */
   lost(cause: Error): void;
 }
 
 /**
- * The binding closes its own, healthy session after this many reads without a complete answer. Its default of 10 is less than one large
- * answer needs.
+ * The binding closes a healthy session after this many reads without a complete response. Its default of 10 is too low
+ * for a single large response.
  */
 const enoughReads = 1_000_000;
 const connectedState = 3;
@@ -23,16 +23,16 @@ const connectedState = 3;
 const notStarted = -9;
 
 /**
- * One C client, for one connection: nothing uses it again once it has lost its connection or was closed. It calls nothing back after
- * `dispose()`.
+ * Wraps one C client for one connection. It is never reused after it has lost its connection or been closed, and it
+ * emits no events after `dispose()`.
  *
- * Its watches have no functions of their own: the binding keeps every such function for ever, ends the process when one serves two clients,
- * and calls them for disconnects too.
+ * Watches are set without callbacks: the binding never frees a watch callback, crashes the process if two clients share
+ * one, and also calls them on disconnects.
  */
 export class CClient {
   readonly #binding: Binding;
   readonly #events: CClientEvents;
-  /** One callback for all answers. */
+  /** One callback shared by all requests. */
   readonly #answered = (): void => {
     this.#owed--;
     if (!this.#disposed) this.#events.answered();
@@ -51,9 +51,9 @@ export class CClient {
   }
 
   /**
-   * Starts to connect to a port of this machine. The address is a number, because the C client blocks the process while it looks a name up.
+   * Starts connecting to a local port. Uses an IP address, because the C client blocks the process during DNS lookups.
    *
-   * @param door its pass takes the place of the password of a session to resume
+   * @param endpoint its token is sent as the session password
    */
   start({ port, pass }: Door, timeoutMs: number): void {
     const handle = new this.#binding();
@@ -68,16 +68,16 @@ export class CClient {
       client_id: "0",
       client_password: Buffer.from(pass).toString("hex").toUpperCase(),
     });
-    // The C client returns as if nothing had happened when it cannot even begin.
+    // The C client reports no error if it fails to start.
     if (handle.state === 0 && !this.#disposed) this.#events.lost(new Error("the C client could not be started"));
   }
 
-  /** Requests whose answers the C client has not taken yet. */
+  /** The number of requests whose responses the C client has not processed yet. */
   get owed(): number {
     return this.#owed;
   }
 
-  /** @returns 0, or the code of a refusal: then nothing is sent */
+  /** @returns 0, or an error code, in which case nothing is sent */
   ask(operation: Operation): number {
     if (this.#handle === undefined) return notStarted;
     const refused = ask(this.#handle, operation, this.#answered);
@@ -86,8 +86,9 @@ export class CClient {
   }
 
   /**
-   * Lets go of the C client. Its `close` blocks the process for up to 3 s while it is connected, and ends the process when a callback calls
-   * it. So this waits for the end of the connection, which the caller has cut, and for the next turn of the event loop.
+   * Releases the C client. Its `close` blocks the process for up to 3 s while it is connected, and crashes the process
+   * if called from a callback. So this method waits until the connection, which the caller has cut, is gone, and closes
+   * it on the next turn of the event loop.
    */
   dispose(): void {
     if (this.#disposed) return;
@@ -102,7 +103,7 @@ export class CClient {
     } else if (event === "connecting") {
       this.#isLost = true;
       if (this.#disposed) this.#closeSoon();
-      else this.#events.lost(new Error("the C client gave its connection up"));
+      else this.#events.lost(new Error("the C client dropped its connection"));
     } else if (event === "connect" && !this.#disposed) {
       this.#events.connected();
     }

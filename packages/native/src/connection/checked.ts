@@ -6,31 +6,33 @@ import { EncodingError, ErrorCode, type Operation, operations, Writer } from "@q
 /** A request is small apart from its data and paths. */
 const roomForTheRest = 4096;
 
-/** Finds arguments that the binding would silently take for something else, or that would end the process. `undefined` if there are none. */
+/**
+ * Returns an error for arguments that the binding would silently misinterpret or crash on; undefined if there are none.
+ */
 export function check(operation: Operation, maxRequestBytes: number): Error | undefined {
   const { op } = operation;
   const context = { op, path: "path" in operation ? operation.path : undefined };
   const wrong = texts(operation).find((text) => typeof text !== "string");
-  if (wrong !== undefined) return new EncodingError(`${op}: a path or name is not a string`, context);
-  // A null character would end the text for the C client. A server answers with the same error.
+  if (wrong !== undefined) return new EncodingError(`${op}: paths and names must be strings`, context);
+  // A null character would terminate the C string early. A server would return the same error.
   if (texts(operation).some((text) => text.includes("\0"))) return errorFromServer(ErrorCode.BAD_ARGUMENTS, context);
   if ("version" in operation && !isInt32(operation.version)) {
-    return new EncodingError(`${op}: version is not an int32`, context);
+    return new EncodingError(`${op}: version must be a 32-bit integer, got ${describeValue(operation.version)}`, context);
   }
   if ("flags" in operation && !isInt32(operation.flags)) {
-    return new EncodingError(`${op}: flags is not an int32`, context);
+    return new EncodingError(`${op}: flags must be a 32-bit integer, got ${describeValue(operation.flags)}`, context);
   }
   if ("data" in operation && operation.data !== null && !types.isUint8Array(operation.data)) {
-    return new EncodingError(`${op}: data is neither bytes nor null`, context);
+    return new EncodingError(`${op}: data must be a Uint8Array or null`, context);
   }
   if (operation.op === "reconfig" && !Number.isSafeInteger(Number(operation.curConfigId))) {
-    const message = `${op}: the native driver cannot name a configuration above 2^53`;
+    const message = `${op}: the native driver does not support configuration versions above 2^53`;
     return new UnsupportedError(message, { op, capability: "reconfig" });
   }
   return "data" in operation ? sizeRefusal(operation, maxRequestBytes) : undefined;
 }
 
-/** A BigInt would end the process. */
+/** A BigInt would crash the process. */
 function isInt32(value: unknown): boolean {
   return typeof value === "number" && (value | 0) === value;
 }
@@ -45,7 +47,7 @@ function texts(operation: Operation): readonly string[] {
   return found;
 }
 
-/** Servers cut the connection on a request that is larger than they accept. */
+/** The server closes the connection if a request exceeds its size limit. */
 function sizeRefusal(
   operation: Extract<Operation, { readonly data: Uint8Array | null }>,
   maxRequestBytes: number,

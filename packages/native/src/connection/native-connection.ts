@@ -24,7 +24,7 @@ import { CClient } from "./c-client.ts";
 import { check } from "./checked.ts";
 import { PacedSteps } from "./paced-steps.ts";
 
-/** A caller that waits for the server. */
+/** A caller that is waiting for a response. */
 interface Waiter {
   readonly operation: Operation | undefined;
   resolve(value: never): void;
@@ -33,14 +33,15 @@ interface Waiter {
 
 type Failure = (operation: Operation | undefined) => Error;
 
-/** Bytes that may wait for a server that does not read; beyond it requests are refused at once. */
+/** The maximum number of bytes buffered for a server that is not reading. Further requests are rejected immediately. */
 const maxQueuedBytes = 64 * 1024 * 1024;
 const named = { name: "native", capabilities };
 
 /**
- * One connection to one server: a C client that speaks to the server through the relay. Requests leave in the C client's frames. Callers get
- * each answer as the relay reads it, on its way to the C client. The binding's own answers do not do: it gives zxids as doubles and some
- * answers only in part, and its callbacks run within it, where a `close()` would end the process.
+ * One connection to one server, made of a C client and the relay between it and the server. The C client encodes the
+ * requests, but callers get each response as the relay decodes it on its way back. The binding's own results are not
+ * usable: it returns zxids as doubles, truncates some responses, and runs callbacks inside the C client, where a
+ * `close()` would crash the process.
  */
 export class NativeConnection implements SessionConnection, Heart {
   readonly #options: ConnectionOptions;
@@ -110,7 +111,7 @@ export class NativeConnection implements SessionConnection, Heart {
     return this.#waiting(undefined, (waiter) => {
       this.#auths.push(waiter);
       this.#relay.authenticate(credential);
-      // A server does not count credentials as a sign of life.
+      // An auth packet does not reset the session's timeout on the server.
       if (this.#heartbeat !== undefined) this.ping();
     });
   }
@@ -148,7 +149,7 @@ export class NativeConnection implements SessionConnection, Heart {
   }
 
   dead(silentMs: number): void {
-    this.#break(new Error(`no answer for ${Math.round(silentMs)} ms`));
+    this.#break(new Error(`no response for ${Math.round(silentMs)} ms`));
   }
 
   end(failure: Failure): void {
@@ -163,7 +164,7 @@ export class NativeConnection implements SessionConnection, Heart {
     const refused = this.#client.ask(call.operation);
     if (refused === 0) return;
     this.#relay.forget(call);
-    // The C client checks paths itself. Any other refusal means that it has no connection.
+    // The C client validates paths itself. Any other error code means that it has no connection.
     const { operation } = call;
     const isBad = refused === ErrorCode.BAD_ARGUMENTS;
     call.reject(isBad ? errorFromServer(refused, about(operation)) : lossOf(operation, refused));
@@ -188,7 +189,10 @@ export class NativeConnection implements SessionConnection, Heart {
     this.#concernsAll(errorCode);
   }
 
-  /** Whether the error is about the session or the connection, whichever request it answers. */
+  /**
+   * Handles an error that affects the whole session or connection, whichever request it belongs to. Returns true if it
+   * was one.
+   */
   #concernsAll(errorCode: number): boolean {
     if (errorCode === 0) return false;
     const verdict = verdictIn(errorCode);
@@ -249,7 +253,7 @@ function about(operation: Operation): { readonly op: string; readonly path?: str
 }
 
 function lossOf(operation: Operation, code: number): ConnectionLossError {
-  const message = `${operation.op}: there is no connection now (the C client's code ${code})`;
+  const message = `${operation.op}: not connected to a server (C client error ${code})`;
   return new ConnectionLossError(message, {
     ...about(operation),
     outcome: "not-applied",

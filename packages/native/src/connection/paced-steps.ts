@@ -1,14 +1,15 @@
-/** How far the C client has fallen behind the server's answers. */
+/** How far the C client lags behind the server's responses. */
 export interface Backlog {
-  /** Requests whose answers it has not taken. */
+  /** Requests whose responses it has not processed. */
   readonly requests: number;
-  /** Bytes of the answers and watch events that it has not taken. */
+  /** Bytes of responses and watch events that it has not read. */
   readonly bytes: number;
 }
 
 /**
- * Hands requests to the C client in order. The C client takes one answer in each turn of the event loop, however many have come, and the
- * others stay in memory. So it may fall behind as far as a burst needs; further requests then wait, and go on at the C client's pace.
+ * Submits requests to the C client in order, with backpressure. The C client processes only one response per turn of
+ * the event loop, and the rest stay in memory. It may lag far enough to absorb a burst; beyond that, requests wait and
+ * proceed at its pace.
  */
 export class PacedSteps {
   readonly #backlog: () => Backlog;
@@ -18,13 +19,13 @@ export class PacedSteps {
     this.#backlog = backlog;
   }
 
-  /** Takes the step at once, or when the C client has caught up and has all earlier steps. */
+  /** Runs the task after all earlier ones, as soon as the backlog allows. */
   enter(step: () => void): void {
     this.#waiting.push(step);
     this.advance();
   }
 
-  /** The driver calls this when the C client has taken an answer. */
+  /** Call when the C client has processed a response. */
   advance(): void {
     while (this.#waiting.length > 0 && !isTooFar(this.#backlog())) this.#waiting.shift()?.();
   }
@@ -34,6 +35,7 @@ const maxRequests = 50_000;
 const maxBytes = 64 * 1024 * 1024;
 
 function isTooFar({ requests, bytes }: Backlog): boolean {
-  // The C client does not say when it has taken a watch event. A step that waited for that alone could wait for ever.
+  // The C client does not report when it has read a watch event, so a task that waited only for that could wait
+  // forever.
   return requests > 0 && (requests >= maxRequests || bytes >= maxBytes);
 }

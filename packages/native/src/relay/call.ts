@@ -1,6 +1,6 @@
 import type { Operation } from "@quorate/protocol";
 
-/** A request that the C client was handed, with the caller that waits for the server's answer. */
+/** A request that was submitted to the C client, with the callbacks of the caller that is waiting for the response. */
 export interface Call {
   readonly operation: Operation;
   resolve(reply: never): void;

@@ -3,30 +3,30 @@ import { createServer, type Server, type Socket } from "node:net";
 import { systemRandom } from "@quorate/core";
 
 export interface LoopbackEvents {
-  /** The C client has come. */
+  /** The C client has connected. */
   open(): void;
   data(chunk: Uint8Array): void;
-  /** The C client has hung up, or never came. */
+  /** The C client has disconnected, or the port could not be opened. */
   close(cause: Error): void;
 }
 
-/** The port for the C client, and the pass that tells it from other callers. */
+/** The port for the C client, and the token that distinguishes it from other local processes. */
 export interface Door {
   /** A port of 127.0.0.1. */
   readonly port: number;
-  /** Secret. The C client sends it before anything else, as the password of the session that it asks for. */
+  /** Secret. The C client sends it in its handshake, as the session password. */
   readonly pass: Uint8Array;
 }
 
 /** Length of the C client's handshake, with the length prefix. */
 const handshakeBytes = 49;
 const passAt = 32;
-/** Limit for callers that have not shown the pass yet. The C client shows it at once. */
+/** The maximum number of connections that have not sent the token yet. The C client sends it immediately. */
 const maxCallers = 16;
 
 /**
- * The C client's end of the relay: a port of this machine that takes one connection, the one that begins with the pass. Without the pass, a
- * process of this machine that is quicker than the C client would get the session, and its password.
+ * The C client's side of the relay: a loopback port that accepts only the connection that starts with the token.
+ * Without the token, a local process that connected before the C client would get the session and its password.
  */
 export class Loopback {
   readonly #events: LoopbackEvents;
@@ -47,7 +47,7 @@ export class Loopback {
     });
   }
 
-  /** Bytes that the C client has not taken, beyond what the operating system holds for it. */
+  /** Bytes that the C client has not read, excluding those in the operating system's buffers. */
   get queuedBytes(): number {
     return this.#socket?.writableLength ?? 0;
   }
@@ -94,7 +94,7 @@ export class Loopback {
     this.#events.open();
   }
 
-  /** Turns away every other caller. */
+  /** Stops listening and closes all other connections. */
   #turnAway(): void {
     this.#server.close();
     for (const caller of this.#callers) caller.destroy();

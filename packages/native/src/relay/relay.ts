@@ -28,23 +28,26 @@ import { type Arrival, Traffic } from "./traffic.ts";
 export interface RelayEvents {
   /** The server's stream is open. */
   open(): void;
-  /** Gets each frame of the server before the C client sees it. An error thrown here breaks the relay. */
+  /** Called with each frame from the server before the C client sees it. If it throws, the relay breaks. */
   arrived(arrival: Exclude<Arrival, { kind: "closed" }>): void;
-  /** Either side is gone, or one has sent something that the other must not see. The relay passes nothing on any more. */
+  /** One side has disconnected, or has sent an invalid frame. The relay forwards nothing more. */
   broken(cause: Error): void;
 }
 
 export interface RelayHandshake {
-  /** The C client can connect to this door now. */
+  /** The C client can now connect to this endpoint. */
   listening(door: Door): void;
-  /** Judges the server's answer before the C client sees it; false keeps it from the C client. An error thrown here breaks the relay. */
+  /**
+   * Evaluates the ConnectResponse before the C client sees it. Return false to withhold it. If it throws, the relay
+   * breaks.
+   */
   admit(response: ConnectResponse): boolean;
 }
 
 /**
- * Stands between the C client and the server, on a port of this machine. The C client's own connection is of little use: it blocks the
- * process while it looks names up and while it closes, tries again when it likes, and trusts everything it reads. The relay opens, watches
- * and cuts its connection itself.
+ * A local proxy between the C client and the server. The C client's own connection handling is unsuitable: it blocks
+ * the process during DNS lookups and while closing, retries on its own schedule, and trusts everything it reads. So the
+ * relay opens, monitors and closes the server connection instead.
  */
 export class Relay {
   readonly #events: RelayEvents;
@@ -64,7 +67,7 @@ export class Relay {
   lastSentAt: number = timers.performance.now();
   lastReceivedAt: number = timers.performance.now();
 
-  /** @throws on options of the transport that can never work */
+  /** @throws if the transport's options are invalid */
   constructor({ transport, target, ticket }: ConnectionOptions, events: RelayEvents) {
     this.#events = events;
     this.#ticket = ticket;
@@ -82,24 +85,25 @@ export class Relay {
     return this.#traffic.unansweredSince;
   }
 
-  /** This machine's address towards the server. */
+  /** The local address of the connection to the server. */
   get localAddress(): string | undefined {
     return this.#server.localAddress;
   }
 
-  /** Bytes the server has not taken yet. */
+  /** Bytes that are waiting to be sent to the server. */
   get queuedBytes(): number {
     return this.#server.queuedBytes;
   }
 
-  /** Bytes of answers and watch events that the C client has not taken yet. */
+  /** Bytes of responses and watch events that the C client has not read yet. */
   get heldBytes(): number {
     return this.#client?.queuedBytes ?? 0;
   }
 
   /**
-   * Opens the session once the C client has come. The relay does not pass on the C client's own request: it names neither the session to
-   * resume nor the newest zxid that this session has seen, and a server that is behind must not serve the session.
+   * Opens the session once the C client has connected. The relay sends `request` instead of the C client's own
+   * ConnectRequest, which has neither the id of the session to resume nor its last zxid. The zxid keeps a lagging
+   * server from accepting the session.
    */
   listen(request: ConnectRequest, { listening, admit }: RelayHandshake): void {
     this.#admit = admit;
@@ -113,7 +117,7 @@ export class Relay {
     );
   }
 
-  /** Notes a request that the C client is about to get. */
+  /** Registers a request that is about to be submitted to the C client. */
   expect(call: Call): void {
     this.#traffic.expect(call);
     this.#nudge ??= timers.setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
@@ -128,22 +132,26 @@ export class Relay {
   }
 
   /**
-   * `arrived` reports the answer. The C client's own way takes text only, and closes the C client from within when the server refuses a
-   * credential.
+   * Sends a credential; `arrived` reports the response. The C client's own function accepts only strings, and closes
+   * the C client internally if the server rejects the credential.
    */
   authenticate({ scheme, credential }: Credential): void {
     this.#send(Xid.auth, OpCode.auth, (writer) => AuthPacket.write(writer, { type: 0, scheme, auth: credential }));
   }
 
-  /** Tells the server of watches. The C client's own way puts them into one frame, however large, and covers only watches that it left itself. */
+  /**
+   * Rearms watches. The C client would put them all into one frame of any size, and knows only the watches that it set
+   * itself.
+   */
   rearm(frame: RearmFrame): void {
     this.#send(Xid.setWatches, frame.type, (writer) => frame.write(writer));
   }
 
   /**
-   * Ends the session at the server, after all requests that the C client has been given. The C client's own way would block.
+   * Closes the session on the server, after all requests that were submitted to the C client. The C client's own close
+   * would block.
    *
-   * @param done called when the server has answered
+   * @param done called when the server has responded
    */
   closeSession(done: () => void): void {
     this.#onClosed = done;
@@ -164,7 +172,7 @@ export class Relay {
     } catch (error) {
       if (this.#destroyed) return;
       const isOurs = QuorateError.isQuorateError(error);
-      this.#events.broken(isOurs ? error : new ProtocolError("undecodable bytes", { cause: error }));
+      this.#events.broken(isOurs ? error : new ProtocolError("cannot decode the server's response", { cause: error }));
     }
   }
 
@@ -204,16 +212,17 @@ export class Relay {
   }
 
   #answerHandshake(frame: Buffer): void {
-    if (this.#handshake === "none") throw new ProtocolError("an answer before the handshake");
+    if (this.#handshake === "received a response before the handshake was sent") throw new ProtocolError("an answer before the handshake");
     if (!this.#admit(ConnectResponse.read(new Reader(frame)))) return;
     this.#handshake = "answered";
     this.#ticket.acknowledgedAt = this.#handshakeSentAt;
-    // The C client takes this number for the session's timeout. After a blocked event loop it would give up a session that still lives.
+    // The C client reads this field as the session timeout. With the real value, it would abandon a live session after
+    // the event loop was blocked.
     frame.writeInt32BE(neverMs, timeoutAt);
     this.#client?.write(withPrefix(frame));
   }
 
-  /** Sends a frame of the relay's own. */
+  /** Sends a control frame that does not come from the C client. */
   #send(xid: number, type: number, body: (writer: Writer) => void = () => {}): void {
     const writer = new Writer();
     writer.frame(() => {
@@ -228,8 +237,8 @@ export class Relay {
   }
 
   /**
-   * Wakes the C client. It sends data that did not fit into the socket at once only when something wakes it, at the latest after a third of
-   * the timeout that it believes in. An answer to a ping wakes it, even if it sent no ping.
+   * Wakes the C client. It sends data that did not fit into the socket buffer only when it is woken, or after a third
+   * of its session timeout. A ping response wakes it, even if it sent no ping.
    */
   #nudged(): void {
     this.#nudge = undefined;
@@ -240,9 +249,9 @@ export class Relay {
 }
 
 const nudgeEveryMs = 5;
-/** The C client never uses this xid: its own count up from the time of day. */
+/** The C client never uses this xid, because its xids count up from the current time. */
 const closeXid = 1;
-/** Position in the server's answer to the handshake: after the protocol's version. */
+/** The offset of the timeout in a ConnectResponse, after the protocol version. */
 const timeoutAt = 4;
 /** A day. The C client doubles it, as an int32. */
 const neverMs = 86_400_000;

@@ -10,9 +10,9 @@ import {
 } from "@quorate/protocol";
 import type { Call } from "./call.ts";
 
-/** An answer that confirms the session. The answer to a credential does not. */
+/** A response that confirms the session. An auth response does not. */
 interface Confirming {
-  /** `performance.now()` of the moment when its request was sent. */
+  /** `performance.now()` at which the request was sent. */
   readonly sentAt: number;
   readonly errorCode: number;
 }
@@ -23,7 +23,9 @@ export type Arrival =
   | { readonly kind: "watch"; readonly event: WatcherEvent; readonly zxid: bigint }
   | (Confirming & { readonly kind: "pong" })
   | { readonly kind: "auth"; readonly errorCode: number }
-  /** Answers to the relay's own requests. The C client has asked for nothing, and an answer would end the process. */
+  /**
+   * Responses to the relay's own requests. The C client did not send these, and would crash if it saw the responses.
+   */
   | (Confirming & { readonly kind: "rearmed" })
   | { readonly kind: "closed" };
 
@@ -32,25 +34,27 @@ interface Sent {
   readonly type: number;
   /** `performance.now()` */
   readonly sentAt: number;
-  /** Undefined for requests that the session's user did not make. */
+  /** Undefined for control frames and closeSession. */
   readonly call: Call | undefined;
 }
 
 /**
- * Matches answers with requests, on the way between the C client and the server. The C client believes every frame: an answer without a
- * request fails an assertion and ends the process, and one that it cannot decode leaves it with wild pointers. This class finds both before
- * the C client sees them.
+ * Matches responses to requests between the C client and the server. The C client trusts every frame: an unsolicited
+ * response fails an assertion and crashes the process, and a malformed one leaves it with wild pointers. This class
+ * detects both before they reach the C client.
  */
 export class Traffic {
-  /** Requests that the C client has been given and that have not come out of its connection yet. It sends them in this order. */
+  /**
+   * Requests that were submitted to the C client but that it has not sent yet, in the order in which it will send them.
+   */
   readonly #expected: Call[] = [];
   readonly #requests: Sent[] = [];
-  /** By xid. The server answers the requests of each xid in order. */
+  /** Control frames by xid. The server responds to the frames of each xid in order. */
   readonly #own: Readonly<Record<number, Sent[]>> = { [Xid.ping]: [], [Xid.auth]: [], [Xid.setWatches]: [] };
-  /** The highest zxid of an answer. */
+  /** The highest zxid in any response. */
   lastZxid = 0n;
 
-  /** Whether the C client still has to send requests that it was given. */
+  /** Whether the C client has submitted requests left to send. */
   get isBehind(): boolean {
     return this.#expected.length > 0;
   }
@@ -63,21 +67,21 @@ export class Traffic {
     return oldest;
   }
 
-  /** The order of the calls must be the order in which the C client gets the requests. */
+  /** Call in the order in which the requests are submitted to the C client. */
   expect(call: Call): void {
     this.#expected.push(call);
   }
 
-  /** Forgets a request that the C client has refused after all. */
+  /** Forgets a request that the C client rejected. */
   forget(call: Call): void {
     const at = this.#expected.lastIndexOf(call);
     if (at !== -1) this.#expected.splice(at, 1);
   }
 
   /**
-   * Notes a frame on its way to the server, the C client's or the relay's own.
+   * Records a frame that the C client or the relay is sending to the server.
    *
-   * @throws ProtocolError on a frame that nobody has caused
+   * @throws ProtocolError if the frame matches no submitted request
    */
   sent(frame: Buffer, sentAt: number): void {
     const xid = frame.readInt32BE(0);
@@ -89,15 +93,15 @@ export class Traffic {
       this.#requests.push({ xid, type, sentAt, call: undefined });
     } else {
       const call = this.#expected.shift();
-      if (call === undefined) throw new ProtocolError(`a request of type ${type} that nobody has made`);
+      if (call === undefined) throw new ProtocolError(`the C client sent an unexpected request of type ${type}`);
       this.#requests.push({ xid, type: patched(frame, type, call), sentAt, call });
     }
   }
 
   /**
-   * Reads a frame of the server.
+   * Decodes a frame from the server.
    *
-   * @throws ProtocolError on a frame that the C client must not see
+   * @throws ProtocolError if the frame must not reach the C client
    */
   received(frame: Buffer): Arrival {
     const reader = new Reader(frame);
@@ -107,8 +111,8 @@ export class Traffic {
     if (xid === Xid.notification) return { kind: "watch", event: WatcherEvent.read(reader), zxid };
     const queue = this.#own[xid] ?? this.#requests;
     const sent = queue[0];
-    if (sent?.xid !== xid) throw new ProtocolError(`an answer with xid ${xid} that nobody asked for`);
-    // This comes before any change: a reply that cannot be parsed leaves its request among those without an answer.
+    if (sent?.xid !== xid) throw new ProtocolError(`received a response with xid ${xid}, but no such request is pending`);
+    // Decode before changing any state: if the reply cannot be parsed, the request stays pending.
     const reply = sent.call !== undefined && errorCode === 0 ? decoded(sent.type, reader) : undefined;
     if (sent.type === OpCode.create && reply !== undefined) Object.assign(reply as object, { zxid });
     queue.shift();
@@ -122,9 +126,11 @@ export class Traffic {
 }
 
 /**
- * Corrects the C client's request where the binding cannot express it. The binding writes null as the text "null", so it was given no bytes:
- * the length behind the path says which of the two it is. It takes only 32 of the 64 bits of a time to live. And it does not know create2,
- * which differs from create only in its number, and whose answer begins like the one that the C client waits for.
+ * Patches the parts of a request that the binding cannot express:
+ *
+ * - Null data. The binding was given an empty buffer, and the length field after the path distinguishes the two.
+ * - A 64-bit TTL. The binding takes only 32 bits.
+ * - create2. It differs from create only in its opcode, and its response starts like the one that the C client expects.
  */
 function patched(frame: Buffer, type: number, { operation }: Call): number {
   if ("data" in operation && operation.data === null) frame.writeInt32BE(-1, dataLengthAt(frame));
@@ -141,6 +147,6 @@ function dataLengthAt(frame: Buffer): number {
 
 function decoded(type: number, reader: Reader): unknown {
   const name: OperationName | undefined = operationName(type);
-  if (name === undefined) throw new ProtocolError(`an answer to a request of the unknown type ${type}`);
+  if (name === undefined) throw new ProtocolError(`received a response to a request of unknown type ${type}`);
   return operations[name].reply.read(reader);
 }

@@ -10,23 +10,23 @@ import { parseDirectives, quoted } from "./directives.ts";
 const digestUri = "zookeeper/zk-sasl-md5";
 
 /**
- * Authenticates with SASL DIGEST-MD5 and makes the server prove that it knows the password as well.
+ * Authenticates with SASL DIGEST-MD5, and verifies that the server knows the password too.
  *
- * @param exchange sends one token and gives the server's token
- * @throws AuthFailedError when either side does not convince the other
+ * @param exchange sends a token and resolves with the server's token
+ * @throws AuthFailedError if either side fails to authenticate
  */
 export async function saslConversation(
   { username, password }: SaslCredential,
   random: RandomSource,
   exchange: (token: Uint8Array) => Promise<SaslToken>,
 ): Promise<void> {
-  const challenge = parseDirectives(text(await exchange(new Uint8Array(0)), "offers no SASL authentication"));
+  const challenge = parseDirectives(text(await exchange(new Uint8Array(0)), "does not offer SASL authentication"));
   const nonce = challenge.get("nonce");
   if (nonce === undefined) throw refused("sent a SASL challenge without a nonce");
   if (challenge.get("algorithm") !== "md5-sess") throw refused("offers SASL, but not DIGEST-MD5");
   const qualities = challenge.get("qop")?.split(/[\s,]+/) ?? ["auth"];
   if (!qualities.includes("auth"))
-    throw refused("asks for SASL integrity or privacy layers, which ZooKeeper has no use for");
+    throw refused("requires a SASL integrity or privacy layer, which the ZooKeeper protocol does not support");
   const realm = challenge.get("realm") ?? "";
   const cnonce = random.uuid();
   const { response, rspauth } = digestMd5({ username, password, realm, nonce, cnonce, digestUri });
@@ -43,7 +43,7 @@ export async function saslConversation(
   ].join(",");
   const verdict = parseDirectives(text(await exchange(Buffer.from(answer)), "ended the SASL conversation early"));
   if (!sameText(verdict.get("rspauth") ?? "", rspauth)) {
-    throw refused("could not prove that it knows the password itself");
+    throw refused("failed to prove that it knows the password");
   }
 }
 
@@ -57,14 +57,14 @@ function sameText(a: string, b: string): boolean {
 }
 
 /**
- * The error for a token that the server refused. Servers that insist on SASL answer a wrong password with SESSION_CLOSED_REQUIRE_SASL_AUTH, as if
- * there had been none: this error names the real cause.
+ * The error for a token that the server rejected. A server that requires SASL responds to a wrong password with
+ * SESSION_CLOSED_REQUIRE_SASL_AUTH, as if the client had not authenticated at all. This error names the real cause.
  */
 export function saslRefused({ token }: Operation<"sasl">): AuthFailedError {
   if (token !== null && token.length > 0) return new AuthFailedError(ErrorCode.AUTH_FAILED, { op: "sasl" });
-  // The server has seen neither name nor password yet.
+  // The first token is empty, so the server has not seen the user name or password yet.
   return refused(
-    "refuses DIGEST-MD5 itself, as ZooKeeper does in FIPS mode, the default from 3.9.4 on (zookeeper.fips-mode=false allows it)",
+    "rejected the DIGEST-MD5 mechanism; ZooKeeper does so in FIPS mode, the default since 3.9.4 (set zookeeper.fips-mode=false to allow it)",
   );
 }
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** The input of the client's answer to the server's challenge (RFC 2831). */
+/** The inputs for the client's response to the server's challenge (RFC 2831). */
 export interface DigestInput {
   readonly username: string;
   readonly password: string;
@@ -15,7 +15,7 @@ export interface DigestInput {
 export interface DigestProof {
   /** Proves to the server that the client knows the password. */
   readonly response: string;
-  /** The server must answer with this to prove that it knows the password too. */
+  /** The value that the server must return to prove that it knows the password too. */
   readonly rspauth: string;
 }
 
@@ -37,7 +37,7 @@ export function digestMd5(input: DigestInput): DigestProof {
 
 const colon = Buffer.from(":");
 
-/** RFC 2831, 2.1.2.1: text that fits ISO 8859-1 is hashed in that encoding even when `charset=utf-8` was agreed. */
+/** RFC 2831, 2.1.2.1: a string that ISO 8859-1 can represent is hashed in that encoding, even with `charset=utf-8`. */
 function hashed(text: string): Buffer {
   return Buffer.from(text, /^[\u0000-\u00ff]*$/.test(text) ? "latin1" : "utf8");
 }

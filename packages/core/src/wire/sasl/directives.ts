@@ -1,4 +1,4 @@
-/** Reads SASL's `name=value,name="quoted \"value\""` list. The first value of a repeated name counts. */
+/** Parses SASL's `name=value,name="quoted \"value\""` list. If a name is repeated, the first value wins. */
 export function parseDirectives(text: string): Map<string, string> {
   const directives = new Map<string, string>();
   for (const match of text.matchAll(/([^\s=,"]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s,"]*))/gs)) {
