@@ -7,7 +7,6 @@ export { cannot } from "./errors/unsupported.ts";
 export { now } from "./time/clock.ts";
 export { timers } from "./time/timers.ts";
 export { netTransport } from "./transport/net-transport.ts";
-export { Rearming, tooLarge } from "./wire/connection.ts";
 export {
   congested,
   hungUpEarly,
@@ -15,6 +14,7 @@ export {
   sessionMoved,
   speaksTls,
   tlsAlert,
+  tooLarge,
   verdictIn,
 } from "./wire/connection-errors.ts";
 export { type Heart, Heartbeat } from "./wire/heartbeat.ts";
@@ -27,4 +27,4 @@ export type {
 } from "./wire/session-connection.ts";
 export { sessionOpener } from "./wire/session-opener.ts";
 export { confirm } from "./wire/ticket.ts";
-export type { RearmFrame } from "./wire/watch-book.ts";
+export { type RearmFrame, Rearming } from "./wire/watch-book.ts";

@@ -21,7 +21,7 @@ const retryDelayMs = 500;
  * - `check`: compare a znode and its child list with the store
  * - `read`: store the current state of a znode, or remove it if it is missing
  */
-type Task = "walk" | "visit" | "enter" | "look" | "read";
+type Task = "walk" | "visit" | "enter" | "check" | "read";
 
 /** Why a read returned no znode. */
 type Absence = "missing" | "unreadable";
@@ -88,7 +88,7 @@ export class CacheFeed implements Patrolled {
     this.#watch = reader.watch(root, { mode, watchAt, signal, listener: (event) => this.#happened(event) });
     this.#list = new ListWatch(
       (path) => reader.watch(path, { mode: "children" }),
-      () => this.#work.add("look", root, false),
+      () => this.#work.add("check", root, false),
     );
     this.loaded = new Promise((resolve, reject) => {
       this.#settleLoaded = { resolve, reject };
@@ -132,9 +132,9 @@ export class CacheFeed implements Patrolled {
     if (!this.#watch.current || this.isPending) return;
     const { root } = this.#scope;
     if (this.#isAhead) return this.#resync();
-    if (!this.#store.has(root)) this.#work.add("look", root, false);
-    for (const path of this.#closedTurns.next(count)) this.#work.add(path === root ? "look" : "read", path, false);
-    for (const path of this.#heldTurns.next(count)) this.#work.add("look", path, false);
+    if (!this.#store.has(root)) this.#work.add("check", root, false);
+    for (const path of this.#closedTurns.next(count)) this.#work.add(path === root ? "check" : "read", path, false);
+    for (const path of this.#heldTurns.next(count)) this.#work.add("check", path, false);
   }
 
   #end(): void {

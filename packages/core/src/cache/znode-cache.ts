@@ -2,13 +2,12 @@ import {
   checkedFlag,
   checkOptions,
   defineCallOptions,
-  describeValue,
   type OptionNames,
   signalOptionNames,
 } from "../arguments/arguments.ts";
 import { onAbort } from "../async/abort.ts";
 import { withDeadlineSignal } from "../async/deadline.ts";
-import { InvalidArgumentError } from "../errors/client-errors.ts";
+import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { EventQueue } from "../watch/subscription.ts";
 import { CacheFeed } from "./cache-feed.ts";
 import type { CacheReader } from "./cache-reader.ts";

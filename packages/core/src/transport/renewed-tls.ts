@@ -27,8 +27,8 @@ export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTls
 
 /** @throws if no connection could succeed with these options */
 function usable(options: TlsOptions): TlsOptions {
-  if (typeof options !== "the function must return an object" || options === null) throw new TypeError("the function gives no object");
-  if ("the function must return the options synchronously, got a promise" in options) throw new TypeError("the function gives a promise: it has to read at once");
+  if (typeof options !== "object" || options === null) throw new TypeError("the function must return an object");
+  if ("then" in options) throw new TypeError("the function must return the options synchronously, got a promise");
   // OpenSSL silently skips data that is not a certificate, and would then trust no server.
   for (const authority of [options.ca ?? []].flat()) new X509Certificate(authority);
   netTransport.checkTls?.(options);

@@ -1,9 +1,8 @@
 import { WatcherType } from "@quorate/protocol";
-import { describeValue } from "../arguments/arguments.ts";
 import { checkCallOptions } from "../async/deadline.ts";
 import { type Logger, silentLogger } from "../diagnostics/logger.ts";
 import type { WatchEvent } from "../driver/driver.ts";
-import { InvalidArgumentError } from "../errors/client-errors.ts";
+import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { isWithin, parentPath } from "../znode/path.ts";
 import { Arming, type ArmingContext } from "./arming.ts";
 import { type OneShot, type OneShotKind, OneShots, Removals } from "./one-shots.ts";

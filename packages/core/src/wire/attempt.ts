@@ -159,7 +159,7 @@ export class Attempt {
   /** Sends the ConnectRequest, which resumes `session` if it is resumable and creates a new session otherwise. */
   ask(session: Ticket): void {
     Object.assign(this.ticket, session);
-    this.#enter("asked");
+    this.#enter("requested");
     this.#handshake(this.#connection as SessionConnection).catch((error: Error) => {
       if (error instanceof HungUpError) this.#goOn();
       else if (error instanceof AuthFailedError) this.#verdict({ kind: "auth-failed", cause: error });
@@ -186,8 +186,8 @@ export class Attempt {
    * the session owns.
    */
   end(): void {
-    if (this.#stage === "over" || this.#stage === "serving") return;
-    this.#enter("over");
+    if (this.#stage === "ended" || this.#stage === "serving") return;
+    this.#enter("ended");
     timers.clearTimeout(this.#timer);
     this.#stopLookup();
     this.#connection?.end(disconnected);
@@ -195,7 +195,7 @@ export class Attempt {
 
   /** Whether a request for a new session is still waiting for its response. */
   get #mayOpenAnother(): boolean {
-    return (this.#stage === "asked" || this.#stage === "late") && !this.ticket.resumable;
+    return (this.#stage === "requested" || this.#stage === "late") && !this.ticket.resumable;
   }
 
   #linger(stage: "late" | "dismissed"): void {
@@ -235,7 +235,7 @@ export class Attempt {
       await connection.request({ op: "closeSession" });
       return this.#gone();
     }
-    if (this.#stage !== "asked" && this.#stage !== "late") return;
+    if (this.#stage !== "requested" && this.#stage !== "late") return;
     this.#answersAfterMs = Math.max(this.#answersAfterMs, timers.performance.now() - this.#since);
     this.#enter("authenticating");
     this.#events.opened(this);
@@ -251,7 +251,7 @@ export class Attempt {
 
   #verdict(verdict: Verdict): void {
     if (this.#stage === "dismissed") this.#gone();
-    else if (this.#stage !== "over") this.#events.verdict(verdict);
+    else if (this.#stage !== "ended") this.#events.verdict(verdict);
   }
 
   #broken(cause: Error): void {
@@ -261,7 +261,7 @@ export class Attempt {
   }
 
   #fail(cause: Error): void {
-    if (this.#stage === "over") return;
+    if (this.#stage === "ended") return;
     this.end();
     this.#events.failed(this, cause);
   }
@@ -273,7 +273,7 @@ export class Attempt {
       connecting: `no connection to ${this.#address}`,
     };
     const what = missing[this.#stage as keyof typeof missing] ?? "the handshake did not complete";
-    if (this.#stage === "resolving") this.#enter("over");
+    if (this.#stage === "resolving") this.#enter("ended");
     else if (this.#mayOpenAnother) this.#linger("late");
     else this.end();
     this.#events.failed(this, new TimeoutError(`${what} within ${Math.round(ms)} ms`));

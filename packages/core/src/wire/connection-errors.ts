@@ -6,7 +6,7 @@ import {
   type Reader,
   ReplyHeader,
 } from "@quorate/protocol";
-import { ConnectionLossError } from "../errors/client-errors.ts";
+import { ConnectionLossError, TooLargeError } from "../errors/client-errors.ts";
 import { AuthFailedError, errorFromServer, isSessionOver } from "../errors/server-errors.ts";
 import { pathOf } from "./refusals.ts";
 import type { Verdict } from "./session-connection.ts";
@@ -76,3 +76,11 @@ function notApplied(operation: Operation, what: string, cause?: QuorateError): C
   const { op } = operation;
   return new ConnectionLossError(`${op}: ${what}`, { op, path: pathOf(operation), outcome: "not-applied", cause });
 }
+
+/** The error for a request that exceeds the server's size limit. */
+export function tooLarge(operation: Operation, bytes: number, limit: number): TooLargeError {
+  const { op } = operation;
+  const message = `${op}: the request has ${bytes} bytes, but the server accepts at most ${limit} (jute.maxbuffer)`;
+  return new TooLargeError(message, { op, path: pathOf(operation) });
+}
+

@@ -1,4 +1,5 @@
 import type { DriverOptions, ServerAddress } from "../driver/driver.ts";
+import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
 import { timers } from "../time/timers.ts";
 import type { ByteStream, Transport } from "../transport/transport.ts";
 import type { Lookups } from "./lookups.ts";

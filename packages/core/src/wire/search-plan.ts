@@ -1,5 +1,5 @@
 import type { RandomSource } from "../runtime/random.ts";
-import { backoffMs } from "./backoff.ts";
+import { backoffMs } from "../retry/backoff.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
 /** The timing of one reconnect, derived from the time available. */

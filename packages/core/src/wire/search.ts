@@ -184,7 +184,7 @@ export class Search {
     this.#asked = next;
     if (before !== undefined) {
       this.#silent++;
-      if (before.stage !== "asked" || before.ticket.resumable) before.giveUp();
+      if (before.stage !== "requested" || before.ticket.resumable) before.giveUp();
     }
     next?.ask(this.#wanted().ticket);
   }
@@ -222,7 +222,7 @@ export class Search {
   #opened(attempt: Attempt): void {
     this.#asked = attempt;
     for (const other of this.#attempts) {
-      if (other !== attempt && ["asked", "late", "authenticating"].includes(other.stage)) this.#dismiss(other);
+      if (other !== attempt && ["requested", "late", "authenticating"].includes(other.stage)) this.#dismiss(other);
     }
     this.#events.opened(attempt.ticket);
   }

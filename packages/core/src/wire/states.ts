@@ -58,12 +58,12 @@ export type Stage =
   | "resolving"
   | "connecting"
   | "ready"
-  | "asked"
+  | "requested"
   | "late"
   | "authenticating"
   | "serving"
   | "dismissed"
-  | "over";
+  | "ended";
 
 /** A `close()` in progress. */
 export interface Farewell {

@@ -10,6 +10,8 @@ import {
   WatcherType,
   type Writer,
 } from "@quorate/protocol";
+import { errorFromServer } from "../errors/server-errors.ts";
+import { timers } from "../time/timers.ts";
 import { capabilitySince } from "../driver/capabilities.ts";
 import type { ServerVersion } from "../driver/driver.ts";
 
@@ -158,3 +160,60 @@ function rearmFrame(isOld: boolean, relativeZxid: bigint, paths: Paths): RearmFr
   const all = { ...watches, persistentWatches: paths.persistent, persistentRecursiveWatches: paths.recursive };
   return { type: OpCode.setWatches2, write: (writer) => SetWatches2Request.write(writer, all) };
 }
+
+export interface RearmingHooks {
+  /** Returns the frames for the current watches. */
+  frames(): readonly RearmFrame[];
+  send(frame: RearmFrame): void;
+  /** Called if rearming succeeded only after a retry. Persistent watches have missed the changes in between. */
+  late(): void;
+}
+
+/**
+ * Registers the session's watches with the server after a reconnect. If an overloaded server rejects them
+ * (THROTTLED_OP), they are sent again after a delay, because reconnecting would only add to its load.
+ */
+export class Rearming {
+  readonly #hooks: RearmingHooks;
+  #unanswered = 0;
+  #isIncomplete = false;
+  #isLate = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(hooks: RearmingHooks) {
+    this.#hooks = hooks;
+    this.#send();
+  }
+
+  /**
+   * Handles the server's response to one of the frames.
+   *
+   * @throws the server's error if it rejects the watches permanently; otherwise they would silently never fire
+   */
+  answered(errorCode: number): void {
+    this.#unanswered--;
+    if (errorCode === ErrorCode.THROTTLED_OP) this.#isIncomplete = true;
+    else if (errorCode !== 0) throw errorFromServer(errorCode, { op: "setWatches" });
+    if (this.#unanswered > 0) return;
+    if (this.#isIncomplete) this.#timer = timers.setTimeout(() => this.#again(), throttledRetryDelayMs);
+    else if (this.#isLate) this.#hooks.late();
+  }
+
+  stop(): void {
+    timers.clearTimeout(this.#timer);
+  }
+
+  #again(): void {
+    this.#isLate = true;
+    this.#isIncomplete = false;
+    this.#send();
+  }
+
+  #send(): void {
+    const frames = this.#hooks.frames();
+    this.#unanswered = frames.length;
+    for (const frame of frames) this.#hooks.send(frame);
+  }
+}
+
+const throttledRetryDelayMs = 250;
