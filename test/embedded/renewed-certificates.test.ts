@@ -86,7 +86,7 @@ test("new files that cannot be used are told, and the last good ones go on servi
   proxy.mode = "refuse";
   proxy.cut();
   const [attempt] = await eventually(() => client.failedAttempts.length > 0 && client.failedAttempts);
-  expect(attempt?.cause.message).toMatch(/last good TLS options.*ca\.pem/);
+  expect(attempt?.cause.message).toMatch(/last valid TLS options.*ca\.pem/);
 });
 
 test.each<[what: string, tls: () => unknown, reason: string]>([

@@ -52,7 +52,7 @@ test("without a server in the records there is no session, and the error names t
   const refused = connect(`dns-srv://${service}`, { connectTimeoutMs: 1000 });
   await expect(refused).rejects.toMatchObject({
     code: "CONNECT",
-    message: expect.stringContaining(`dns-srv://${service} (DNS knows no servers of the service`),
+    message: expect.stringContaining(`dns-srv://${service} (cannot look up the SRV records of`),
   });
 });
 

@@ -35,7 +35,7 @@ const causes: Readonly<Record<Fault, RegExp>> = {
   "half a frame": /within 2000 ms/,
   "huge length": /frame|bytes/,
   "negative length": /frame|bytes/,
-  "TLS alert": /speaks TLS/,
+  "TLS alert": /expects TLS/,
   "empty frames": /frame|bytes/,
   "no such host": /no-such-host\.invalid/,
 };

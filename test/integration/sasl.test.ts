@@ -109,6 +109,6 @@ test("SASL towards servers that do not offer it: refused at once, saying so", as
   const error = await failureOf(connect(connectString, { auth: as("ann"), connectTimeoutMs: 50_000 }));
   expect(error).toBeInstanceOf(ConnectError);
   expect(error.cause).toBeInstanceOf(AuthFailedError);
-  expect(shown(error)).toContain("offers no SASL authentication");
+  expect(shown(error)).toContain("does not offer SASL authentication");
   expect(shown(error)).not.toContain("top-secret");
 });

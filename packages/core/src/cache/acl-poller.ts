@@ -5,10 +5,10 @@ const intervalMs = 5_000;
 /**
  * Znodes per poll, across all caches of a client. This keeps the load of an idle client close to that of its heartbeat.
  */
-const width = 8;
+const znodesPerPoll = 8;
 
 /** Cycles through a changing collection, a few items at a time. */
-export class Turns {
+export class RoundRobin {
   readonly #all: () => Iterable<string>;
   #rest: Iterator<string> = [][Symbol.iterator]();
 
@@ -31,40 +31,40 @@ export class Turns {
   }
 }
 
-export interface Patrolled {
+export interface Pollable {
   /** Checks up to `count` znodes, continuing where the last call stopped. */
-  lookAgain(count: number): void;
+  poll(count: number): void;
 }
 
 /**
  * Polls the caches of one client, a few znodes at a time. The server sends no events for ACL changes, or for znodes
  * that the session has no read permission for.
  */
-export class Patrol {
-  readonly #caches = new Set<Patrolled>();
+export class AclPoller {
+  readonly #caches = new Set<Pollable>();
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  join(cache: Patrolled): void {
+  add(cache: Pollable): void {
     this.#caches.add(cache);
     if (this.#timer !== undefined) return;
-    this.#timer = timers.setInterval(() => this.#round(), intervalMs);
+    this.#timer = timers.setInterval(() => this.#poll(), intervalMs);
     this.#timer.unref();
   }
 
-  leave(cache: Patrolled): void {
+  remove(cache: Pollable): void {
     this.#caches.delete(cache);
     if (this.#caches.size > 0) return;
     timers.clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
-  #round(): void {
-    const next = [...this.#caches].slice(0, width);
+  #poll(): void {
+    const next = [...this.#caches].slice(0, znodesPerPoll);
     for (const cache of next) {
       // Move the cache to the back of the queue.
       this.#caches.delete(cache);
       this.#caches.add(cache);
-      cache.lookAgain(Math.floor(width / next.length));
+      cache.poll(Math.floor(znodesPerPoll / next.length));
     }
   }
 }

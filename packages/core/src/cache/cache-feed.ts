@@ -5,12 +5,13 @@ import { timers } from "../time/timers.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { Watch, ZnodeEvent } from "../watch/watch.ts";
 import { joinPath, parentPath } from "../znode/path.ts";
-import { type CacheReader, type Patrolled, Turns } from "./cache-reader.ts";
+import { type Pollable, RoundRobin } from "./acl-poller.ts";
+import type { CacheReader } from "./cache-reader.ts";
 import { type CachedNode, type CacheScope, depthOf, isSameState, isStored, NodeStore } from "./cached-node.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** The maximum number of concurrent requests. */
-const width = 512;
+const concurrency = 512;
 const retryDelayMs = 500;
 
 /**
@@ -34,12 +35,12 @@ type Absence = "missing" | "unreadable";
  * The server sends no events for ACL changes, or for znodes that the client has no read permission for. So the feed
  * also polls stored and unreadable znodes ({@link AclPoller}).
  */
-export class CacheFeed implements Patrolled {
+export class CacheFeed implements Pollable {
   readonly #reader: CacheReader;
   readonly #scope: CacheScope;
   readonly #store: NodeStore;
   /** Znodes that exist but were never readable, and are therefore excluded from the cache. */
-  readonly #leftOut = new NodeStore(() => {});
+  readonly #omitted = new NodeStore(() => {});
   readonly #watch: Subscription;
   readonly #work: WorkQueue<Task>;
   readonly #awaitingIdle: (() => void)[] = [];
@@ -53,12 +54,12 @@ export class CacheFeed implements Patrolled {
   #isAhead = false;
   #isClosed = false;
   /** False until the initial read starts. Earlier events are ignored, because that read finds their changes. */
-  #isFollowing = false;
+  #isStarted = false;
   /** Whether the ACL forbids listing the root. */
-  #isBlind = false;
-  #isToldUnreadable = false;
-  readonly #closedTurns = new Turns(() => this.unreadable);
-  readonly #heldTurns = new Turns(() => this.#store.paths());
+  #isRootUnlistable = false;
+  #hasWarned = false;
+  readonly #unreadablePaths = new RoundRobin(() => this.unreadable);
+  readonly #storedPaths = new RoundRobin(() => this.#store.paths());
   /**
    * If the cache stores unreadable znodes, watches the child list that contains them. The server does report changes to
    * that list.
@@ -77,15 +78,15 @@ export class CacheFeed implements Patrolled {
     this.#scope = scope;
     this.#store = store;
     this.#work = new WorkQueue<Task>({
-      width,
+      concurrency,
       retryDelayMs,
-      work: (task, path, isRound) => this.#do(task, path, isRound),
+      work: (task, path, isRound) => this.#runTask(task, path, isRound),
       roundDone: () => this.#complete(),
-      idle: () => this.#tellIdle(),
+      idle: () => this.#notifyIdle(),
     });
     const { root, watchAt = root } = scope;
     const mode = scope.maxDepth === 0 && watchAt === root ? "node" : "recursive";
-    this.#watch = reader.watch(root, { mode, watchAt, signal, listener: (event) => this.#happened(event) });
+    this.#watch = reader.watch(root, { mode, watchAt, signal, listener: (event) => this.#handleEvent(event) });
     this.#list = new ListWatch(
       (path) => reader.watch(path, { mode: "children" }),
       () => this.#work.add("check", root, false),
@@ -94,19 +95,19 @@ export class CacheFeed implements Patrolled {
       this.#settleLoaded = { resolve, reject };
     });
     this.loaded.catch(() => {});
-    this.ended = this.#follow(signal);
-    reader.patrol.join(this);
+    this.ended = this.#run(signal);
+    reader.aclPoller.add(this);
   }
 
   /** Whether the store may differ from the server by more than the changes in flight. */
   get isStale(): boolean {
-    const isOutdated = this.#isBlind || (!this.#scope.unreadable && this.#store.unreadable.size > 0);
+    const isOutdated = this.#isRootUnlistable || (!this.#scope.unreadable && this.#store.unreadable.size > 0);
     return this.#isClosed || !this.#isComplete || !this.#watch.current || isOutdated;
   }
 
   get unreadable(): readonly string[] {
-    const isRootApart = this.#isBlind && !this.#store.has(this.#scope.root);
-    return [...(isRootApart ? [this.#scope.root] : []), ...this.#store.unreadable, ...this.#leftOut.unreadable];
+    const isRootApart = this.#isRootUnlistable && !this.#store.has(this.#scope.root);
+    return [...(isRootApart ? [this.#scope.root] : []), ...this.#store.unreadable, ...this.#omitted.unreadable];
   }
 
   /** Whether the feed still has to read a reported change or finish a load. */
@@ -128,54 +129,54 @@ export class CacheFeed implements Patrolled {
     await this.#watch.close();
   }
 
-  lookAgain(count: number): void {
+  poll(count: number): void {
     if (!this.#watch.current || this.isPending) return;
     const { root } = this.#scope;
     if (this.#isAhead) return this.#resync();
     if (!this.#store.has(root)) this.#work.add("check", root, false);
-    for (const path of this.#closedTurns.next(count)) this.#work.add(path === root ? "check" : "read", path, false);
-    for (const path of this.#heldTurns.next(count)) this.#work.add("check", path, false);
+    for (const path of this.#unreadablePaths.next(count)) this.#work.add(path === root ? "check" : "read", path, false);
+    for (const path of this.#storedPaths.next(count)) this.#work.add("check", path, false);
   }
 
   #end(): void {
     this.#isClosed = true;
-    this.#reader.patrol.leave(this);
-    this.#followList();
+    this.#reader.aclPoller.remove(this);
+    this.#updateListWatch();
     this.#work.close();
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
-  #tellIdle(): void {
+  #notifyIdle(): void {
     for (const resolve of this.#awaitingIdle.splice(0)) resolve();
   }
 
-  async #follow(signal: AbortSignal | undefined): Promise<Error | undefined> {
+  async #run(signal: AbortSignal | undefined): Promise<Error | undefined> {
     // A read before the watch is armed could miss a change.
     void this.#watch.ready.then(
       () => this.#begin(),
       () => {},
     );
-    const refusal = await this.#watch.ended;
-    this.#failure ??= refusal;
+    const error = await this.#watch.ended;
+    this.#failure ??= error;
     this.#end();
-    this.#settleLoaded?.reject(this.#failure ?? this.#ending(signal));
+    this.#settleLoaded?.reject(this.#failure ?? this.#endError(signal));
     return this.#failure;
   }
 
   #begin(): void {
     if (this.#isClosed) return;
-    this.#isFollowing = true;
-    this.#followList();
+    this.#isStarted = true;
+    this.#updateListWatch();
     this.#work.add("visit", this.#scope.root, true);
   }
 
-  #happened({ type, path }: ZnodeEvent): void {
-    if (!this.#isFollowing) return;
+  #handleEvent({ type, path }: ZnodeEvent): void {
+    if (!this.#isStarted) return;
     if (type === "resync") this.#resync();
     else if (isStored(this.#scope, path)) this.#work.add("read", path, false);
   }
 
-  #ending(signal: AbortSignal | undefined): Error {
+  #endError(signal: AbortSignal | undefined): Error {
     const details = { op: "cache", path: this.#scope.root, cause: signal?.reason as unknown };
     return signal?.aborted === true
       ? new AbortedError(`cache ${details.path}: aborted by the caller's signal`, details)
@@ -202,7 +203,7 @@ export class CacheFeed implements Patrolled {
     this.#settleLoaded = undefined;
   }
 
-  async #do(task: Task, path: string, isRound: boolean): Promise<void> {
+  async #runTask(task: Task, path: string, isRound: boolean): Promise<void> {
     try {
       if (task === "walk") await this.#walk(path);
       else if (task === "read") await this.#read(path, isRound);
@@ -210,7 +211,7 @@ export class CacheFeed implements Patrolled {
       else await this.#compare(path, task === "visit");
     } catch (error) {
       const isOpening = this.#settleLoaded !== undefined;
-      if (isOpening && !isTransient(error) && !isOrdinaryEnd(error)) this.#fail(error as Error);
+      if (isOpening && !isTransient(error) && !isRequestedEnd(error)) this.#fail(error as Error);
       throw error;
     }
   }
@@ -230,12 +231,12 @@ export class CacheFeed implements Patrolled {
   async #compare(path: string, isDeep: boolean): Promise<void> {
     const { root, maxDepth } = this.#scope;
     const depth = depthOf(this.#scope, path);
-    const { stat, children } = await this.#look(path, depth);
+    const { stat, children } = await this.#inspect(path, depth);
     if (this.#isClosed) return;
     if (isStored(this.#scope, path) && !this.#isStoredAs(path, stat)) this.#work.add("read", path, isDeep);
     if (depth >= maxDepth) return;
-    if (path === root) this.#setBlind(children === undefined);
-    const known = new Set([...this.#store.names(path), ...this.#leftOut.names(path)]);
+    if (path === root) this.#setRootUnlistable(children === undefined);
+    const known = new Set([...this.#store.names(path), ...this.#omitted.names(path)]);
     // If the ACL forbids listing, check the known children instead.
     const present = new Set(children ?? known);
     for (const name of known) {
@@ -256,7 +257,7 @@ export class CacheFeed implements Patrolled {
   }
 
   /** `children` is empty if the znode does not exist, and undefined if the ACL forbids listing them. */
-  async #look(path: string, depth: number): Promise<{ stat?: Stat; children: readonly string[] | undefined }> {
+  async #inspect(path: string, depth: number): Promise<{ stat?: Stat; children: readonly string[] | undefined }> {
     try {
       if (depth < this.#scope.maxDepth) return await this.#reader.list(path);
       // The store has nothing to compare with, so the znode needs a read anyway.
@@ -272,54 +273,55 @@ export class CacheFeed implements Patrolled {
     if (this.#isClosed) return;
     if (found === "missing") {
       this.#store.remove(path);
-      this.#leftOut.remove(path);
+      this.#omitted.remove(path);
     } else {
       const parent = parentPath(path);
       const isAwaited = this.#work.has("read", parent) || this.#work.has("enter", parent);
       // A child must not appear in the store before its parent.
       if (path !== this.#scope.root && !this.#store.has(parent) && isAwaited)
         return this.#work.add(task, path, isRound);
-      if (found === "unreadable") this.#conceal(path);
+      if (found === "unreadable") this.#markUnreadable(path);
       else this.#put(found, isRound);
     }
-    if (path === this.#scope.root) this.#followList();
-    const isAllReadable = !this.#isBlind && this.#store.unreadable.size === 0 && this.#leftOut.size === 0;
-    if (isAllReadable) this.#isToldUnreadable = false;
+    if (path === this.#scope.root) this.#updateListWatch();
+    const isAllReadable = !this.#isRootUnlistable && this.#store.unreadable.size === 0 && this.#omitted.size === 0;
+    if (isAllReadable) this.#hasWarned = false;
   }
 
   #put(node: CachedNode, isRound: boolean): void {
     const { path } = node;
     const before = this.#store.get(path);
-    const wasClosed = before?.unreadable === true || this.#leftOut.has(path);
-    this.#leftOut.remove(path);
+    const wasUnreadable = before?.unreadable === true || this.#omitted.has(path);
+    this.#omitted.remove(path);
     // While the watch is not armed, the response may come from the next session's server, which may be lagging.
     this.#store.put(node, this.#isSynced && this.#watch.current);
     const isStoredNow = this.#store.get(path) === node;
     this.#isAhead ||= !isStoredNow;
-    const isAnother = isStoredNow && before !== undefined && before.stat.czxid !== node.stat.czxid;
+    const isRecreated = isStoredNow && before !== undefined && before.stat.czxid !== node.stat.czxid;
     // The children were deleted with the old znode, or could not be listed until now.
-    if ((isAnother || wasClosed) && depthOf(this.#scope, path) < this.#scope.maxDepth) {
+    if ((isRecreated || wasUnreadable) && depthOf(this.#scope, path) < this.#scope.maxDepth) {
       this.#work.add("visit", path, isRound);
     }
   }
 
   /** Keeps the last known state, because the znode still exists and no newer state can be read. */
-  #conceal(path: string): void {
-    const isHeld = this.#store.has(path);
-    if (isHeld || this.#scope.unreadable) this.#store.conceal(path);
-    else this.#leftOut.conceal(path);
-    if (!this.#scope.unreadable) this.#tellUnreadable(path, isHeld ? "keeping its last known state" : "excluding it from the cache");
+  #markUnreadable(path: string): void {
+    const isCached = this.#store.has(path);
+    if (isCached || this.#scope.unreadable) this.#store.markUnreadable(path);
+    else this.#omitted.markUnreadable(path);
+    if (!this.#scope.unreadable)
+      this.#warnUnreadable(path, isCached ? "keeping its last known state" : "excluding it from the cache");
   }
 
-  #setBlind(isBlind: boolean): void {
-    this.#isBlind = isBlind;
-    if (isBlind) this.#tellUnreadable(this.#scope.root, "keeping its last known children");
+  #setRootUnlistable(isUnlistable: boolean): void {
+    this.#isRootUnlistable = isUnlistable;
+    if (isUnlistable) this.#warnUnreadable(this.#scope.root, "keeping its last known children");
   }
 
   /** Logs one warning, and no more until all znodes have become readable again. */
-  #tellUnreadable(path: string, consequence: string): void {
-    if (this.#isToldUnreadable) return;
-    this.#isToldUnreadable = true;
+  #warnUnreadable(path: string, consequence: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
     this.#reader.logger.warn(`cache ${this.#scope.root}: no read permission for ${path}; ${consequence}`);
   }
 
@@ -327,19 +329,19 @@ export class CacheFeed implements Patrolled {
    * For a children cache, watches the root's child list. For a cache that includes the root, watches the parent's child
    * list while the root is unreadable.
    */
-  #followList(): void {
+  #updateListWatch(): void {
     const { root, minDepth, data, unreadable } = this.#scope;
     // In a cache with data, the creation of an unreadable root is not worth a watch. Polling detects it.
     if (!unreadable || (minDepth === 0 && (data !== false || root === "/"))) return;
     const isRootRead = minDepth === 0 && this.#store.has(root) && !this.#store.unreadable.has(root);
     const list = minDepth === 0 ? parentPath(root) : root;
-    this.#list.follow(this.#isClosed || isRootRead ? undefined : list);
+    this.#list.setPath(this.#isClosed || isRootRead ? undefined : list);
   }
 
   async #fetch(path: string): Promise<CachedNode | Absence> {
     try {
       const kept = this.#scope.data;
-      if (kept === false) return await statAlone(this.#reader, path, this.#scope.unreadable);
+      if (kept === false) return await readStatOnly(this.#reader, path, this.#scope.unreadable);
       const { data, stat } = await this.#reader.get(path);
       const node = { path, data, stat };
       return kept === true ? node : { path, data: kept(node), stat };
@@ -355,8 +357,8 @@ export class CacheFeed implements Patrolled {
   #absenceIn(error: unknown, path: string): Absence {
     if (error instanceof NoNodeError) return "missing";
     const { root, minDepth, unreadable } = this.#scope;
-    const isRootRefused = path === root && this.#settleLoaded !== undefined && !(unreadable && minDepth === 0);
-    if (error instanceof NoAuthError && !isRootRefused) return "unreadable";
+    const isRootForbidden = path === root && this.#settleLoaded !== undefined && !(unreadable && minDepth === 0);
+    if (error instanceof NoAuthError && !isRootForbidden) return "unreadable";
     throw error;
   }
 
@@ -372,7 +374,7 @@ function isTransient(error: unknown): boolean {
 }
 
 /** Whether the application caused this error by closing or aborting. */
-function isOrdinaryEnd(error: unknown): boolean {
+function isRequestedEnd(error: unknown): boolean {
   const { code } = error as { readonly code?: unknown };
   return code === "ABORTED" || code === "CLOSED";
 }
@@ -389,7 +391,7 @@ export class ListWatch {
   }
 
   /** @param path undefined to stop watching */
-  follow(path: string | undefined): void {
+  setPath(path: string | undefined): void {
     if (this.#list?.path === path) return;
     void this.#list?.close();
     this.#list = path === undefined ? undefined : this.#watch(path);
@@ -414,17 +416,17 @@ export class ListWatch {
  * @param detectUnreadable whether to check for read permission. Some servers return the stat of an unreadable znode,
  *   but do not report its deletion
  */
-async function statAlone(
+async function readStatOnly(
   reader: Pick<CacheReader, "get" | "stat">,
   path: string,
-  isMarked: boolean,
+  detectUnreadable: boolean,
 ): Promise<CachedNode> {
-  const isClosed = isMarked && (await isRefused(reader.get(path)));
+  const isUnreadable = detectUnreadable && (await isForbidden(reader.get(path)));
   const stat = await reader.stat(path);
-  return { path, data: null, stat, ...(isClosed && { unreadable: true }) };
+  return { path, data: null, stat, ...(isUnreadable && { unreadable: true }) };
 }
 
-async function isRefused(reading: Promise<unknown>): Promise<boolean> {
+async function isForbidden(reading: Promise<unknown>): Promise<boolean> {
   try {
     await reading;
     return false;

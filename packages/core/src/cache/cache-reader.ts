@@ -3,9 +3,9 @@ import { soon } from "../async/promises.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
 import { type RequestExecutor, subjectOf } from "../operations/request-executor.ts";
-import type { Patrol } from "./acl-poller.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
+import type { AclPoller } from "./acl-poller.ts";
 
 /**
  * The client operations that a cache needs, with application paths. Reads reject with NoNodeError if the znode does not
@@ -18,31 +18,30 @@ export interface CacheReader {
   sync(path: string): Promise<void>;
   watch(path: string, options: Omit<HubWatchOptions, "toClient">): Subscription;
   /** Shared by all caches of the client. */
-  readonly patrol: Patrol;
+  readonly aclPoller: AclPoller;
   readonly logger: Logger;
 }
 
 /** While a server is connected, reads are sent immediately, and concurrent reads of one cache are batched. */
 export function cacheReader(
-  caller: Pick<RequestExecutor, "call" | "chroot">,
-  shared: Pick<CacheReader, "watch" | "patrol" | "logger">,
+  executor: Pick<RequestExecutor, "call" | "chroot">,
+  shared: Pick<CacheReader, "watch" | "aclPoller" | "logger">,
 ): CacheReader {
-  const { toServer } = caller.chroot;
+  const { toServer } = executor.chroot;
   const reads = new ReadBatch(
-    (operation) => caller.call(operation, "read"),
-    (operation) => subjectOf(operation, caller.chroot),
+    (operation) => executor.call(operation, "read"),
+    (operation) => subjectOf(operation, executor.chroot),
   );
   return {
     get: (path) => {
       if (reads.size === 0) soon(() => reads.send());
       return reads.add({ op: "getData", path: toServer(path), watch: false });
     },
-    stat: async (path) => (await caller.call({ op: "exists", path: toServer(path), watch: false }, "read")).stat,
-    list: (path) => caller.call({ op: "getChildren2", path: toServer(path), watch: false }, "read"),
+    stat: async (path) => (await executor.call({ op: "exists", path: toServer(path), watch: false }, "read")).stat,
+    list: (path) => executor.call({ op: "getChildren2", path: toServer(path), watch: false }, "read"),
     sync: async (path) => {
-      await caller.call({ op: "sync", path: toServer(path) }, "read");
+      await executor.call({ op: "sync", path: toServer(path) }, "read");
     },
     ...shared,
   };
 }
-

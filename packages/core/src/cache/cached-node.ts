@@ -132,7 +132,7 @@ export class NodeStore {
     const before = this.#nodes.get(path);
     if (before === undefined) {
       this.#set(node);
-      this.#enterName(path);
+      this.#indexName(path);
       return this.#changed({ type: "added", path, node });
     }
     const isOlder = stat.czxid === before.stat.czxid ? stat.mzxid < before.stat.mzxid : stat.czxid < before.stat.czxid;
@@ -143,7 +143,7 @@ export class NodeStore {
   }
 
   /** Marks an existing znode as unreadable, keeping its last known state. */
-  conceal(path: string): void {
+  markUnreadable(path: string): void {
     if (this.#unreadable.has(path)) return;
     const { data, stat } = this.#nodes.get(path) ?? { data: null, stat: unknownStat };
     this.put({ path, data, stat, unreadable: true });
@@ -166,7 +166,7 @@ export class NodeStore {
     if (node === undefined) return;
     this.#nodes.delete(path);
     this.#unreadable.delete(path);
-    this.#leaveName(path);
+    this.#unindexName(path);
     this.#changed({ type: "removed", path, node });
   }
 
@@ -176,7 +176,7 @@ export class NodeStore {
     else this.#unreadable.delete(node.path);
   }
 
-  #enterName(path: string): void {
+  #indexName(path: string): void {
     if (path === "/") return;
     const parent = parentPath(path);
     const names = this.#names.get(parent);
@@ -184,7 +184,7 @@ export class NodeStore {
     else names.add(nodeName(path));
   }
 
-  #leaveName(path: string): void {
+  #unindexName(path: string): void {
     const parent = parentPath(path);
     const names = this.#names.get(parent);
     names?.delete(nodeName(path));

@@ -2,7 +2,7 @@ import { timers } from "../time/timers.ts";
 
 export interface WorkQueueOptions<Kind extends string> {
   /** The maximum number of items that run concurrently. */
-  readonly width: number;
+  readonly concurrency: number;
   /** The delay before failed work is retried. */
   readonly retryDelayMs: number;
   /** If the promise rejects, the work is retried later. */
@@ -99,7 +99,7 @@ export class WorkQueue<Kind extends string> {
   }
 
   #pump(): void {
-    while (this.#running < this.#options.width && this.#next < this.#queue.length) {
+    while (this.#running < this.#options.concurrency && this.#next < this.#queue.length) {
       const item = this.#queue[this.#next++] as Item<Kind>;
       this.#running++;
       item.state = "running";

@@ -5,9 +5,9 @@ import {
   type OptionNames,
   signalOptionNames,
 } from "../arguments/arguments.ts";
+import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { onAbort } from "../async/abort.ts";
 import { withDeadlineSignal } from "../async/deadline.ts";
-import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { EventQueue } from "../watch/subscription.ts";
 import { CacheFeed } from "./cache-feed.ts";
 import type { CacheReader } from "./cache-reader.ts";
@@ -47,10 +47,10 @@ abstract class ZnodeCache implements AsyncDisposable {
   #end: { readonly error: Error | undefined } | undefined;
 
   protected constructor(reader: CacheReader, scope: Omit<CacheScope, keyof CacheSettings>, settings: CacheSettings) {
-    const { signal, ...what } = settings;
+    const { signal, ...contents } = settings;
     this.path = scope.root;
     this.#store = new NodeStore((change) => this.#changed(change));
-    this.#feed = new CacheFeed(reader, { ...scope, ...what }, this.#store, signal);
+    this.#feed = new CacheFeed(reader, { ...scope, ...contents }, this.#store, signal);
     void this.#feed.ended.then((error) => this.#ended(error));
   }
 
@@ -162,13 +162,13 @@ const limit = 1024;
 /** The stream of changes for one consumer. */
 class ChangeStream implements AsyncIterableIterator<CacheChange, undefined> {
   readonly #queue = new EventQueue<CacheChange>({ limit, compact: coalesce });
-  readonly #unfollow: () => void;
+  readonly #removeAbortListener: () => void;
   readonly #left: (stream: ChangeStream) => void;
 
   constructor(signal: AbortSignal | undefined, left: (stream: ChangeStream) => void) {
     this.#left = left;
     if (signal?.aborted === true) this.#queue.end();
-    this.#unfollow = onAbort(signal, () => this.end(undefined));
+    this.#removeAbortListener = onAbort(signal, () => this.end(undefined));
   }
 
   push(change: CacheChange): void {
@@ -177,7 +177,7 @@ class ChangeStream implements AsyncIterableIterator<CacheChange, undefined> {
 
   /** Ends the stream. The consumer receives the queued changes before an error. */
   end(error: Error | undefined): void {
-    this.#unfollow();
+    this.#removeAbortListener();
     if (error === undefined) this.#queue.end();
     else this.#queue.fail(error);
     this.#left(this);
@@ -265,8 +265,8 @@ export async function openCache(
     { op: "cache", path },
     async (signal) => {
       const cache = makeCache(reader, path, options);
-      const giveUp = (): void => void cache.close();
-      signal.addEventListener("abort", giveUp, { once: true });
+      const closeCache = (): void => void cache.close();
+      signal.addEventListener("abort", closeCache, { once: true });
       try {
         await cache.loaded;
         return cache;
@@ -274,7 +274,7 @@ export async function openCache(
         await cache.close();
         throw error;
       } finally {
-        signal.removeEventListener("abort", giveUp);
+        signal.removeEventListener("abort", closeCache);
       }
     },
   );

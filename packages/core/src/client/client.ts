@@ -10,7 +10,8 @@ import {
 import { type CallOptions, checkCallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
 import { Gate } from "../async/gate.ts";
 import { LatestValue } from "../async/latest-value.ts";
-import { cacheReader, Patrol } from "../cache/cache-reader.ts";
+import { AclPoller } from "../cache/acl-poller.ts";
+import { cacheReader } from "../cache/cache-reader.ts";
 import { type CacheMode, type CacheOptions, type CacheTypes, openCache } from "../cache/znode-cache.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { traceState } from "../diagnostics/tracing.ts";
@@ -53,7 +54,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   readonly #options: ResolvedOptions;
   readonly #chroot: Chroot;
   readonly #watches: WatchHub;
-  readonly #patrol = new Patrol();
+  readonly #aclPoller = new AclPoller();
   readonly #state = new LatestValue<ConnectionState>("connecting");
   readonly #gate = new Gate();
   readonly #attempts = new Map<string, ConnectAttempt>();
@@ -213,7 +214,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
         validatePath(watchAt, "cache");
         return this.#watches.watch(toServer(watched), { ...how, watchAt: toServer(watchAt), toClient });
       },
-      patrol: this.#patrol,
+      aclPoller: this.#aclPoller,
       logger: this.logger,
     });
     return openCache<Mode>(reader, path, options);

@@ -23,16 +23,16 @@ export const netTransport: Transport = {
  * the cause.
  */
 function withReason(events: StreamEvents, refused: Error): StreamEvents {
-  let hasAnswered = false;
+  let hasResponded = false;
   return {
     open: () => events.open(),
     data(chunk) {
-      hasAnswered = true;
+      hasResponded = true;
       events.data(chunk);
     },
     close(cause) {
       const reason = `using the last valid TLS options, because the new ones are invalid: ${refused.message}`;
-      events.close(hasAnswered ? cause : new Error(`${cause.message} (${reason})`, { cause }));
+      events.close(hasResponded ? cause : new Error(`${cause.message} (${reason})`, { cause }));
     },
   };
 }
@@ -70,7 +70,7 @@ function openSocket({ host, address, port, tls }: StreamTarget, data: (chunk: Ui
 }
 
 /** OpenSSL's messages contain addresses and file names; only its reason is useful. */
-function plainly(error: Error): Error {
+function simplifyTlsError(error: Error): Error {
   if (!("library" in error && "reason" in error)) return error;
   return new Error(`TLS failed: ${String(error.reason)}`, { cause: error });
 }
@@ -91,7 +91,7 @@ class SocketStream implements ByteStream {
     socket.once("end", () => socket.destroy());
     // Never remove this listener: an "error" event without a listener crashes the process.
     socket.on("error", (error) => {
-      failure = plainly(error);
+      failure = simplifyTlsError(error);
     });
     socket.once("close", () => {
       if (!this.#destroyed) events.close(failure ?? new Error("the server closed the connection"));

@@ -11,22 +11,22 @@ import { netTransport } from "./net-transport.ts";
  * @throws if the initial options are invalid
  */
 export function renewedTls(read: () => TlsOptions, logger: Logger): RenewableTlsOptions {
-  let good = usable(read());
+  let lastValid = validated(read());
   const current = (): CurrentTls => {
     try {
-      good = usable(read());
-      return { options: good };
+      lastValid = validated(read());
+      return { options: lastValid };
     } catch (error) {
       const refused = isError(error) ? error : new Error(String(error));
       logger.warn("the new TLS options are invalid; continuing with the last valid ones", { cause: refused });
-      return { options: good, refused };
+      return { options: lastValid, refused };
     }
   };
-  return { ...good, current };
+  return { ...lastValid, current };
 }
 
 /** @throws if no connection could succeed with these options */
-function usable(options: TlsOptions): TlsOptions {
+function validated(options: TlsOptions): TlsOptions {
   if (typeof options !== "object" || options === null) throw new TypeError("the function must return an object");
   if ("then" in options) throw new TypeError("the function must return the options synchronously, got a promise");
   // OpenSSL silently skips data that is not a certificate, and would then trust no server.

@@ -3,7 +3,7 @@ import type { WatchEvent } from "../driver/driver.ts";
 import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import { joinPath, nodeName, parentPath } from "../znode/path.ts";
-import { changesBetween, type OneShot, type OneShotKind, type OneShotReplies, type Version } from "./one-shots.ts";
+import { changesBetween, type OneShot, type OneShotKind, type OneShotReplies, type ZnodeVersion } from "./one-shots.ts";
 import type { SessionLink } from "./session-link.ts";
 
 /** Emulates a persistent watch on one path with one-shot watches, for one session. */
@@ -34,8 +34,8 @@ export interface SourceContext {
 /** Reports when one znode is created, changed and deleted. */
 export function nodeSource(context: SourceContext, path: string, events: SourceEvents): Source {
   let isReady = false;
-  let known: Version | undefined;
-  const node = new Rearming(context, "exists", path, {
+  let known: ZnodeVersion | undefined;
+  const node = new WatchLoop(context, "exists", path, {
     read(reply, event) {
       const before = known;
       known = reply?.stat;
@@ -59,8 +59,8 @@ export function nodeSource(context: SourceContext, path: string, events: SourceE
 /** Reports changes to the list of children of one znode, and when that znode is created and deleted. */
 export function childrenSource(context: SourceContext, path: string, events: SourceEvents): Source {
   let isReady = false;
-  let known: Version | undefined;
-  const found = (now: Version | undefined): void => {
+  let known: ZnodeVersion | undefined;
+  const found = (now: ZnodeVersion | undefined): void => {
     const before = known;
     known = now;
     if (isReady) {
@@ -70,12 +70,12 @@ export function childrenSource(context: SourceContext, path: string, events: Sou
     isReady = true;
     events.ready();
   };
-  const list = new Rearming(context, "children", path, {
+  const list = new WatchLoop(context, "children", path, {
     // A missing znode has no child list to watch, so wait for it to be created first.
     read: (reply) => (reply === undefined ? node.start() : found(reply.stat)),
     failed: events.failed,
   });
-  const node = new Rearming(context, "exists", path, {
+  const node = new WatchLoop(context, "exists", path, {
     read(reply) {
       if (reply === undefined) return found(undefined);
       node.stop();
@@ -94,10 +94,10 @@ export function childrenSource(context: SourceContext, path: string, events: Sou
 
 interface TreeNode {
   readonly path: string;
-  readonly node: Rearming<"exists">;
-  readonly list: Rearming<"children">;
+  readonly node: WatchLoop<"exists">;
+  readonly list: WatchLoop<"children">;
   readonly children: Set<string>;
-  version: Version | undefined;
+  version: ZnodeVersion | undefined;
 }
 
 /**
@@ -135,11 +135,11 @@ class TreeSource implements Source {
   #visit(path: string, isBaseline: boolean): void {
     const entry: TreeNode = {
       path,
-      node: new Rearming(this.#context, "exists", path, {
+      node: new WatchLoop(this.#context, "exists", path, {
         read: (reply) => this.#nodeRead(entry, reply?.stat),
         failed: (error) => this.#events.failed(error),
       }),
-      list: new Rearming(this.#context, "children", path, {
+      list: new WatchLoop(this.#context, "children", path, {
         read: (reply) => this.#listRead(entry, reply?.children),
         failed: (error) => this.#listFailed(entry, error),
       }),
@@ -221,7 +221,7 @@ class TreeSource implements Source {
   }
 }
 
-export interface Readings<Kind extends OneShotKind> {
+export interface WatchLoopEvents<Kind extends OneShotKind> {
   /**
    * Called with each new state (undefined for a missing znode) and the event that caused the read. A `data` or
    * `children` read of a missing znode sets no watch; call `start()` to resume.
@@ -232,31 +232,31 @@ export interface Readings<Kind extends OneShotKind> {
 
 /** Child lists up to this length are reread as soon as they change. */
 const shortList = 100;
-const maxRestMs = 2_000;
+const maxThrottleMs = 2_000;
 
 /**
  * Keeps a one-shot watch on one path: reads and sets the watch in one request, and repeats that after each event. Each
  * read reflects all changes since the event. Rereads of a long child list are throttled by one millisecond per child,
  * because many clients may be watching it.
  */
-class Rearming<Kind extends OneShotKind> {
+class WatchLoop<Kind extends OneShotKind> {
   readonly #context: SourceContext;
   readonly #kind: Kind;
   readonly #path: string;
-  readonly #readings: Readings<Kind>;
+  readonly #readings: WatchLoopEvents<Kind>;
   #shot: OneShot<Kind> | undefined;
   #isRunning = false;
   /** Incremented by `stop()`, so that responses to earlier requests are ignored. */
   #run = 0;
   /** The `performance.now()` before which the child list is not reread. */
-  #restedAt = 0;
+  #nextReadAt = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(context: SourceContext, kind: Kind, path: string, readings: Readings<Kind>) {
+  constructor(context: SourceContext, kind: Kind, path: string, events: WatchLoopEvents<Kind>) {
     this.#context = context;
     this.#kind = kind;
     this.#path = path;
-    this.#readings = readings;
+    this.#readings = events;
   }
 
   /** Does nothing if the loop is already running. */
@@ -278,12 +278,12 @@ class Rearming<Kind extends OneShotKind> {
     if (!this.#isRunning) return;
     const run = this.#run;
     this.#shot = this.#context.once(this.#context.link, { kind: this.#kind, path: this.#path }, (next) => {
-      if (run === this.#run) this.#readRested(next);
+      if (run === this.#run) this.#readThrottled(next);
     });
     this.#shot.reply.then(
       (reply) => {
         const names = reply !== undefined && "children" in reply ? reply.children.length : 0;
-        if (names > shortList) this.#restedAt = timers.performance.now() + Math.min(names, maxRestMs);
+        if (names > shortList) this.#nextReadAt = timers.performance.now() + Math.min(names, maxThrottleMs);
         if (run === this.#run) this.#readings.read(reply, event);
       },
       (error: Error) => {
@@ -292,10 +292,10 @@ class Rearming<Kind extends OneShotKind> {
     );
   }
 
-  #readRested(event: WatchEvent): void {
-    const restMs = this.#restedAt - timers.performance.now();
-    if (restMs <= 0) this.#read(event);
-    else this.#timer = timers.setTimeout(() => this.#read(event), restMs);
+  #readThrottled(event: WatchEvent): void {
+    const delayMs = this.#nextReadAt - timers.performance.now();
+    if (delayMs <= 0) this.#read(event);
+    else this.#timer = timers.setTimeout(() => this.#read(event), delayMs);
   }
 
   #failed(error: Error, event: WatchEvent | undefined): void {

@@ -15,31 +15,31 @@ import type { SessionLink } from "./session-link.ts";
  * The events that a path's persistent watch, confirmed or requested, reports on behalf of one-shot watches. A recursive
  * watch covers everything except changes to the child list.
  */
-export type Cover = "nothing" | "all" | "all-but-lists";
+export type Coverage = "nothing" | "all" | "all-but-lists";
 
 export interface OneShotsOptions {
-  readonly removals: Removals;
+  readonly removals: WatchRemover;
   readonly logger: Logger;
-  coverOf(path: string): Cover;
+  coverageOf(path: string): Coverage;
   /** Called with each path that lost its last listener. */
   released(path: string): void;
 }
 
-interface Shot {
+interface OneShotRecord {
   readonly link: SessionLink;
   readonly kind: OneShotKind;
   readonly path: string;
   readonly listener: (event: WatchEvent) => void;
-  isAnswered: boolean;
+  hasResponse: boolean;
   /** An event that arrived before the response. The read may or may not reflect that change. */
   early: WatchEvent | undefined;
   /** The state that the read found. */
-  baseline: Version | undefined;
+  baseline: ZnodeVersion | undefined;
   /**
    * True if the read set no watch, because a persistent watch covers the path. Servers up to 3.8 keep one mode per path
    * (ZOOKEEPER-4466), so setting a one-shot watch would downgrade the persistent one.
    */
-  isRiding: boolean;
+  isPiggybacked: boolean;
 }
 
 /**
@@ -47,7 +47,7 @@ interface Shot {
  */
 export class OneShots {
   readonly #options: OneShotsOptions;
-  readonly #shots = new Map<string, Set<Shot>>();
+  readonly #shots = new Map<string, Set<OneShotRecord>>();
 
   constructor(options: OneShotsOptions) {
     this.#options = options;
@@ -63,22 +63,22 @@ export class OneShots {
     { kind, path }: { readonly kind: Kind; readonly path: string },
     listener: (event: WatchEvent) => void,
   ): OneShot<Kind> {
-    const isRiding = this.#isCovered(path, kind);
-    const shot: Shot = {
+    const isPiggybacked = this.#isCovered(path, kind);
+    const shot: OneShotRecord = {
       link,
       kind,
       path,
       listener,
-      isAnswered: false,
+      hasResponse: false,
       early: undefined,
       baseline: undefined,
-      isRiding,
+      isPiggybacked,
     };
     this.#add(shot);
-    const reply = readWatched(link, kind, path, !isRiding).then(
-      (answer) => {
-        this.#answered(shot, answer);
-        return answer;
+    const reply = readWatched(link, kind, path, !isPiggybacked).then(
+      (response) => {
+        this.#responded(shot, response);
+        return response;
       },
       (error: unknown) => {
         this.#drop(shot);
@@ -99,7 +99,7 @@ export class OneShots {
     if (shots === undefined) return;
     for (const shot of [...shots]) {
       if (!firesOn(shot.kind, event.type)) continue;
-      if (shot.isAnswered) this.#fire(shot, event);
+      if (shot.hasResponse) this.#fire(shot, event);
       else shot.early ??= event;
     }
   }
@@ -118,9 +118,9 @@ export class OneShots {
    * watch when a recursive watch is added.
    */
   verify(path: string): void {
-    const isBesideRecursive = this.#options.coverOf(path) === "all-but-lists";
+    const hasRecursiveWatch = this.#options.coverageOf(path) === "all-but-lists";
     for (const shot of this.#shots.get(path) ?? []) {
-      if (shot.isRiding || (isBesideRecursive && shot.kind === "children")) this.#verify(shot);
+      if (shot.isPiggybacked || (hasRecursiveWatch && shot.kind === "children")) this.#verify(shot);
     }
   }
 
@@ -130,18 +130,18 @@ export class OneShots {
   }
 
   #isCovered(path: string, kind: OneShotKind): boolean {
-    const cover = this.#options.coverOf(path);
+    const cover = this.#options.coverageOf(path);
     return cover === "all" || (cover === "all-but-lists" && kind !== "children");
   }
 
-  #add(shot: Shot): void {
+  #add(shot: OneShotRecord): void {
     const shots = this.#shots.get(shot.path);
     if (shots === undefined) this.#shots.set(shot.path, new Set([shot]));
     else shots.add(shot);
   }
 
   /** Returns false if the watch was already removed. */
-  #drop(shot: Shot): boolean {
+  #drop(shot: OneShotRecord): boolean {
     const shots = this.#shots.get(shot.path);
     if (shots?.delete(shot) !== true) return false;
     if (shots.size > 0) return true;
@@ -150,14 +150,14 @@ export class OneShots {
     return true;
   }
 
-  #answered(shot: Shot, answer: OneShotReplies[OneShotKind]): void {
-    shot.isAnswered = true;
-    shot.baseline = statOf(answer);
+  #responded(shot: OneShotRecord, response: OneShotReplies[OneShotKind]): void {
+    shot.hasResponse = true;
+    shot.baseline = statOf(response);
     if (shot.early !== undefined) return this.#fire(shot, shot.early);
-    if (shot.isRiding && !this.#isCovered(shot.path, shot.kind)) this.#verify(shot);
+    if (shot.isPiggybacked && !this.#isCovered(shot.path, shot.kind)) this.#verify(shot);
   }
 
-  #fire(shot: Shot, event: WatchEvent): void {
+  #fire(shot: OneShotRecord, event: WatchEvent): void {
     if (!this.#drop(shot)) return;
     try {
       shot.listener(event);
@@ -167,17 +167,17 @@ export class OneShots {
   }
 
   /** Checks for changes that the watch missed, and sets a server-side watch if the path is no longer covered. */
-  #verify(shot: Shot): void {
+  #verify(shot: OneShotRecord): void {
     const { link, kind, path } = shot;
-    if (!shot.isAnswered) return;
+    if (!shot.hasResponse) return;
     const watch = !this.#isCovered(path, kind);
-    const compare = (now: Version | undefined): void => {
-      if (watch) shot.isRiding = false;
+    const compare = (now: ZnodeVersion | undefined): void => {
+      if (watch) shot.isPiggybacked = false;
       const [change] = changesBetween(kind === "children" ? "children" : "data", shot.baseline, now);
       if (change !== undefined) this.#fire(shot, { ...change, path });
     };
     readWatched(link, kind, path, watch).then(
-      (answer) => compare(statOf(answer)),
+      (response) => compare(statOf(response)),
       (error: unknown) => {
         if (error instanceof NoNodeError) compare(undefined);
         // After a connection loss, the next reconnect checks again. After any other error, the last known state is
@@ -187,9 +187,9 @@ export class OneShots {
   }
 
   /** Removes the watch from the server, unless another listener on the path needs it. */
-  #unwatch(shot: Shot): void {
+  #unwatch(shot: OneShotRecord): void {
     const { path, kind, link } = shot;
-    if (shot.isRiding || this.#isCovered(path, kind)) return;
+    if (shot.isPiggybacked || this.#isCovered(path, kind)) return;
     const isSame = (other: OneShotKind): boolean => (other === "children") === (kind === "children");
     for (const other of this.#shots.get(path) ?? []) {
       if (isSame(other.kind)) return;
@@ -261,8 +261,8 @@ function statOf(reply: OneShotReplies[OneShotKind]): Stat | undefined {
  * Removes watches from the server in the background. A removal that fails on a connection loss is retried after the
  * reconnect; otherwise the driver would keep rearming an unused watch.
  */
-export class Removals {
-  readonly #open = new Map<string, number>();
+export class WatchRemover {
+  readonly #postponed = new Map<string, number>();
 
   /** @param type bits of WatcherType */
   remove(link: SessionLink, path: string, type: number): void {
@@ -275,8 +275,8 @@ export class Removals {
   }
 
   reconnected(link: SessionLink, isWanted: (path: string) => boolean): void {
-    const open = [...this.#open];
-    this.#open.clear();
+    const open = [...this.#postponed];
+    this.#postponed.clear();
     for (const [path, type] of open) {
       if (!isWanted(path)) this.remove(link, path, type);
     }
@@ -284,16 +284,16 @@ export class Removals {
 
   /** Call when the session has ended, which removes its watches. */
   clear(): void {
-    this.#open.clear();
+    this.#postponed.clear();
   }
 
   #postpone(path: string, type: number): void {
-    this.#open.set(path, (this.#open.get(path) ?? 0) | type);
+    this.#postponed.set(path, (this.#postponed.get(path) ?? 0) | type);
   }
 }
 
 /** The fields of a Stat that distinguish the states of a znode. */
-export type Version = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
+export type ZnodeVersion = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
 
 export interface FoundChange {
   readonly type: WatchEventType;
@@ -308,8 +308,8 @@ const unknownZxid = -1n;
  */
 export function changesBetween(
   about: "data" | "children",
-  before: Version | undefined,
-  after: Version | undefined,
+  before: ZnodeVersion | undefined,
+  after: ZnodeVersion | undefined,
 ): readonly FoundChange[] {
   const changes: FoundChange[] = [];
   const isSame = before !== undefined && before.czxid === after?.czxid;

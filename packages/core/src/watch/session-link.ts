@@ -1,16 +1,16 @@
 import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import type { Capability } from "../driver/capability.ts";
 
-/** One ZooKeeper session for the inner parts of the core: raw requests with the server's paths, never replayed. */
+/** One ZooKeeper session, as core's internals see it. Requests use server paths and are never retried. */
 export interface SessionLink {
-  /** Like `DriverSession.request`; after the session's end it rejects with the reason of that end. */
+  /** Like `DriverSession.request`. After the session has ended, rejects with the reason. */
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
   /** The capabilities that the driver and the session's last server share. */
   readonly capabilities: ReadonlySet<Capability>;
   /** Aborts when the session ends, with a typed reason. */
   readonly signal: AbortSignal;
-  /** Whether a server is serving the session right now. */
+  /** Whether the session is currently connected. */
   readonly connected: boolean;
-  /** Resolves at once while connected, else at the next reconnect. Rejects with the session's end or the signal's abort. */
+  /** Resolves as soon as the session is connected. Rejects if the session ends or the signal aborts first. */
   whenConnected(options?: { readonly signal?: AbortSignal | undefined }): Promise<void>;
 }

@@ -33,12 +33,12 @@ export class Subscription implements Watch {
   readonly #scope: string;
   readonly #queue: EventQueue<ZnodeEvent>;
   readonly #resync: Resync;
-  readonly #unfollow: () => void;
+  readonly #removeAbortListener: () => void;
   #phase: "arming" | "armed" | "gap" | "ended" = "arming";
   #resyncTaken = false;
   #resyncUnread = false;
   #settleReady: { resolve(): void; reject(error: Error): void } | undefined;
-  #settleEnded: (refusal: Error | undefined) => void = () => {};
+  #settleEnded: (error: Error | undefined) => void = () => {};
 
   constructor(path: string, options: SubscriptionOptions) {
     this.path = options.toClient(path);
@@ -63,7 +63,7 @@ export class Subscription implements Watch {
     this.ended = new Promise((resolve) => {
       this.#settleEnded = resolve;
     });
-    this.#unfollow = onAbort(options.signal, () => this.abort());
+    this.#removeAbortListener = onAbort(options.signal, () => this.abort());
   }
 
   get current(): boolean {
@@ -77,7 +77,7 @@ export class Subscription implements Watch {
   /** Call when the server has confirmed the watch. */
   armed(): void {
     if (this.#phase === "arming") this.#settleReady?.resolve();
-    else if (this.#phase === "gap") this.#tellResync();
+    else if (this.#phase === "gap") this.#emitResync();
     else return;
     this.#phase = "armed";
   }
@@ -95,7 +95,7 @@ export class Subscription implements Watch {
 
   deliver(type: WatchEventType, path: string, zxid: bigint): void {
     if (this.#phase === "gap" || !isWithin(path, this.#scope)) return;
-    this.#tell({ type, path: this.#options.toClient(path), zxid });
+    this.#emit({ type, path: this.#options.toClient(path), zxid });
   }
 
   fail(error: Error): void {
@@ -146,14 +146,14 @@ export class Subscription implements Watch {
     return this.#queue.next();
   }
 
-  #tell(event: ZnodeEvent): void {
+  #emit(event: ZnodeEvent): void {
     const { listener } = this.#options;
     if (listener === undefined) this.#queue.push(event);
     else listener(event);
   }
 
-  #tellResync(): void {
-    if (this.#options.listener !== undefined) return this.#tell(this.#resync);
+  #emitResync(): void {
+    if (this.#options.listener !== undefined) return this.#emit(this.#resync);
     this.#resyncUnread = true;
     // An unread resync at the end of the queue covers this gap too.
     if (this.#queue.waiting.at(-1)?.type !== "resync") this.#queue.push(this.#resync);
@@ -165,7 +165,7 @@ export class Subscription implements Watch {
     this.#phase = "ended";
     this.#settleReady?.reject(reason);
     this.#settleReady = undefined;
-    this.#unfollow();
+    this.#removeAbortListener();
     this.#options.ended(this);
     return true;
   }

@@ -1,12 +1,12 @@
 import { WatcherType } from "@quorate/protocol";
+import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { checkCallOptions } from "../async/deadline.ts";
 import { type Logger, silentLogger } from "../diagnostics/logger.ts";
 import type { WatchEvent } from "../driver/driver.ts";
-import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { isWithin, parentPath } from "../znode/path.ts";
-import { Arming, type ArmingContext } from "./arming.ts";
-import { type OneShot, type OneShotKind, OneShots, Removals } from "./one-shots.ts";
+import { type OneShot, type OneShotKind, OneShots, WatchRemover } from "./one-shots.ts";
 import type { SessionLink } from "./session-link.ts";
+import { SharedWatch, type SharedWatchContext } from "./shared-watch.ts";
 import { Subscription } from "./subscription.ts";
 import type { WatchOptions, ZnodeEvent } from "./watch.ts";
 
@@ -30,8 +30,8 @@ const defaultBufferSize = 1024;
  */
 export class WatchHub {
   readonly #logger: Logger;
-  readonly #removals = new Removals();
-  readonly #armings = new Map<string, Arming>();
+  readonly #removals = new WatchRemover();
+  readonly #watches = new Map<string, SharedWatch>();
   readonly #oneShots: OneShots;
   readonly #context: Context;
   /** Whether the current server supports persistent watches, as far as the driver knows. */
@@ -43,15 +43,15 @@ export class WatchHub {
     this.#oneShots = new OneShots({
       removals: this.#removals,
       logger: this.#logger,
-      coverOf: (path) => this.#armings.get(path)?.cover ?? "nothing",
-      released: (path) => this.#tidy(path),
+      coverageOf: (path) => this.#watches.get(path)?.coverage ?? "nothing",
+      released: (path) => this.#removeIfUnused(path),
     });
     this.#context = {
       link: undefined,
       isUnsupported: false,
       once: (...read) => this.once(...read),
       armed: (path) => this.#oneShots.verify(path),
-      abandoned: ({ path }) => this.#tidy(path),
+      abandoned: ({ path }) => this.#removeIfUnused(path),
     };
   }
 
@@ -70,21 +70,21 @@ export class WatchHub {
     // Decide this up front, so that the first read with a watch can be sent immediately.
     this.#isPersistent = link.capabilities.has("persistent-watches");
     this.#context.isUnsupported = !this.#isPersistent;
-    for (const arming of [...this.#armings.values()]) arming.sessionStarted();
+    for (const shared of [...this.#watches.values()]) shared.sessionStarted();
   }
 
   /** The driver rearms the server-side watches itself. */
   #reconnected(link: SessionLink): void {
-    this.#removals.reconnected(link, (path) => this.#armings.has(path) || this.#oneShots.has(path));
+    this.#removals.reconnected(link, (path) => this.#watches.has(path) || this.#oneShots.has(path));
     const isPersistent = link.capabilities.has("persistent-watches");
     const isOtherKind = isPersistent !== this.#isPersistent;
     if (isOtherKind) {
       this.#isPersistent = isPersistent;
       this.#context.isUnsupported = !isPersistent;
     }
-    for (const arming of [...this.#armings.values()]) {
-      if (isOtherKind) arming.replaced();
-      else arming.reconnected();
+    for (const shared of [...this.#watches.values()]) {
+      if (isOtherKind) shared.replaced();
+      else shared.reconnected();
     }
     this.#oneShots.reconnected();
   }
@@ -92,9 +92,9 @@ export class WatchHub {
   sessionEnded(): void {
     this.#context.link = undefined;
     this.#oneShots.clear();
-    for (const arming of [...this.#armings.values()]) {
-      arming.sessionEnded();
-      if (!arming.isUsed) this.#armings.delete(arming.path);
+    for (const shared of [...this.#watches.values()]) {
+      shared.sessionEnded();
+      if (!shared.isUsed) this.#watches.delete(shared.path);
     }
     this.#removals.clear();
   }
@@ -105,15 +105,15 @@ export class WatchHub {
     this.#closed = error;
     this.#context.link = undefined;
     this.#oneShots.clear();
-    for (const arming of [...this.#armings.values()]) arming.close(error);
-    this.#armings.clear();
+    for (const shared of [...this.#watches.values()]) shared.close(error);
+    this.#watches.clear();
     this.#removals.clear();
   }
 
   /** Dispatches an event from the driver. */
   dispatch(event: WatchEvent): void {
     this.#oneShots.dispatch(event);
-    this.#armings.get(event.path)?.deliver(event);
+    this.#watches.get(event.path)?.deliver(event);
     if (event.type !== "childrenChanged") this.#dispatchUpwards(event);
   }
 
@@ -143,11 +143,11 @@ export class WatchHub {
       toClient,
       listener,
       isConnected: () => this.#context.link?.connected === true,
-      ended: (subscription) => this.#armings.get(watchAt)?.leave(subscription),
+      ended: (subscription) => this.#watches.get(watchAt)?.leave(subscription),
     });
     if (this.#closed !== undefined) member.end(this.#closed);
     else if (signal?.aborted === true) member.abort();
-    else this.#arming(watchAt).join(member);
+    else this.#sharedWatch(watchAt).join(member);
     return member;
   }
 
@@ -164,31 +164,31 @@ export class WatchHub {
     return this.#oneShots.once(link, read, listener);
   }
 
-  #arming(path: string): Arming {
-    let arming = this.#armings.get(path);
-    if (arming === undefined) {
-      arming = new Arming(path, this.#context);
-      this.#armings.set(path, arming);
+  #sharedWatch(path: string): SharedWatch {
+    let shared = this.#watches.get(path);
+    if (shared === undefined) {
+      shared = new SharedWatch(path, this.#context);
+      this.#watches.set(path, shared);
     }
-    return arming;
+    return shared;
   }
 
   /** Delivers the event to the recursive watches on its ancestors. */
   #dispatchUpwards(event: WatchEvent): void {
     for (let path = event.path; path !== "/"; ) {
       path = parentPath(path);
-      this.#armings.get(path)?.deliverBelow(event);
+      this.#watches.get(path)?.deliverBelow(event);
     }
   }
 
   /** Removes the path's persistent watch from the server if it is no longer used. */
-  #tidy(path: string): void {
-    const arming = this.#armings.get(path);
-    if (arming === undefined || arming.isUsed || this.#oneShots.has(path)) return;
-    this.#armings.delete(path);
+  #removeIfUnused(path: string): void {
+    const shared = this.#watches.get(path);
+    if (shared === undefined || shared.isUsed || this.#oneShots.has(path)) return;
+    this.#watches.delete(path);
     const { link } = this.#context;
-    if (link !== undefined && arming.isPersistent) this.#removals.remove(link, path, WatcherType.any);
+    if (link !== undefined && shared.isPersistent) this.#removals.remove(link, path, WatcherType.any);
   }
 }
 
-type Context = { -readonly [Key in keyof ArmingContext]: ArmingContext[Key] };
+type Context = { -readonly [Key in keyof SharedWatchContext]: SharedWatchContext[Key] };

@@ -4,26 +4,26 @@ import { TimeoutError } from "../errors/client-errors.ts";
 import { AuthFailedError } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import type { Transport } from "../transport/transport.ts";
+import type { CachingResolver } from "./caching-resolver.ts";
 import type { CredentialList } from "./credential-list.ts";
 import { authenticate, openSession } from "./handshake.ts";
-import { HungUpError, type KnownServer } from "./known-servers.ts";
-import type { Lookups } from "./lookups.ts";
-import { disconnected } from "./refusals.ts";
+import { type KnownServer, ProbeDisconnectError } from "./known-servers.ts";
+import { notConnectedError } from "./request-errors.ts";
 import type { Candidate } from "./server-list.ts";
-import type { ConnectionFactory, SessionConnection, Verdict } from "./session-connection.ts";
+import type { ConnectionFactory, SessionConnection, SessionFailure } from "./session-connection.ts";
+import { newSessionState, type SessionState } from "./session-state.ts";
 import type { Stage } from "./states.ts";
-import { blankTicket, type Ticket } from "./ticket.ts";
-import type { WatchBook } from "./watch-book.ts";
+import type { WatchRegistry } from "./watch-registry.ts";
 
 export interface WireContext {
   readonly transport: Transport;
-  readonly lookups: Lookups;
+  readonly resolver: CachingResolver;
   readonly connect: ConnectionFactory;
   readonly serverAt: (address: string, port: number) => KnownServer;
 }
 
 /** Describes the server that a session is connected to. */
-export interface Host {
+export interface ServerInfo {
   readonly readOnly: boolean;
   readonly serverVersion: ServerVersion;
   readonly known: KnownServer;
@@ -33,7 +33,7 @@ export interface Host {
 export interface AttemptContext extends WireContext {
   readonly options: DriverOptions;
   readonly credentials: CredentialList;
-  readonly watches: WatchBook;
+  readonly watches: WatchRegistry;
   /** Called with each watch that fired. */
   readonly watchFired: (event: WatcherEvent, zxid: bigint) => void;
 }
@@ -46,11 +46,11 @@ export interface AttemptEvents {
   /** The server has created or resumed the session. */
   opened(attempt: Attempt): void;
   /** The handshake is complete. From now on the session owns the connection. */
-  serves(attempt: Attempt, connection: SessionConnection, host: Host): void;
+  established(attempt: Attempt, connection: SessionConnection, host: ServerInfo): void;
   failed(attempt: Attempt, cause: Error): void;
   /** A late or dismissed attempt has finished. */
-  gone(attempt: Attempt): void;
-  verdict(verdict: Verdict): void;
+  finished(attempt: Attempt): void;
+  sessionFailed(failure: SessionFailure): void;
   /** The session's established connection broke. */
   broken(connection: SessionConnection, cause: Error): void;
 }
@@ -67,24 +67,24 @@ export class Attempt {
    * Each attempt has its own state, because a new session may be requested from several servers. A response from a
    * server that lost the race must not count as an acknowledgement for the session in use.
    */
-  readonly ticket: Ticket = blankTicket();
+  readonly session: SessionState = newSessionState();
   readonly #context: AttemptContext;
   readonly #events: AttemptEvents;
   #stage: Stage = "resolving";
   #since = this.startedAt;
-  #answersAfterMs = 0;
+  #latencyMs = 0;
   #address: string | undefined;
   #connection: SessionConnection | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #stopLookup: () => void = nothing;
+  #stopLookup: () => void = noop;
   #hasSession = false;
 
   /** @param timeoutMs timeout for the whole attempt */
-  constructor(context: AttemptContext, server: ServerAddress, withinMs: number, events: AttemptEvents) {
+  constructor(context: AttemptContext, server: ServerAddress, timeoutMs: number, events: AttemptEvents) {
     this.server = server;
     this.#context = context;
     this.#events = events;
-    this.#timer = timers.setTimeout(() => this.#silent(withinMs), Math.ceil(withinMs));
+    this.#timer = timers.setTimeout(() => this.#timedOut(timeoutMs), Math.ceil(timeoutMs));
   }
 
   get stage(): Stage {
@@ -100,8 +100,8 @@ export class Attempt {
    * This server's latency in milliseconds: the longer of the TCP/TLS setup and the session handshake. The setup alone
    * is not enough, because a proxy in front of a slow server accepts connections immediately.
    */
-  get answersAfterMs(): number {
-    return this.#answersAfterMs;
+  get latencyMs(): number {
+    return this.#latencyMs;
   }
 
   /** The connection, while the session is open but the handshake is not complete. */
@@ -121,8 +121,8 @@ export class Attempt {
    *
    * @param staleAfterMs how long to wait for DNS before falling back to cached addresses
    */
-  resolve(patienceMs: number): void {
-    this.#stopLookup = this.#context.lookups.ask(this.server.host, patienceMs, {
+  resolve(staleAfterMs: number): void {
+    this.#stopLookup = this.#context.resolver.lookUp(this.server.host, staleAfterMs, {
       found: (addresses) => {
         const own = this.#events.resolved(this, addresses);
         if (own !== undefined) this.connect(own);
@@ -139,13 +139,13 @@ export class Attempt {
     const target = { host: this.server.host, port: this.server.port, address, tls };
     try {
       this.#connection = connect(
-        { transport, target, maxRequestBytes, ticket: this.ticket, watches },
+        { transport, target, maxRequestBytes, ticket: this.session, watches },
         {
           open: () => this.#ready(),
           watch: watchFired,
-          verdict: (verdict) => {
+          verdict: (failure) => {
             // The pending request is rejected too, and the handshake decides whether that is fatal.
-            if (this.#stage !== "authenticating" || !wantsIdentity(verdict)) this.#verdict(verdict);
+            if (this.#stage !== "authenticating" || !requiresAuthentication(failure)) this.#sessionFailed(failure);
           },
           broken: (cause) => this.#broken(cause),
         },
@@ -157,19 +157,19 @@ export class Attempt {
   }
 
   /** Sends the ConnectRequest, which resumes `session` if it is resumable and creates a new session otherwise. */
-  ask(session: Ticket): void {
-    Object.assign(this.ticket, session);
+  requestSession(session: SessionState): void {
+    Object.assign(this.session, session);
     this.#enter("requested");
     this.#handshake(this.#connection as SessionConnection).catch((error: Error) => {
-      if (error instanceof HungUpError) this.#goOn();
-      else if (error instanceof AuthFailedError) this.#verdict({ kind: "auth-failed", cause: error });
+      if (error instanceof ProbeDisconnectError) this.#continueOnNewConnection();
+      else if (error instanceof AuthFailedError) this.#sessionFailed({ kind: "auth-failed", cause: error });
       else this.#broken(error);
     });
   }
 
   /** Fails the attempt because the server has not responded to the ConnectRequest. */
-  giveUp(): void {
-    this.#silent(timers.performance.now() - this.#since);
+  timeOut(): void {
+    this.#timedOut(timers.performance.now() - this.#since);
   }
 
   /**
@@ -177,7 +177,7 @@ export class Attempt {
    * for the response and closes that session.
    */
   dismiss(): void {
-    if (this.#mayOpenAnother) this.#linger("dismissed");
+    if (this.#mayCreateOrphan) this.#linger("dismissed");
     else this.end();
   }
 
@@ -190,18 +190,18 @@ export class Attempt {
     this.#enter("ended");
     timers.clearTimeout(this.#timer);
     this.#stopLookup();
-    this.#connection?.end(disconnected);
+    this.#connection?.end(notConnectedError);
   }
 
   /** Whether a request for a new session is still waiting for its response. */
-  get #mayOpenAnother(): boolean {
-    return (this.#stage === "requested" || this.#stage === "late") && !this.ticket.resumable;
+  get #mayCreateOrphan(): boolean {
+    return (this.#stage === "requested" || this.#stage === "late") && !this.session.resumable;
   }
 
   #linger(stage: "late" | "dismissed"): void {
     this.#enter(stage);
     timers.clearTimeout(this.#timer);
-    this.#timer = timers.setTimeout(() => this.#gone(), strayMs);
+    this.#timer = timers.setTimeout(() => this.#finish(), orphanTimeoutMs);
   }
 
   #enter(stage: Stage): void {
@@ -211,9 +211,9 @@ export class Attempt {
   }
 
   #ready(): void {
-    this.#answersAfterMs = Math.max(this.#answersAfterMs, timers.performance.now() - this.#since);
+    this.#latencyMs = Math.max(this.#latencyMs, timers.performance.now() - this.#since);
     this.#enter("ready");
-    if (this.#hasSession) this.ask(this.ticket);
+    if (this.#hasSession) this.requestSession(this.session);
     else this.#events.ready();
   }
 
@@ -221,41 +221,41 @@ export class Attempt {
    * The server has the session but closed the connection on a version probe. Continues the handshake on a new
    * connection.
    */
-  #goOn(): void {
+  #continueOnNewConnection(): void {
     if (this.#stage !== "authenticating") return;
     this.#hasSession = true;
-    this.#connection?.end(disconnected);
+    this.#connection?.end(notConnectedError);
     this.connect(this.#address as string);
   }
 
   async #handshake(connection: SessionConnection): Promise<void> {
     const { credentials, options, serverAt } = this.#context;
-    const readOnly = await openSession({ connection, ticket: this.ticket, options });
+    const readOnly = await openSession({ connection, session: this.session, options });
     if (this.#stage === "dismissed") {
       await connection.request({ op: "closeSession" });
-      return this.#gone();
+      return this.#finish();
     }
     if (this.#stage !== "requested" && this.#stage !== "late") return;
-    this.#answersAfterMs = Math.max(this.#answersAfterMs, timers.performance.now() - this.#since);
+    this.#latencyMs = Math.max(this.#latencyMs, timers.performance.now() - this.#since);
     this.#enter("authenticating");
     this.#events.opened(this);
     const known = serverAt(this.#address as string, this.server.port);
-    const serverVersion = await authenticate({ connection, ticket: this.ticket, credentials, options, known });
+    const serverVersion = await authenticate({ connection, session: this.session, credentials, options, known });
     // The cast undoes TypeScript's narrowing, which ignores the `await` above.
     if ((this.#stage as Stage) !== "authenticating") return;
     timers.clearTimeout(this.#timer);
     this.#stopLookup();
     this.#enter("serving");
-    this.#events.serves(this, connection, { readOnly, serverVersion, known });
+    this.#events.established(this, connection, { readOnly, serverVersion, known });
   }
 
-  #verdict(verdict: Verdict): void {
-    if (this.#stage === "dismissed") this.#gone();
-    else if (this.#stage !== "ended") this.#events.verdict(verdict);
+  #sessionFailed(failure: SessionFailure): void {
+    if (this.#stage === "dismissed") this.#finish();
+    else if (this.#stage !== "ended") this.#events.sessionFailed(failure);
   }
 
   #broken(cause: Error): void {
-    if (this.#stage === "dismissed" || this.#stage === "late") this.#gone();
+    if (this.#stage === "dismissed" || this.#stage === "late") this.#finish();
     else if (this.#stage === "serving") this.#events.broken(this.#connection as SessionConnection, cause);
     else this.#fail(cause);
   }
@@ -267,22 +267,22 @@ export class Attempt {
   }
 
   /** Reports a timeout, but keeps listening: a late DNS response or a late new session is still useful. */
-  #silent(ms: number): void {
+  #timedOut(ms: number): void {
     const missing = {
       resolving: `no response from DNS for ${this.server.host}`,
       connecting: `no connection to ${this.#address}`,
     };
     const what = missing[this.#stage as keyof typeof missing] ?? "the handshake did not complete";
     if (this.#stage === "resolving") this.#enter("ended");
-    else if (this.#mayOpenAnother) this.#linger("late");
+    else if (this.#mayCreateOrphan) this.#linger("late");
     else this.end();
     this.#events.failed(this, new TimeoutError(`${what} within ${Math.round(ms)} ms`));
   }
 
-  #gone(): void {
+  #finish(): void {
     if (this.#stage !== "dismissed" && this.#stage !== "late") return;
     this.end();
-    this.#events.gone(this);
+    this.#events.finished(this);
   }
 }
 
@@ -290,10 +290,10 @@ export class Attempt {
  * How long an abandoned attempt waits for the response to its ConnectRequest, so that it can close the orphaned
  * session.
  */
-const strayMs = 30_000;
+const orphanTimeoutMs = 30_000;
 
-function wantsIdentity(verdict: Verdict): boolean {
-  return verdict.kind === "auth-failed" && verdict.cause.serverCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH;
+function requiresAuthentication(failure: SessionFailure): boolean {
+  return failure.kind === "auth-failed" && failure.cause.serverCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH;
 }
 
-function nothing(): void {}
+function noop(): void {}

@@ -8,14 +8,14 @@ import {
 } from "@quorate/protocol";
 import { ConnectionLossError, TooLargeError } from "../errors/client-errors.ts";
 import { AuthFailedError, errorFromServer, isSessionOver } from "../errors/server-errors.ts";
-import { pathOf } from "./refusals.ts";
-import type { Verdict } from "./session-connection.ts";
+import { pathOf } from "./request-errors.ts";
+import type { SessionFailure } from "./session-connection.ts";
 
 /** The first byte of a TLS alert record. A ConnectResponse is short, so its length prefix always starts with 0. */
 export const tlsAlert = 0x15;
 
 /** The error for a plaintext connection to a TLS port. */
-export function speaksTls(): ProtocolError {
+export function tlsRequiredError(): ProtocolError {
   return new ProtocolError("the server expects TLS on this port");
 }
 
@@ -23,7 +23,7 @@ export function speaksTls(): ProtocolError {
  * The error for a connection that closed during the handshake. The server gives no reason, so the message lists the
  * possible ones.
  */
-export function hungUpEarly(cause: Error): Error {
+export function handshakeClosedError(cause: Error): Error {
   const reasons =
     "the server may be lagging behind this client, cut off from the quorum, at its connection limit, or configured differently for TLS";
   return new Error(`${cause.message} during the handshake: ${reasons}`, { cause });
@@ -36,7 +36,7 @@ export const replyHeaderBytes = 16;
  * Creating a session is a write, so a read-only server without local sessions rejects it. Instead of a ConnectResponse,
  * it sends a reply header with an error code.
  */
-export function sessionRefused(reader: Reader): QuorateError {
+export function sessionRejectedError(reader: Reader): QuorateError {
   const { err } = ReplyHeader.read(reader);
   return errorFromServer(err, { op: "createSession" });
 }
@@ -45,7 +45,7 @@ export function sessionRefused(reader: Reader): QuorateError {
  * Returns the session failure that an error code implies, if any. Any response may carry such a code, even a ping's: a
  * server that requires authentication rejects the first request of any kind and closes the connection.
  */
-export function verdictIn(errorCode: number): Verdict | undefined {
+export function sessionFailureOf(errorCode: number): SessionFailure | undefined {
   if (isSessionOver(errorCode)) return { kind: "expired" };
   if (errorCode !== ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH) return undefined;
   return { kind: "auth-failed", cause: new AuthFailedError(errorCode, { op: "connect" }) };
@@ -55,7 +55,7 @@ export function verdictIn(errorCode: number): Verdict | undefined {
  * Whether the error code means that the credential is wrong. Otherwise the server could not check it, and the client
  * sends it again on the next connection.
  */
-export function isCredentialRefused(errorCode: number): boolean {
+export function isCredentialRejected(errorCode: number): boolean {
   return !isSessionOver(errorCode) && !errorFromServer(errorCode).retryable;
 }
 
@@ -63,24 +63,23 @@ export function isCredentialRefused(errorCode: number): boolean {
  * The error for SESSION_MOVED: another connection owns the session, or this server has not yet learned that the session
  * moved to it.
  */
-export function sessionMoved(operation: Operation, cause: QuorateError): ConnectionLossError {
+export function sessionMovedError(operation: Operation, cause: QuorateError): ConnectionLossError {
   return notApplied(operation, "the session moved to another server", cause);
 }
 
 /** The error for a request that is rejected because too many bytes are waiting to be sent. */
-export function congested(operation: Operation): ConnectionLossError {
+export function sendBufferFullError(operation: Operation): ConnectionLossError {
   return notApplied(operation, "the send buffer is full because the server is not reading");
 }
 
-function notApplied(operation: Operation, what: string, cause?: QuorateError): ConnectionLossError {
+function notApplied(operation: Operation, reason: string, cause?: QuorateError): ConnectionLossError {
   const { op } = operation;
-  return new ConnectionLossError(`${op}: ${what}`, { op, path: pathOf(operation), outcome: "not-applied", cause });
+  return new ConnectionLossError(`${op}: ${reason}`, { op, path: pathOf(operation), outcome: "not-applied", cause });
 }
 
 /** The error for a request that exceeds the server's size limit. */
-export function tooLarge(operation: Operation, bytes: number, limit: number): TooLargeError {
+export function requestTooLargeError(operation: Operation, bytes: number, limit: number): TooLargeError {
   const { op } = operation;
   const message = `${op}: the request has ${bytes} bytes, but the server accepts at most ${limit} (jute.maxbuffer)`;
   return new TooLargeError(message, { op, path: pathOf(operation) });
 }
-

@@ -20,24 +20,24 @@ import { AuthFailedError, errorFromServer } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import type { ByteStream } from "../transport/transport.ts";
 import {
-  congested,
-  hungUpEarly,
-  isCredentialRefused,
+  handshakeClosedError,
+  isCredentialRejected,
   replyHeaderBytes,
-  sessionMoved,
-  sessionRefused,
-  speaksTls,
+  sendBufferFullError,
+  sessionFailureOf,
+  sessionMovedError,
+  sessionRejectedError,
   tlsAlert,
-  verdictIn,
+  tlsRequiredError,
 } from "./connection-errors.ts";
-import { type Heart, Heartbeat } from "./heartbeat.ts";
-import { multiFailure, pathOf, type Refusal } from "./refusals.ts";
-import { saslRefused } from "./sasl/conversation.ts";
-import type { Admission, ConnectionEvents, ConnectionOptions, SessionConnection } from "./session-connection.ts";
-import { confirm, type Ticket } from "./ticket.ts";
-import { type RearmFrame, Rearming, type WatchBook } from "./watch-book.ts";
+import { Heartbeat, type HeartbeatTarget } from "./heartbeat.ts";
 import { Outbox } from "./outbox.ts";
 import { nextXid, type Pending, PendingQueue, pendingPromise } from "./pending-requests.ts";
+import { multiFailure, pathOf, type RequestErrorFactory } from "./request-errors.ts";
+import { saslRejectedError } from "./sasl/conversation.ts";
+import type { ConnectionEvents, ConnectionOptions, HandshakeResult, SessionConnection } from "./session-connection.ts";
+import { recordAcknowledgement, type SessionState } from "./session-state.ts";
+import { type RearmFrame, WatchRearmer, type WatchRegistry } from "./watch-registry.ts";
 
 /**
  * The maximum number of bytes buffered for a server that is not reading. Further requests are rejected immediately, and
@@ -46,12 +46,12 @@ import { nextXid, type Pending, PendingQueue, pendingPromise } from "./pending-r
 const maxQueuedBytes = 64 * 1024 * 1024;
 
 /** One connection to one server. Sends and receives frames, and matches responses to requests. */
-export class Connection implements SessionConnection, Heart {
+export class Connection implements SessionConnection, HeartbeatTarget {
   readonly #stream: ByteStream;
   readonly #outbox: Outbox;
   readonly #decoder = new FrameDecoder();
-  readonly #ticket: Ticket;
-  readonly #watches: WatchBook;
+  readonly #session: SessionState;
+  readonly #watches: WatchRegistry;
   readonly #events: ConnectionEvents;
   readonly #requests = new PendingQueue();
   readonly #pings = new PendingQueue();
@@ -63,26 +63,26 @@ export class Connection implements SessionConnection, Heart {
    * The last zxid seen on the previous connection. Watches are rearmed from here, because the handshake's responses
    * carry later zxids.
    */
-  #toldUpTo = 0n;
-  #admit: (response: ConnectResponse) => Admission = () => "admitted";
+  #resumedFromZxid = 0n;
+  #admit: (response: ConnectResponse) => HandshakeResult = () => "admitted";
   #xid = 0;
   /** The error codes of responses that arrived out of order, by xid. */
   readonly #earlyErrors = new Map<number, number>();
   #heartbeat: Heartbeat | undefined;
-  #rearming: Rearming | undefined;
+  #rearmer: WatchRearmer | undefined;
   #hasReceived = false;
   #ended = false;
   lastReceivedAt: number = timers.performance.now();
 
   /** @throws if the TLS options are invalid */
   constructor(options: ConnectionOptions, events: ConnectionEvents) {
-    this.#ticket = options.ticket;
+    this.#session = options.ticket;
     this.#watches = options.watches;
     this.#events = events;
     this.#stream = options.transport.connect(options.target, {
       open: () => events.open(),
       data: (chunk) => this.#data(chunk),
-      close: (cause) => this.#break(this.#handshake === undefined ? cause : hungUpEarly(cause)),
+      close: (cause) => this.#break(this.#handshake === undefined ? cause : handshakeClosedError(cause)),
     });
     this.#outbox = new Outbox(this.#stream, options.maxRequestBytes);
   }
@@ -104,18 +104,21 @@ export class Connection implements SessionConnection, Heart {
     return oldest;
   }
 
-  openSession(request: ConnectRequest, admit: (response: ConnectResponse) => Admission): Promise<ConnectResponse> {
+  openSession(
+    request: ConnectRequest,
+    admit: (response: ConnectResponse) => HandshakeResult,
+  ): Promise<ConnectResponse> {
     this.#admit = admit;
-    this.#toldUpTo = request.lastZxidSeen;
+    this.#resumedFromZxid = request.lastZxidSeen;
     const { promise, pending } = pendingPromise(0, undefined, this.#outbox.batch);
     this.#handshake = pending;
-    this.#outbox.addOwn((writer) => ConnectRequest.write(writer, request));
+    this.#outbox.addControl((writer) => ConnectRequest.write(writer, request));
     this.#outbox.flush();
     return promise;
   }
 
   request(operation: Operation): Promise<never> {
-    if (this.#outbox.queuedBytes > maxQueuedBytes) return Promise.reject(congested(operation));
+    if (this.#outbox.queuedBytes > maxQueuedBytes) return Promise.reject(sendBufferFullError(operation));
     const xid = nextXid(this.#xid);
     const { batch } = this.#outbox;
     try {
@@ -132,7 +135,7 @@ export class Connection implements SessionConnection, Heart {
   /** An auth packet does not reset the session's timeout on the server, so a ping is sent with it. */
   authenticate({ scheme, credential }: Credential): Promise<void> {
     const { promise, pending } = pendingPromise(Xid.auth, undefined, this.#outbox.batch);
-    this.#sendOwn(this.#auths, pending, OpCode.auth, (writer) =>
+    this.#sendControl(this.#auths, pending, OpCode.auth, (writer) =>
       AuthPacket.write(writer, { type: 0, scheme, auth: credential }),
     );
     if (this.#heartbeat !== undefined) this.ping();
@@ -140,32 +143,32 @@ export class Connection implements SessionConnection, Heart {
   }
 
   rearm(late: () => void): void {
-    this.#rearming = new Rearming({
-      frames: () => this.#watches.frames(this.#toldUpTo, this.#outbox.maxRequestBytes),
+    this.#rearmer = new WatchRearmer({
+      frames: () => this.#watches.frames(this.#resumedFromZxid, this.#outbox.maxRequestBytes),
       send: (frame) => this.#rearm(frame),
       late,
     });
   }
 
   #rearm(frame: RearmFrame): void {
-    const pending = ownPending(Xid.setWatches, this.#outbox.batch);
-    this.#sendOwn(this.#rearms, pending, frame.type, (writer) => frame.write(writer));
+    const pending = controlPending(Xid.setWatches, this.#outbox.batch);
+    this.#sendControl(this.#rearms, pending, frame.type, (writer) => frame.write(writer));
   }
 
   ping(): void {
-    this.#sendOwn(this.#pings, ownPending(Xid.ping, this.#outbox.batch), OpCode.ping, ignore);
+    this.#sendControl(this.#pings, controlPending(Xid.ping, this.#outbox.batch), OpCode.ping, ignore);
     this.#outbox.flush();
   }
 
-  startHeartbeat(sessionTimeoutMs: number, withinMs: number): void {
-    this.#heartbeat = new Heartbeat(this, sessionTimeoutMs, withinMs);
+  startHeartbeat(sessionTimeoutMs: number, responseTimeoutMs: number): void {
+    this.#heartbeat = new Heartbeat(this, sessionTimeoutMs, responseTimeoutMs);
   }
 
   dead(silentMs: number): void {
     this.#break(new Error(`no response for ${Math.round(silentMs)} ms`));
   }
 
-  end(failure: Refusal): void {
+  end(failure: RequestErrorFactory): void {
     this.#stop();
     this.#handshake?.reject(failure(undefined, "unknown"));
     this.#handshake = undefined;
@@ -176,8 +179,8 @@ export class Connection implements SessionConnection, Heart {
     }
   }
 
-  #sendOwn(queue: PendingQueue, pending: Pending, type: number, write: Parameters<Outbox["addOwn"]>[0]): void {
-    this.#outbox.addOwn((writer) => {
+  #sendControl(queue: PendingQueue, pending: Pending, type: number, write: Parameters<Outbox["addControl"]>[0]): void {
+    this.#outbox.addControl((writer) => {
       writer.int(pending.xid);
       writer.int(type);
       write(writer);
@@ -188,7 +191,7 @@ export class Connection implements SessionConnection, Heart {
   #stop(): void {
     this.#ended = true;
     this.#heartbeat?.stop();
-    this.#rearming?.stop();
+    this.#rearmer?.stop();
     this.#outbox.close();
     this.#stream.destroy();
   }
@@ -204,12 +207,14 @@ export class Connection implements SessionConnection, Heart {
   #data(chunk: Uint8Array): void {
     this.lastReceivedAt = timers.performance.now();
     try {
-      if (!this.#hasReceived && chunk[0] === tlsAlert) throw speaksTls();
+      if (!this.#hasReceived && chunk[0] === tlsAlert) throw tlsRequiredError();
       this.#hasReceived = true;
       this.#decoder.push(chunk, this.#onFrame);
     } catch (error) {
       this.#break(
-        QuorateError.isQuorateError(error) ? error : new ProtocolError("cannot decode the server's response", { cause: error }),
+        QuorateError.isQuorateError(error)
+          ? error
+          : new ProtocolError("cannot decode the server's response", { cause: error }),
       );
     }
   }
@@ -223,15 +228,16 @@ export class Connection implements SessionConnection, Heart {
     const errorCode = reader.int();
     if (xid > 0) return this.#respondedInAnyOrder(xid, zxid, errorCode, reader);
     if (xid === Xid.notification) return this.#events.watch(WatcherEvent.read(reader), zxid);
-    const pending = this.#ownQueue(xid).shift();
-    if (pending === undefined) throw new ProtocolError(`received a response with xid ${xid}, but no such request is pending`);
-    if (this.#concernsAll(errorCode, xid === Xid.ping ? "ping" : "setWatches")) {
+    const pending = this.#controlQueue(xid).shift();
+    if (pending === undefined)
+      throw new ProtocolError(`received a response with xid ${xid}, but no such request is pending`);
+    if (this.#handleFatalError(errorCode, xid === Xid.ping ? "ping" : "setWatches")) {
       pending.reject(errorFromServer(errorCode));
     } else if (xid === Xid.auth) {
-      this.#authAnswered(pending, errorCode);
+      this.#authResponded(pending, errorCode);
     } else {
       this.#acknowledge(pending);
-      if (xid === Xid.setWatches) this.#rearming?.answered(errorCode);
+      if (xid === Xid.setWatches) this.#rearmer?.answered(errorCode);
     }
   }
 
@@ -239,33 +245,33 @@ export class Connection implements SessionConnection, Heart {
    * Handles an error that affects the whole session or connection, whichever request it belongs to. Returns true if it
    * was one; nothing more arrives on this connection then.
    */
-  #concernsAll(errorCode: number, op: string): boolean {
+  #handleFatalError(errorCode: number, op: string): boolean {
     if (errorCode === 0) return false;
-    const verdict = verdictIn(errorCode);
-    if (verdict !== undefined) this.#events.verdict(verdict);
+    const failure = sessionFailureOf(errorCode);
+    if (failure !== undefined) this.#events.verdict(failure);
     else if (errorCode === ErrorCode.SESSION_MOVED) this.#break(errorFromServer(errorCode, { op }));
     else return false;
     return true;
   }
 
   #sessionOpened(reader: Reader, pending: Pending): void {
-    if (reader.remaining === replyHeaderBytes) throw sessionRefused(reader);
+    if (reader.remaining === replyHeaderBytes) throw sessionRejectedError(reader);
     const response = ConnectResponse.read(reader);
-    const admission = this.#admit(response);
-    if (admission === "replaced") this.#endUnused();
-    if (admission !== "admitted") return this.#events.verdict({ kind: "expired" });
+    const result = this.#admit(response);
+    if (result === "replaced") this.#closeUnusedSession();
+    if (result !== "admitted") return this.#events.verdict({ kind: "expired" });
     this.#handshake = undefined;
-    this.#ticket.acknowledgedAt = pending.batch.sentAt;
+    this.#session.acknowledgedAt = pending.batch.sentAt;
     pending.resolve(response as never);
   }
 
   /** Does not wait for the response. The operating system accepts such a small write before the stream is destroyed. */
-  #endUnused(): void {
+  #closeUnusedSession(): void {
     this.#outbox.add(1, { op: "closeSession" });
     this.#outbox.flush();
   }
 
-  #ownQueue(xid: number): PendingQueue {
+  #controlQueue(xid: number): PendingQueue {
     switch (xid) {
       case Xid.ping:
         return this.#pings;
@@ -303,36 +309,36 @@ export class Connection implements SessionConnection, Heart {
     // Decode before changing any state: if the reply cannot be parsed, the request stays pending.
     const reply = errorCode === 0 ? operations[operation.op].reply.read(reader) : undefined;
     this.#requests.shift();
-    this.#outbox.answered();
+    this.#outbox.responseReceived();
     if (operation.op !== "sasl") this.#acknowledge(pending);
-    if (zxid > this.#ticket.lastZxid) this.#ticket.lastZxid = zxid;
-    if (isAboutWatches(operation)) this.#watches.answered(operation, errorCode, reply);
-    if (reply === undefined) return this.#refused(pending, operation, errorCode);
+    if (zxid > this.#session.lastZxid) this.#session.lastZxid = zxid;
+    if (affectsWatches(operation)) this.#watches.answered(operation, errorCode, reply);
+    if (reply === undefined) return this.#rejected(pending, operation, errorCode);
     if (operation.op === "create" || operation.op === "multi") Object.assign(reply, { zxid });
     const failure = operation.op === "multi" ? multiFailure(operation, reply as MultiReply) : undefined;
     if (failure === undefined) pending.resolve(reply as never);
     else pending.reject(failure);
   }
 
-  #refused(pending: Pending, operation: Operation, errorCode: number): void {
-    if (operation.op === "sasl" && isCredentialRefused(errorCode)) {
-      return this.#authRefused(pending, saslRefused(operation));
+  #rejected(pending: Pending, operation: Operation, errorCode: number): void {
+    if (operation.op === "sasl" && isCredentialRejected(errorCode)) {
+      return this.#authRejected(pending, saslRejectedError(operation));
     }
     const error = errorFromServer(errorCode, { op: operation.op, path: pathOf(operation) });
-    pending.reject(errorCode === ErrorCode.SESSION_MOVED ? sessionMoved(operation, error) : error);
-    this.#concernsAll(errorCode, operation.op);
+    pending.reject(errorCode === ErrorCode.SESSION_MOVED ? sessionMovedError(operation, error) : error);
+    this.#handleFatalError(errorCode, operation.op);
   }
 
-  #authAnswered(pending: Pending, errorCode: number): void {
+  #authResponded(pending: Pending, errorCode: number): void {
     if (errorCode === 0) return pending.resolve(undefined as never);
     const error = errorFromServer(errorCode, { op: "addAuth" });
-    if (isCredentialRefused(errorCode))
-      return this.#authRefused(pending, new AuthFailedError(errorCode, { op: "addAuth" }));
+    if (isCredentialRejected(errorCode))
+      return this.#authRejected(pending, new AuthFailedError(errorCode, { op: "addAuth" }));
     pending.reject(error);
     this.#break(error);
   }
 
-  #authRefused(pending: Pending, cause: AuthFailedError): void {
+  #authRejected(pending: Pending, cause: AuthFailedError): void {
     pending.reject(cause);
     this.#events.verdict({ kind: "auth-failed", cause });
   }
@@ -342,12 +348,12 @@ export class Connection implements SessionConnection, Heart {
    * without touching the session (ZooKeeperServer.processPacket).
    */
   #acknowledge({ batch }: Pending): void {
-    if (batch.sentAt !== undefined) confirm(this.#ticket, batch.sentAt, this.lastReceivedAt);
+    if (batch.sentAt !== undefined) recordAcknowledgement(this.#session, batch.sentAt, this.lastReceivedAt);
   }
 }
 
 /** Whether the response may change the set of watches on the server. */
-function isAboutWatches(operation: Operation): boolean {
+function affectsWatches(operation: Operation): boolean {
   return "watch" in operation ? operation.watch : watchRequests.has(operation.op);
 }
 
@@ -356,9 +362,8 @@ const watchRequests: ReadonlySet<OperationName> = new Set<OperationName>(["addWa
 const eagerErrors: ReadonlySet<number> = new Set([ErrorCode.NO_AUTH, ErrorCode.INVALID_ACL, ErrorCode.BAD_ARGUMENTS]);
 
 /** The pending record of a control frame (a ping or setWatches), whose response no caller waits for. */
-function ownPending(xid: number, batch: Pending["batch"]): Pending {
+function controlPending(xid: number, batch: Pending["batch"]): Pending {
   return { xid, operation: undefined, batch, resolve: ignore, reject: ignore };
 }
 
 function ignore(): void {}
-

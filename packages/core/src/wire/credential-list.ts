@@ -2,7 +2,7 @@ import type { Credential } from "../driver/driver.ts";
 import { AuthFailedError } from "../errors/server-errors.ts";
 import type { SessionConnection } from "./session-connection.ts";
 
-interface Entry {
+interface CredentialEntry {
   readonly credential: Credential;
   /** Settled by the server's first response. Only a credential that was added to a running session has a waiter. */
   readonly waiter?: { resolve(): void; reject(error: Error): void };
@@ -10,15 +10,15 @@ interface Entry {
 
 /** The credentials of a session. They are sent on every new connection, in the order in which they were added. */
 export class CredentialList {
-  readonly #entries: Entry[];
+  readonly #entries: CredentialEntry[];
 
   constructor(credentials: readonly Credential[]) {
     this.#entries = credentials.map((credential) => ({ credential }));
   }
 
   /** @throws AuthFailedError if the server rejects a credential; the connection's error if it breaks */
-  async presentAll(connection: SessionConnection): Promise<void> {
-    await Promise.all(this.#entries.map((entry) => present(entry, connection)));
+  async sendAll(connection: SessionConnection): Promise<void> {
+    await Promise.all(this.#entries.map((entry) => send(entry, connection)));
   }
 
   /**
@@ -30,7 +30,7 @@ export class CredentialList {
       const entry = { credential, waiter: { resolve, reject } };
       this.#entries.push(entry);
       // The connection reports its own failure to its owner.
-      if (connection !== undefined) present(entry, connection).catch(() => {});
+      if (connection !== undefined) send(entry, connection).catch(() => {});
     });
   }
 
@@ -40,7 +40,7 @@ export class CredentialList {
   }
 }
 
-async function present({ credential, waiter }: Entry, connection: SessionConnection): Promise<void> {
+async function send({ credential, waiter }: CredentialEntry, connection: SessionConnection): Promise<void> {
   try {
     await connection.authenticate(credential);
     waiter?.resolve();

@@ -4,8 +4,8 @@ import { marginOf } from "../time/clock.ts";
 import type { CredentialList } from "./credential-list.ts";
 import type { KnownServer } from "./known-servers.ts";
 import { saslConversation } from "./sasl/conversation.ts";
-import type { Admission, SessionConnection } from "./session-connection.ts";
-import type { Ticket } from "./ticket.ts";
+import type { HandshakeResult, SessionConnection } from "./session-connection.ts";
+import type { SessionState } from "./session-state.ts";
 
 /**
  * The first half of the handshake: creates or resumes the session on a new connection.
@@ -15,23 +15,23 @@ import type { Ticket } from "./ticket.ts";
  */
 export async function openSession({
   connection,
-  ticket,
+  session,
   options,
 }: {
   readonly connection: SessionConnection;
-  readonly ticket: Ticket;
+  readonly session: SessionState;
   readonly options: DriverOptions;
 }): Promise<boolean> {
-  const resuming = ticket.resumable;
+  const resuming = session.resumable;
   const request = {
     protocolVersion: 0,
-    lastZxidSeen: ticket.lastZxid,
+    lastZxidSeen: session.lastZxid,
     timeOut: options.sessionTimeoutMs,
-    sessionId: resuming ? ticket.sessionId : 0n,
-    passwd: resuming ? ticket.password : new Uint8Array(16),
+    sessionId: resuming ? session.sessionId : 0n,
+    passwd: resuming ? session.password : new Uint8Array(16),
     readOnly: options.readOnly,
   };
-  const { readOnly } = await connection.openSession(request, (response) => admit(response, ticket, options));
+  const { readOnly } = await connection.openSession(request, (response) => admit(response, session, options));
   return readOnly;
 }
 
@@ -42,33 +42,33 @@ export async function openSession({
  */
 export async function authenticate({
   connection,
-  ticket,
+  session,
   credentials,
   options,
   known,
 }: {
   readonly connection: SessionConnection;
-  readonly ticket: Ticket;
+  readonly session: SessionState;
   readonly credentials: CredentialList;
   readonly options: DriverOptions;
   readonly known: KnownServer;
 }): Promise<ServerVersion> {
-  const { lastZxid } = ticket;
-  const learn = (): Promise<ServerVersion> => known.learn((question) => connection.request(question));
+  const { lastZxid } = session;
+  const detectVersion = (): Promise<ServerVersion> => known.detectVersion((probe) => connection.request(probe));
   try {
-    const presenting = credentials.presentAll(connection);
+    const sendingCredentials = credentials.sendAll(connection);
     if (options.sasl === undefined) {
       // The version probe is pipelined after the credentials.
-      const [version] = await Promise.all([learn(), presenting]);
+      const [version] = await Promise.all([detectVersion(), sendingCredentials]);
       return version;
     }
-    await presenting;
+    await sendingCredentials;
     await saslConversation(options.sasl, options.random, (token) => connection.request({ op: "sasl", token }));
-    return await learn();
+    return await detectVersion();
   } finally {
     // Restore the zxid. Rearmed watches must report every change since then, and would skip some with the zxid of the
     // responses above.
-    ticket.lastZxid = lastZxid;
+    session.lastZxid = lastZxid;
   }
 }
 
@@ -79,27 +79,27 @@ export async function authenticate({
  */
 function admit(
   response: ConnectResponse,
-  ticket: Ticket,
+  session: SessionState,
   { readOnly: mayBeReadOnly, sessionMarginMs, logger }: DriverOptions,
-): Admission {
-  const resuming = ticket.resumable;
+): HandshakeResult {
+  const resuming = session.resumable;
   if (response.timeOut <= 0 || response.sessionId === 0n) {
     if (resuming) return "expired";
     throw new ProtocolError("the server did not open a session");
   }
-  if (resuming && response.sessionId !== ticket.sessionId) {
+  if (resuming && response.sessionId !== session.sessionId) {
     logger.warn("the server created a new session instead of resuming the existing one");
     return "replaced";
   }
   if (response.readOnly && !mayBeReadOnly) {
     throw new ProtocolError("the server is cut off from the quorum and serves reads only");
   }
-  ticket.sessionId = response.sessionId;
-  ticket.password = response.passwd ?? new Uint8Array(0);
-  ticket.negotiatedTimeoutMs = response.timeOut;
-  ticket.marginMs = marginOf(response.timeOut, sessionMarginMs);
+  session.sessionId = response.sessionId;
+  session.password = response.passwd ?? new Uint8Array(0);
+  session.negotiatedTimeoutMs = response.timeOut;
+  session.marginMs = marginOf(response.timeOut, sessionMarginMs);
   // A quorum member has validated the session with the leader, which restarted the session's timeout.
-  if (!response.readOnly) ticket.silences = [];
-  ticket.resumable ||= !response.readOnly;
+  if (!response.readOnly) session.silences = [];
+  session.resumable ||= !response.readOnly;
   return "admitted";
 }

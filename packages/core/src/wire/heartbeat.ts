@@ -4,7 +4,7 @@ import { timers } from "../time/timers.ts";
  * The time to allow for a failover while most servers are healthy. Measured on three real servers: 1 s with two of them
  * unresponsive, 0.3 s if each DNS lookup takes 5 s, and 1 s during a leader election.
  */
-const searchMs = 2000;
+const failoverMs = 2000;
 
 /**
  * How long a response may be outstanding before the connection counts as dead, in milliseconds.
@@ -17,17 +17,17 @@ const searchMs = 2000;
  *
  * @param lifetimeMs the time from sending an acknowledged request until the client considers the session lost
  */
-export function answerWithinMs(sessionTimeoutMs: number, lastsMs: number = (sessionTimeoutMs * 3) / 4): number {
-  const spareMs = Math.max(0, lastsMs - pingEveryMs(sessionTimeoutMs));
-  return Math.max(spareMs - searchMs, spareMs / 2);
+export function responseTimeoutMs(sessionTimeoutMs: number, lifetimeMs: number = (sessionTimeoutMs * 3) / 4): number {
+  const spareMs = Math.max(0, lifetimeMs - pingIntervalMs(sessionTimeoutMs));
+  return Math.max(spareMs - failoverMs, spareMs / 2);
 }
 
-export function pingEveryMs(sessionTimeoutMs: number): number {
+export function pingIntervalMs(sessionTimeoutMs: number): number {
   return sessionTimeoutMs / 6;
 }
 
 /** The connection that a {@link Heartbeat} monitors. */
-export interface Heart {
+export interface HeartbeatTarget {
   /** `performance.now()` of the last write. */
   readonly lastSentAt: number;
   /** `performance.now()` of the last bytes received. */
@@ -45,23 +45,27 @@ export interface Heart {
  * large reply may take longer than that to arrive.
  */
 export class Heartbeat {
-  readonly #heart: Heart;
-  readonly #pingEveryMs: number;
-  readonly #answerWithinMs: number;
+  readonly #target: HeartbeatTarget;
+  readonly #pingIntervalMs: number;
+  readonly #timeoutMs: number;
   #timer: NodeJS.Timeout | undefined;
-  #lastLook: NodeJS.Immediate | undefined;
+  #finalCheck: NodeJS.Immediate | undefined;
 
   /** @param timeoutMs how long a response may be outstanding; see `responseTimeoutMs` for the default */
-  constructor(heart: Heart, sessionTimeoutMs: number, withinMs: number = answerWithinMs(sessionTimeoutMs)) {
-    this.#heart = heart;
-    this.#pingEveryMs = pingEveryMs(sessionTimeoutMs);
-    this.#answerWithinMs = withinMs;
+  constructor(
+    target: HeartbeatTarget,
+    sessionTimeoutMs: number,
+    timeoutMs: number = responseTimeoutMs(sessionTimeoutMs),
+  ) {
+    this.#target = target;
+    this.#pingIntervalMs = pingIntervalMs(sessionTimeoutMs);
+    this.#timeoutMs = timeoutMs;
     this.#schedule(timers.performance.now());
   }
 
   stop(): void {
     timers.clearTimeout(this.#timer);
-    timers.clearImmediate(this.#lastLook);
+    timers.clearImmediate(this.#finalCheck);
   }
 
   #beat(): void {
@@ -69,30 +73,30 @@ export class Heartbeat {
     if (now >= this.#deadAt()) {
       // After this process was stalled, the response may already be in the socket's buffer. Let the event loop poll
       // once before deciding.
-      this.#lastLook = timers.setImmediate(() => this.#verdict());
+      this.#finalCheck = timers.setImmediate(() => this.#checkDead());
       return;
     }
-    if (now - this.#heart.lastSentAt >= this.#pingEveryMs) this.#heart.ping();
+    if (now - this.#target.lastSentAt >= this.#pingIntervalMs) this.#target.ping();
     this.#schedule(now);
   }
 
-  #verdict(): void {
+  #checkDead(): void {
     const now = timers.performance.now();
-    if (now >= this.#deadAt()) this.#heart.dead(now - this.#silentSince());
+    if (now >= this.#deadAt()) this.#target.dead(now - this.#silentSince());
     else this.#schedule(now);
   }
 
   #schedule(now: number): void {
-    const dueAt = Math.min(this.#heart.lastSentAt + this.#pingEveryMs, this.#deadAt());
+    const dueAt = Math.min(this.#target.lastSentAt + this.#pingIntervalMs, this.#deadAt());
     // Round up, because timers use whole milliseconds and must not fire early.
     this.#timer = timers.setTimeout(() => this.#beat(), Math.max(1, Math.ceil(dueAt - now)));
   }
 
   #silentSince(): number {
-    return Math.max(this.#heart.unansweredSince ?? Number.POSITIVE_INFINITY, this.#heart.lastReceivedAt);
+    return Math.max(this.#target.unansweredSince ?? Number.POSITIVE_INFINITY, this.#target.lastReceivedAt);
   }
 
   #deadAt(): number {
-    return this.#silentSince() + this.#answerWithinMs;
+    return this.#silentSince() + this.#timeoutMs;
   }
 }

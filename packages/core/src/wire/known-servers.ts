@@ -6,13 +6,13 @@ import { ConnectionLossError, UnsupportedError } from "../errors/client-errors.t
 import { AuthFailedError, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import type { Transport } from "../transport/transport.ts";
 
-type Newer = Exclude<ServerVersion, "3.4">;
+type ProbedVersion = Exclude<ServerVersion, "3.4">;
 
 /**
  * For each version, a request that succeeds only on that version or a newer one. The probes are cheap and change
  * nothing.
  */
-const questions: Readonly<Record<Newer, Operation>> = {
+const probes: Readonly<Record<ProbedVersion, Operation>> = {
   // Older servers understand this read too, but return NO_NODE.
   "3.5": { op: "exists", path: "/zookeeper/config", watch: false },
   "3.6": { op: "getEphemerals", prefixPath: "/zookeeper/config" },
@@ -20,31 +20,31 @@ const questions: Readonly<Record<Newer, Operation>> = {
 };
 
 /** Most servers are recent, and this order identifies them with one probe. */
-const usualOrder: readonly Newer[] = ["3.7", "3.5", "3.6"];
+const usualOrder: readonly ProbedVersion[] = ["3.7", "3.5", "3.6"];
 /**
  * For an address that previously had an old server. Starts with the probe that does not make such a server disconnect.
  */
-const carefulOrder: readonly Newer[] = ["3.5", "3.7", "3.6"];
+const carefulOrder: readonly ProbedVersion[] = ["3.5", "3.7", "3.6"];
 
 /**
  * After this many consecutive disconnects during a probe, assume that the server does not support it and gives no error
  * code.
  */
-const maxSilences = 2;
+const maxDisconnects = 2;
 
-interface Knowledge {
+interface VersionBounds {
   atLeast: ServerVersion;
   /** The server is older than this version. Undefined if no upper bound is known. */
-  below: Newer | undefined;
-  silences: number;
-  readonly order: readonly Newer[];
+  below: ProbedVersion | undefined;
+  disconnects: number;
+  readonly order: readonly ProbedVersion[];
 }
 
 /**
  * The server closes the connection in response to a version probe. The session continues on a new connection to the
  * same server.
  */
-export class HungUpError extends Error {}
+export class ProbeDisconnectError extends Error {}
 
 /** A driver's view of one server. */
 export interface KnownServer {
@@ -54,9 +54,9 @@ export interface KnownServer {
    * @param send sends a probe on a connection that has no other requests in flight
    * @throws ProbeDisconnectError if the remaining probes need a new connection; the connection's error
    */
-  learn(ask: (question: Operation) => Promise<unknown>): Promise<ServerVersion>;
+  detectVersion(send: (probe: Operation) => Promise<unknown>): Promise<ServerVersion>;
   /** Call when an established connection to this server ends. */
-  left(): void;
+  disconnected(): void;
 }
 
 /**
@@ -65,38 +65,38 @@ export interface KnownServer {
  * connected.
  */
 export class KnownServers {
-  readonly #known = new Map<string, Knowledge>();
+  readonly #known = new Map<string, VersionBounds>();
 
   /** @param capabilities the driver's capabilities; probes that need others are skipped */
   at(address: string, port: number, capabilities: ReadonlySet<Capability>): KnownServer {
     const key = `${address} ${port}`;
-    const canAsk = (version: Newer): boolean =>
-      neededCapabilities(questions[version]).every((needed) => capabilities.has(needed));
+    const canProbe = (version: ProbedVersion): boolean =>
+      neededCapabilities(probes[version]).every((needed) => capabilities.has(needed));
     return {
-      learn: async (ask) => {
+      detectVersion: async (send) => {
         for (;;) {
-          const known = this.#known.get(key) ?? blank(usualOrder);
+          const known = this.#known.get(key) ?? unknownBounds(usualOrder);
           this.#known.set(key, known);
-          const version = known.order.find((each) => isOpen(known, each) && canAsk(each));
+          const version = known.order.find((each) => isUndecided(known, each) && canProbe(each));
           if (version === undefined) return known.atLeast;
-          await settle(known, version, ask(questions[version]));
+          await recordProbe(known, version, send(probes[version]));
         }
       },
       // The next server at this address may have a different version, after an upgrade or a replacement.
-      left: () => {
+      disconnected: () => {
         const known = this.#known.get(key);
         if (known?.atLeast === "3.7") this.#known.delete(key);
-        else if (known !== undefined) this.#known.set(key, blank(carefulOrder));
+        else if (known !== undefined) this.#known.set(key, unknownBounds(carefulOrder));
       },
     };
   }
 }
 
-function blank(order: readonly Newer[]): Knowledge {
-  return { atLeast: "3.4", below: undefined, silences: 0, order };
+function unknownBounds(order: readonly ProbedVersion[]): VersionBounds {
+  return { atLeast: "3.4", below: undefined, disconnects: 0, order };
 }
 
-function isOpen({ atLeast, below }: Knowledge, version: Newer): boolean {
+function isUndecided({ atLeast, below }: VersionBounds, version: ProbedVersion): boolean {
   return version > atLeast && (below === undefined || version < below);
 }
 
@@ -105,30 +105,30 @@ function isOpen({ atLeast, below }: Knowledge, version: Newer): boolean {
  *
  * @throws if the connection is no longer usable
  */
-async function settle(known: Knowledge, version: Newer, answer: Promise<unknown>): Promise<void> {
+async function recordProbe(known: VersionBounds, version: ProbedVersion, response: Promise<unknown>): Promise<void> {
   try {
-    await answer;
+    await response;
     known.atLeast = version;
   } catch (error) {
     if (error instanceof NoNodeError) {
       known.below = version;
     } else if (error instanceof UnsupportedError) {
       known.below = version;
-      throw new HungUpError(`the server is older than ${version}`);
+      throw new ProbeDisconnectError(`the server is older than ${version}`);
     } else if (error instanceof AuthFailedError && error.serverCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH) {
       // Only newer servers can require authentication. The application may still authenticate with `addAuth()`.
       known.atLeast = "3.7";
-      throw new HungUpError("the server requires authentication");
+      throw new ProbeDisconnectError("the server requires authentication");
     } else if (error instanceof ServerError && !(error instanceof AuthFailedError)) {
       // Any other error shows that the server understood the request.
       known.atLeast = version;
     } else {
-      const isSilence = error instanceof ConnectionLossError && version !== "3.5";
-      if (isSilence && ++known.silences >= maxSilences) known.below = version;
+      const isDisconnect = error instanceof ConnectionLossError && version !== "3.5";
+      if (isDisconnect && ++known.disconnects >= maxDisconnects) known.below = version;
       throw error;
     }
   }
-  known.silences = 0;
+  known.disconnects = 0;
 }
 
 const byTransport = new WeakMap<Transport, KnownServers>();

@@ -2,7 +2,7 @@ import { type Operation, operations, Writer } from "@quorate/protocol";
 import { now } from "../time/clock.ts";
 import { timers } from "../time/timers.ts";
 import type { ByteStream } from "../transport/transport.ts";
-import { tooLarge } from "./connection-errors.ts";
+import { requestTooLargeError } from "./connection-errors.ts";
 
 /** The requests of one write, which share a send time. */
 export interface Batch {
@@ -20,12 +20,12 @@ const prefixBytes = 4;
  * requests, no response would confirm the session in time. The server does not process more concurrently either
  * (zookeeper.globalOutstandingLimit).
  */
-const maxUnderWay = 1000;
+const maxInFlight = 1000;
 /** The maximum number of requests in one write. */
 const batchSize = 250;
 
 /** A complete batch that is waiting for room in the in-flight window. */
-interface Sealed {
+interface SealedBatch {
   readonly batch: Batch;
   readonly bytes: Buffer;
 }
@@ -40,9 +40,9 @@ export class Outbox {
   readonly #writer = new Writer();
   readonly #flushAtTickEnd = (): void => this.flush();
   #batch: Batch = emptyBatch();
-  readonly #sealed: Sealed[] = [];
+  readonly #sealed: SealedBatch[] = [];
   #sealedBytes = 0;
-  #underWay = 0;
+  #inFlight = 0;
   #scheduled = false;
   #closed = false;
   #lastSentAt = timers.performance.now();
@@ -80,21 +80,21 @@ export class Outbox {
       writer.int(type);
       request.write(writer, operation as never);
       const bytes = writer.length - start;
-      if (bytes > this.maxRequestBytes) throw tooLarge(operation, bytes, this.maxRequestBytes);
+      if (bytes > this.maxRequestBytes) throw requestTooLargeError(operation, bytes, this.maxRequestBytes);
     });
     if (++this.#batch.requests === batchSize) this.#seal();
     this.#schedule();
   }
 
   /** Adds a control frame, without a size check: control frames are small, or already split by the caller. */
-  addOwn(write: (writer: Writer) => void): void {
+  addControl(write: (writer: Writer) => void): void {
     this.#writer.frame(() => write(this.#writer));
     this.#schedule();
   }
 
   /** Call once for the response to each request. */
-  answered(): void {
-    this.#underWay--;
+  responseReceived(): void {
+    this.#inFlight--;
     if (this.#sealed.length > 0) this.#send();
   }
 
@@ -118,15 +118,15 @@ export class Outbox {
 
   #send(): void {
     for (let sealed = this.#sealed[0]; sealed !== undefined; sealed = this.#sealed[0]) {
-      if (this.#underWay + sealed.batch.requests > maxUnderWay) return;
+      if (this.#inFlight + sealed.batch.requests > maxInFlight) return;
       this.#sealed.shift();
-      this.#underWay += sealed.batch.requests;
+      this.#inFlight += sealed.batch.requests;
       this.#sealedBytes -= sealed.bytes.length;
       this.#write(sealed);
     }
   }
 
-  #write({ batch, bytes }: Sealed): void {
+  #write({ batch, bytes }: SealedBatch): void {
     if (this.#closed) return;
     this.#lastSentAt = now();
     batch.sentAt = this.#lastSentAt;
@@ -143,4 +143,3 @@ export class Outbox {
 function emptyBatch(): Batch {
   return { sentAt: undefined, requests: 0 };
 }
-

@@ -2,18 +2,18 @@ import type { DriverOptions, ServerAddress } from "../driver/driver.ts";
 import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
 import { timers } from "../time/timers.ts";
 import type { ByteStream, Transport } from "../transport/transport.ts";
-import type { Lookups } from "./lookups.ts";
+import type { CachingResolver } from "./caching-resolver.ts";
 import { type Candidate, ServerList } from "./server-list.ts";
 
 const backoff: BackoffOptions = { initialMs: 100, maxMs: 5000, jitter: 0.5 };
 /** The timeout of one probe. A server that exceeds it is probed again in the next round. */
 const maxProbeMs = 1000;
 /** Longer than any valid response to `isro`. */
-const maxAnswerBytes = 64;
+const maxResponseBytes = 64;
 
-export interface SearchOptions {
+export interface ReadWriteSearchOptions {
   readonly transport: Transport;
-  readonly lookups: Lookups;
+  readonly resolver: CachingResolver;
   /** Returns the current server list. */
   readonly servers: () => readonly ServerAddress[];
   readonly driver: DriverOptions;
@@ -25,25 +25,25 @@ export interface SearchOptions {
  * read-only mode supports.
  */
 export class ReadWriteSearch {
-  readonly #options: SearchOptions;
+  readonly #options: ReadWriteSearchOptions;
   readonly #found: (candidate: Candidate) => void;
   readonly #list: ServerList;
   #retries = 0;
   /** Cancels the current probe or delay. */
   #cancel: () => void = () => {};
 
-  constructor(options: SearchOptions, found: (candidate: Candidate) => void) {
+  constructor(options: ReadWriteSearchOptions, found: (candidate: Candidate) => void) {
     this.#options = options;
     this.#found = found;
     this.#list = new ServerList(options.servers(), options.driver.random);
-    this.#pause();
+    this.#backOff();
   }
 
   stop(): void {
     this.#cancel();
   }
 
-  #pause(): void {
+  #backOff(): void {
     this.#cancel();
     const delayMs = backoffMs(this.#retries++, backoff, this.#options.driver.random);
     const timer = timers.setTimeout(() => this.#probeNext(), delayMs);
@@ -54,47 +54,47 @@ export class ReadWriteSearch {
     const candidate = this.#list.next();
     if (candidate === undefined) {
       this.#list.replace(this.#options.servers());
-      return this.#pause();
+      return this.#backOff();
     }
     if (candidate.address === undefined) this.#resolve(candidate.server);
-    else this.#ask(candidate.server, candidate.address);
+    else this.#probe(candidate.server, candidate.address);
   }
 
   #resolve(server: ServerAddress): void {
-    const stop = this.#options.lookups.ask(server.host, maxProbeMs / 2, {
+    const stop = this.#options.resolver.lookUp(server.host, maxProbeMs / 2, {
       found: (addresses) => {
         this.#cancel();
         this.#list.resolved(server, addresses);
         this.#probeNext();
       },
-      failed: () => this.#pause(),
+      failed: () => this.#backOff(),
     });
-    this.#bounded(stop);
+    this.#withTimeout(stop);
   }
 
-  #ask(server: ServerAddress, address: string): void {
+  #probe(server: ServerAddress, address: string): void {
     const { transport, driver } = this.#options;
     const target = { host: server.host, port: server.port, address, tls: driver.tls };
-    let answer = "";
+    let response = "";
     let stream: ByteStream;
     try {
       stream = transport.connect(target, {
         open: () => stream.write(Buffer.from("isro")),
         data: (chunk) => {
-          answer += Buffer.from(chunk).toString("latin1");
-          if (answer.trim() === "rw") this.#found({ server, address });
-          else if (answer.length > maxAnswerBytes) this.#pause();
+          response += Buffer.from(chunk).toString("latin1");
+          if (response.trim() === "rw") this.#found({ server, address });
+          else if (response.length > maxResponseBytes) this.#backOff();
         },
-        close: () => this.#pause(),
+        close: () => this.#backOff(),
       });
     } catch {
-      return this.#pause();
+      return this.#backOff();
     }
-    this.#bounded(() => stream.destroy());
+    this.#withTimeout(() => stream.destroy());
   }
 
-  #bounded(cancel: () => void): void {
-    const timer = timers.setTimeout(() => this.#pause(), Math.min(maxProbeMs, this.#options.driver.attemptTimeoutMs));
+  #withTimeout(cancel: () => void): void {
+    const timer = timers.setTimeout(() => this.#backOff(), Math.min(maxProbeMs, this.#options.driver.attemptTimeoutMs));
     this.#cancel = () => {
       timers.clearTimeout(timer);
       cancel();

@@ -2,9 +2,9 @@ import type { ConnectRequest, ConnectResponse, Operation, WatcherEvent } from "@
 import type { Credential } from "../driver/driver.ts";
 import type { AuthFailedError } from "../errors/server-errors.ts";
 import type { StreamTarget, Transport } from "../transport/transport.ts";
-import type { Refusal } from "./refusals.ts";
-import type { Ticket } from "./ticket.ts";
-import type { WatchBook } from "./watch-book.ts";
+import type { RequestErrorFactory } from "./request-errors.ts";
+import type { SessionState } from "./session-state.ts";
+import type { WatchRegistry } from "./watch-registry.ts";
 
 /** A session's connection to one server. A driver that wraps another ZooKeeper client implements this interface. */
 export interface SessionConnection {
@@ -14,7 +14,7 @@ export interface SessionConnection {
    * The first exchange on every connection. `admit` is called synchronously with the response, because the server may
    * close the connection right after sending it. If `admit` throws, the connection breaks.
    */
-  openSession(request: ConnectRequest, admit: (response: ConnectResponse) => Admission): Promise<ConnectResponse>;
+  openSession(request: ConnectRequest, admit: (response: ConnectResponse) => HandshakeResult): Promise<ConnectResponse>;
   /** @throws AuthFailedError if the server rejects the credential */
   authenticate(credential: Credential): Promise<void>;
   /** Also accepts `closeSession`. The reply to `create` includes its zxid. */
@@ -23,17 +23,19 @@ export interface SessionConnection {
   rearm(late: () => void): void;
   startHeartbeat(sessionTimeoutMs: number, responseTimeoutMs: number): void;
   /** Closes the stream and rejects all pending requests. Idempotent; no event follows. */
-  end(failure: Refusal): void;
+  end(failure: RequestErrorFactory): void;
 }
 
 /** A response from the server that ends the session. */
-export type Verdict = { readonly kind: "expired" } | { readonly kind: "auth-failed"; readonly cause: AuthFailedError };
+export type SessionFailure =
+  | { readonly kind: "expired" }
+  | { readonly kind: "auth-failed"; readonly cause: AuthFailedError };
 
 /**
  * The result of a ConnectRequest. `replaced` means that the old session has ended and the server created a new one
  * instead of resuming it. The connection closes the new session immediately, since it will not be used.
  */
-export type Admission = "admitted" | "expired" | "replaced";
+export type HandshakeResult = "admitted" | "expired" | "replaced";
 
 export interface ConnectionEvents {
   /** The stream is open: the handshake can begin. */
@@ -41,7 +43,7 @@ export interface ConnectionEvents {
   /** A watch fired. `type` is the number on the wire. */
   watch(event: WatcherEvent, zxid: bigint): void;
   /** The server reported that the session has expired, or rejected a credential. The session cannot continue. */
-  verdict(verdict: Verdict): void;
+  verdict(verdict: SessionFailure): void;
   /** The connection broke, and nothing more is sent or received. The owner must still call `end`. */
   broken(cause: Error): void;
 }
@@ -53,6 +55,6 @@ export interface ConnectionOptions {
   readonly target: StreamTarget;
   readonly maxRequestBytes: number;
   /** The session's state, which the connection updates as responses arrive. */
-  readonly ticket: Ticket;
-  readonly watches: WatchBook;
+  readonly ticket: SessionState;
+  readonly watches: WatchRegistry;
 }

@@ -2,8 +2,8 @@ import { allCapabilities } from "../driver/capabilities.ts";
 import type { Driver } from "../driver/driver.ts";
 import type { Transport } from "../transport/transport.ts";
 import type { WireContext } from "./attempt.ts";
+import { CachingResolver } from "./caching-resolver.ts";
 import { knownServers } from "./known-servers.ts";
-import { Lookups } from "./lookups.ts";
 import type { ConnectionFactory } from "./session-connection.ts";
 import { WireSession } from "./wire-session.ts";
 
@@ -12,17 +12,17 @@ import { WireSession } from "./wire-session.ts";
  * attempt, times out attempts, backs off between rounds, and sends the credentials on every connection. The driver
  * supplies `connect`, which creates the connections.
  */
-export function sessionOpener(over: {
+export function sessionOpener(parts: {
   readonly transport: Transport;
   readonly connect: ConnectionFactory;
   /** The driver's capabilities. Default: all. */
   readonly capabilities?: Driver["capabilities"] | undefined;
 }): Driver["open"] {
-  const { transport, capabilities = allCapabilities } = over;
+  const { transport, capabilities = allCapabilities } = parts;
   const servers = knownServers(transport);
   const context: WireContext = {
-    ...over,
-    lookups: new Lookups(transport),
+    ...parts,
+    resolver: new CachingResolver(transport),
     serverAt: (address, port) => servers.at(address, port, capabilities),
   };
   return (options, events) => new WireSession(context, options, events);

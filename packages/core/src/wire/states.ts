@@ -1,5 +1,5 @@
 import type { ServerAddress, ServerVersion } from "../driver/driver.ts";
-import { disconnected, type Refusal } from "./refusals.ts";
+import { notConnectedError, type RequestErrorFactory } from "./request-errors.ts";
 import type { SessionConnection } from "./session-connection.ts";
 
 /**
@@ -16,7 +16,7 @@ import type { SessionConnection } from "./session-connection.ts";
  * server first, the new connection enters closing instead of connected. Each state's `exit` releases everything that
  * the next state does not take over.
  */
-export type State = (
+export type WireState = (
   | { readonly name: "searching" }
   | {
       readonly name: "connected";
@@ -33,8 +33,8 @@ export type State = (
       /** Called if the connection breaks before the response arrives. */
       broken(): void;
     }
-  | { readonly name: "closed"; readonly refusal: Refusal }
-) & { exit(next: State): void };
+  | { readonly name: "closed"; readonly errorFor: RequestErrorFactory }
+) & { exit(next: WireState): void };
 
 /**
  * The stages of an attempt. Several attempts run concurrently; `ReconnectPlan` decides when each starts and which one
@@ -66,9 +66,9 @@ export type Stage =
   | "ended";
 
 /** A `close()` in progress. */
-export interface Farewell {
+export interface PendingClose {
   /** Creates the errors for the remaining requests. */
-  readonly refusal: Refusal;
+  readonly errorFor: RequestErrorFactory;
   /** Whether to reconnect in order to close the session if there is no connection. */
   readonly seek: boolean;
   /** Called when the session is closed on the server, or no longer can be. */
@@ -76,7 +76,7 @@ export interface Farewell {
 }
 
 /** Ends the connection of the state being left, unless the next state takes it over. */
-export function letGo(connection: SessionConnection, next: State): void {
+export function releaseConnection(connection: SessionConnection, next: WireState): void {
   if ("connection" in next && next.connection === connection) return;
-  connection.end(disconnected);
+  connection.end(notConnectedError);
 }

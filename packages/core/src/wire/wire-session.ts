@@ -18,17 +18,24 @@ import type {
 } from "../driver/driver.ts";
 import { certainUntil } from "../time/clock.ts";
 import { clampDelay, timers } from "../time/timers.ts";
-import type { Host, WireContext } from "./attempt.ts";
+import type { ServerInfo, WireContext } from "./attempt.ts";
 import { CredentialList } from "./credential-list.ts";
-import { answerWithinMs } from "./heartbeat.ts";
+import { responseTimeoutMs } from "./heartbeat.ts";
 import { ReadWriteSearch } from "./read-write-search.ts";
-import { authRefused, closed, disconnected, expired, lossOf, type Refusal } from "./refusals.ts";
-import { Search } from "./search.ts";
+import { Reconnector } from "./reconnector.ts";
+import {
+  authFailedErrors,
+  closedError,
+  connectionLossErrors,
+  expiredError,
+  notConnectedError,
+  type RequestErrorFactory,
+} from "./request-errors.ts";
 import { type Candidate, serverName } from "./server-list.ts";
 import type { SessionConnection } from "./session-connection.ts";
-import { type Farewell, letGo, type State } from "./states.ts";
-import { blankTicket } from "./ticket.ts";
-import { WatchBook } from "./watch-book.ts";
+import { newSessionState } from "./session-state.ts";
+import { type PendingClose, releaseConnection, type WireState } from "./states.ts";
+import { WatchRegistry } from "./watch-registry.ts";
 import { withoutCreate2 } from "./without-create2.ts";
 
 /** A driver session that stays connected to one of the listed servers. {@link WireState} describes its life cycle. */
@@ -36,13 +43,13 @@ export class WireSession implements DriverSession {
   readonly #context: WireContext;
   readonly #options: DriverOptions;
   readonly #events: EventDispatch;
-  readonly #watches = new WatchBook();
+  readonly #watches = new WatchRegistry();
   readonly #credentials: CredentialList;
-  readonly #search: Search;
-  #ticket = blankTicket();
-  #state: State;
+  readonly #reconnector: Reconnector;
+  #session = newSessionState();
+  #state: WireState;
   #closing: Promise<void> | undefined;
-  #farewell: Farewell | undefined;
+  #pendingClose: PendingClose | undefined;
 
   constructor(context: WireContext, options: DriverOptions, events: DriverEvents) {
     this.#context = context;
@@ -56,62 +63,62 @@ export class WireSession implements DriverSession {
       watches: this.#watches,
       watchFired: (event: WatcherEvent, zxid: bigint) => this.#watchFired(event, zxid),
     };
-    this.#search = new Search(shared, () => ({ ticket: this.#ticket, leftMs: this.#leftMs() }), {
-      opened: (ticket) => {
-        this.#ticket = ticket;
+    this.#reconnector = new Reconnector(shared, () => ({ session: this.#session, remainingMs: this.#remainingMs() }), {
+      opened: (session) => {
+        this.#session = session;
       },
-      found: (server, connection, host) => this.#established(server, connection, host),
+      found: (server, connection, serverInfo) => this.#established(server, connection, serverInfo),
       failed: (server, cause) => this.#attemptFailed(server, cause),
-      verdict: (verdict) => (verdict.kind === "expired" ? this.#expired() : this.#authFailed(verdict.cause)),
+      sessionFailed: (failure) => (failure.kind === "expired" ? this.#expired() : this.#authFailed(failure.cause)),
       broken: (connection, cause) => this.#broken(connection, cause),
     });
     this.#state = this.#searching();
-    this.#search.start();
+    this.#reconnector.start();
   }
 
   get acknowledgedAt(): number | undefined {
-    return this.#ticket.acknowledgedAt;
+    return this.#session.acknowledgedAt;
   }
 
   get silentFrom(): number | undefined {
-    return this.#ticket.silences[0]?.from;
+    return this.#session.silences[0]?.from;
   }
 
   get lastZxid(): bigint {
-    return this.#ticket.lastZxid;
+    return this.#session.lastZxid;
   }
 
   get trying(): ServerAddress | undefined {
-    return this.#search.trying[0];
+    return this.#reconnector.trying[0];
   }
 
   get allTrying(): readonly ServerAddress[] {
-    return this.#search.trying;
+    return this.#reconnector.trying;
   }
 
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {
     const state = this.#state;
     if (state.name !== "connected" || state.serverVersion !== "3.4") return this.#send(operation);
-    return withoutCreate2((plain) => this.#send(plain), this.#ticket.sessionId, operation);
+    return withoutCreate2((plain) => this.#send(plain), this.#session.sessionId, operation);
   }
 
   #send<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {
     const state = this.#state;
     if (state.name === "connected") return state.connection.request(operation as Operation);
-    return Promise.reject(this.#refusal(operation as Operation));
+    return Promise.reject(this.#requestError(operation as Operation));
   }
 
   addCredential(credential: Credential): Promise<void> {
     const state = this.#state;
-    if (state.name === "closed" || this.#closing !== undefined) return Promise.reject(this.#refusal(undefined));
-    const connection = state.name === "connected" ? state.connection : this.#search.authenticating;
+    if (state.name === "closed" || this.#closing !== undefined) return Promise.reject(this.#requestError(undefined));
+    const connection = state.name === "connected" ? state.connection : this.#reconnector.authenticating;
     return this.#credentials.add(credential, connection);
   }
 
   setServers(servers: readonly ServerAddress[]): void {
-    this.#search.setServers(servers);
+    this.#reconnector.setServers(servers);
     const state = this.#state;
-    if (state.name !== "connected" || this.#search.isListed(state.server)) return;
+    if (state.name !== "connected" || this.#reconnector.isListed(state.server)) return;
     this.#lost(new Error("the server was removed from the server list"));
   }
 
@@ -120,61 +127,61 @@ export class WireSession implements DriverSession {
     return this.#closing;
   }
 
-  #enter(next: State): void {
+  #enter(next: WireState): void {
     const previous = this.#state;
     this.#state = next;
     previous.exit(next);
     this.#options.logger.debug("wire driver", { from: previous.name, to: next.name });
   }
 
-  #searching(): State {
-    return { name: "searching", exit: () => this.#search.stop() };
+  #searching(): WireState {
+    return { name: "searching", exit: () => this.#reconnector.stop() };
   }
 
-  #seek(): void {
+  #reconnect(): void {
     this.#enter(this.#searching());
-    this.#search.start();
+    this.#reconnector.start();
   }
 
   /** The time available for finding a server. */
-  #leftMs(): number {
+  #remainingMs(): number {
     const { connectTimeoutMs = defaultConnectMs } = this.#options;
-    const { resumable, acknowledgedAt, negotiatedTimeoutMs, marginMs } = this.#ticket;
+    const { resumable, acknowledgedAt, negotiatedTimeoutMs, marginMs } = this.#session;
     if (!resumable || acknowledgedAt === undefined) return connectTimeoutMs;
-    const leftMs = certainUntil(this, negotiatedTimeoutMs, marginMs) - timers.performance.now();
+    const remainingMs = certainUntil(this, negotiatedTimeoutMs, marginMs) - timers.performance.now();
     // Past the deadline the servers may still have the session, and a client that ignores the deadline also needs a
     // server.
-    return leftMs > 0 ? leftMs : negotiatedTimeoutMs / 4;
+    return remainingMs > 0 ? remainingMs : negotiatedTimeoutMs / 4;
   }
 
-  #established(server: ServerAddress, connection: SessionConnection, host: Host): void {
-    const { readOnly, serverVersion, known } = host;
-    if (this.#farewell !== undefined) {
-      known.left();
-      return this.#tellServer(server, connection, this.#farewell);
+  #established(server: ServerAddress, connection: SessionConnection, serverInfo: ServerInfo): void {
+    const { readOnly, serverVersion, known } = serverInfo;
+    if (this.#pendingClose !== undefined) {
+      known.disconnected();
+      return this.#sendCloseSession(server, connection, this.#pendingClose);
     }
-    const { sessionId, negotiatedTimeoutMs } = this.#ticket;
+    const { sessionId, negotiatedTimeoutMs } = this.#session;
     const search = readOnly ? this.#searchReadWrite() : undefined;
-    const exit = (next: State): void => {
+    const exit = (next: WireState): void => {
       search?.stop();
-      known.left();
-      letGo(connection, next);
+      known.disconnected();
+      releaseConnection(connection, next);
     };
     this.#enter({ name: "connected", server, serverVersion, connection, since: timers.performance.now(), exit });
-    const lastsMs = negotiatedTimeoutMs - this.#ticket.marginMs;
-    connection.startHeartbeat(negotiatedTimeoutMs, answerWithinMs(negotiatedTimeoutMs, lastsMs));
+    const lifetimeMs = negotiatedTimeoutMs - this.#session.marginMs;
+    connection.startHeartbeat(negotiatedTimeoutMs, responseTimeoutMs(negotiatedTimeoutMs, lifetimeMs));
     this.#watches.heldBy(serverVersion);
     const { localAddress } = connection;
     const info = { sessionId, negotiatedTimeoutMs, server, localAddress, readOnly, serverVersion };
-    const tell = (): void => this.#events.send("connected", info);
+    const notifyConnected = (): void => this.#events.send("connected", info);
     // If rearming needs a retry, report the connection again, so that consumers of persistent watches resync.
-    connection.rearm(tell);
+    connection.rearm(notifyConnected);
     this.#options.logger.info("connected", { server: serverName(server), readOnly, serverVersion });
-    tell();
+    notifyConnected();
   }
 
   #searchReadWrite(): ReadWriteSearch {
-    const options = { ...this.#context, servers: () => this.#search.servers, driver: this.#options };
+    const options = { ...this.#context, servers: () => this.#reconnector.servers, driver: this.#options };
     return new ReadWriteSearch(options, (candidate) => {
       this.#lost(new Error(`switching to a read-write server: ${serverName(candidate.server)}`), candidate);
     });
@@ -206,80 +213,84 @@ export class WireSession implements DriverSession {
     const state = this.#state;
     if (state.name !== "connected") return;
     this.#options.logger.warn("connection lost", { server: serverName(state.server), cause: cause.message });
-    state.connection.end(lossOf(cause));
+    state.connection.end(connectionLossErrors(cause));
     this.#events.send("disconnected", { cause });
     // A server that drops connections quickly counts as one more failure in the current round, so the backoff still
     // applies.
-    if (timers.performance.now() - state.since > stableAfterMs) this.#search.startRound(state.server);
-    if (preferred !== undefined) this.#search.prefer(preferred);
-    this.#seek();
+    if (timers.performance.now() - state.since > stableAfterMs) this.#reconnector.startRound(state.server);
+    if (preferred !== undefined) this.#reconnector.prefer(preferred);
+    this.#reconnect();
   }
 
   #expired(): void {
-    this.#end(expired);
+    this.#end(expiredError);
     this.#events.send("expired");
   }
 
   #authFailed(cause: QuorateError): void {
-    this.#end(authRefused(cause));
+    this.#end(authFailedErrors(cause));
     this.#events.send("authFailed", { cause });
   }
 
   async #close({ timeoutMs = 2000, reason, seek = false }: CloseOptions): Promise<void> {
-    const refusal = reason === undefined ? closed : () => reason;
+    const errorFor = reason === undefined ? closedError : () => reason;
     this.#events.mute();
-    this.#credentials.end(refusal(undefined));
-    const isKnown = this.#state.name === "connected" || (seek && this.#ticket.resumable && timeoutMs > 0);
+    this.#credentials.end(errorFor(undefined));
+    const hasSession = this.#state.name === "connected" || (seek && this.#session.resumable && timeoutMs > 0);
     // Without an established session there is nothing to close on another server. Only outstanding requests for a new
     // session matter.
-    if (!isKnown) this.#search.stop();
-    const straysMs = isKnown ? Math.min(timeoutMs, strayMs) : timeoutMs;
+    if (!hasSession) this.#reconnector.stop();
+    const drainMs = hasSession ? Math.min(timeoutMs, orphanWaitMs) : timeoutMs;
     await Promise.all([
-      isKnown ? this.#bidFarewell(timeoutMs, refusal, seek) : undefined,
-      this.#search.gone(seek ? clampDelay(straysMs) : 0),
+      hasSession ? this.#closeOnServer(timeoutMs, errorFor, seek) : undefined,
+      this.#reconnector.drain(seek ? clampDelay(drainMs) : 0),
     ]);
-    this.#end(refusal);
+    this.#end(errorFor);
   }
 
   /** Resolves when a server has responded to closeSession, no server is reachable, or the timeout has passed. */
-  #bidFarewell(timeoutMs: number, refusal: Refusal, seek: boolean): Promise<void> {
+  #closeOnServer(timeoutMs: number, errorFor: RequestErrorFactory, seek: boolean): Promise<void> {
     return new Promise<void>((resolve) => {
       const timer = timers.setTimeout(resolve, clampDelay(timeoutMs));
       const done = (): void => {
         timers.clearTimeout(timer);
         resolve();
       };
-      this.#farewell = { refusal, seek, done };
+      this.#pendingClose = { errorFor, seek, done };
       const state = this.#state;
-      if (state.name === "connected") this.#tellServer(state.server, state.connection, this.#farewell);
+      if (state.name === "connected") this.#sendCloseSession(state.server, state.connection, this.#pendingClose);
     });
   }
 
-  #tellServer(server: ServerAddress, connection: SessionConnection, { refusal, seek, done }: Farewell): void {
+  #sendCloseSession(
+    server: ServerAddress,
+    connection: SessionConnection,
+    { errorFor, seek, done }: PendingClose,
+  ): void {
     const broken = (): void => {
-      connection.end(refusal);
-      if (seek) this.#seek();
+      connection.end(errorFor);
+      if (seek) this.#reconnect();
       else done();
     };
-    const state: State = { name: "closing", server, connection, broken, exit: nothing };
+    const state: WireState = { name: "closing", server, connection, broken, exit: noop };
     this.#enter(state);
     connection.request({ op: "closeSession" }).then(done, () => this.#state === state && done());
   }
 
-  #end(refusal: Refusal): void {
+  #end(errorFor: RequestErrorFactory): void {
     const state = this.#state;
     if (state.name === "closed") return;
-    this.#farewell?.done();
-    if ("connection" in state) state.connection.end(refusal);
-    this.#enter({ name: "closed", refusal, exit: nothing });
-    void this.#search.gone(0);
-    this.#credentials.end(refusal(undefined));
+    this.#pendingClose?.done();
+    if ("connection" in state) state.connection.end(errorFor);
+    this.#enter({ name: "closed", errorFor, exit: noop });
+    void this.#reconnector.drain(0);
+    this.#credentials.end(errorFor(undefined));
   }
 
-  #refusal(operation: Operation | undefined): Error {
+  #requestError(operation: Operation | undefined): Error {
     const state = this.#state;
-    if (state.name === "closed") return state.refusal(operation, "not-applied");
-    return (this.#closing === undefined ? disconnected : closed)(operation, "not-applied");
+    if (state.name === "closed") return state.errorFor(operation, "not-applied");
+    return (this.#closing === undefined ? notConnectedError : closedError)(operation, "not-applied");
   }
 }
 
@@ -287,12 +298,12 @@ export class WireSession implements DriverSession {
 const defaultConnectMs = 15_000;
 
 /** How long `close()` waits for servers that may have created an orphaned session. */
-const strayMs = 250;
+const orphanWaitMs = 250;
 
 /** If a connection lasted this long, the next reconnect starts without backoff. */
 const stableAfterMs = 1000;
 
-function nothing(): void {}
+function noop(): void {}
 
 /**
  * Delivers each driver event in a microtask of its own. That microtask runs after the promise reactions of all replies

@@ -1,4 +1,5 @@
-import { type CacheReader, Patrol } from "../../src/cache/cache-reader.ts";
+import { AclPoller } from "../../src/cache/acl-poller.ts";
+import type { CacheReader } from "../../src/cache/cache-reader.ts";
 import type { CachedNode } from "../../src/cache/cached-node.ts";
 import { silentLogger } from "../../src/diagnostics/logger.ts";
 import type { WatchHub } from "../../src/watch/watch-hub.ts";
@@ -9,6 +10,6 @@ export function cached(path: string, czxid = 1, mzxid = czxid, mtime = 0): Cache
 }
 
 /** What the caches of one client share. */
-export function sharedBy(hub: WatchHub): Pick<CacheReader, "watch" | "patrol" | "logger"> {
-  return { watch: (path, options) => hub.watch(path, options), patrol: new Patrol(), logger: silentLogger };
+export function sharedBy(hub: WatchHub): Pick<CacheReader, "watch" | "aclPoller" | "logger"> {
+  return { watch: (path, options) => hub.watch(path, options), aclPoller: new AclPoller(), logger: silentLogger };
 }

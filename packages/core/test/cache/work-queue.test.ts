@@ -8,13 +8,13 @@ let idle: number;
 let open: Map<string, { finish(): Promise<void>; fail(): Promise<void> }>;
 let queue: WorkQueue<"read" | "list">;
 
-function make(width = 2): void {
+function make(concurrency = 2): void {
   begun = [];
   rounds = 0;
   idle = 0;
   open = new Map();
   queue = new WorkQueue({
-    width,
+    concurrency,
     retryDelayMs: 100,
     roundDone: () => rounds++,
     idle: () => idle++,
@@ -35,7 +35,7 @@ const finish = (path: string) => open.get(path)?.finish();
 const fail = (path: string) => open.get(path)?.fail();
 
 describe("a work queue", () => {
-  it("begins in order, at once, no more than its width", async () => {
+  it("begins in order, at once, no more than its concurrency", async () => {
     for (const path of ["/a", "/b", "/c", "/d"]) queue.add("read", path, false);
     expect(begun).toEqual(["read /a", "read /b"]);
     await finish("/b");

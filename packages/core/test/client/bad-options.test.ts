@@ -103,7 +103,7 @@ describe("an option that is wrong", () => {
     ["signal is not an AbortSignal", (client) => client.watch("/a", { signal: {} as never }), "/a"],
     ["signal is not an AbortSignal", (client) => client.states({ signal: 5 as never })],
     [
-      'mode "all" is not "node", "children" or "recursive"',
+      'mode must be "node", "children" or "recursive", got "all"',
       (client) => client.watch("/a", { mode: "all" as never }),
       "/a",
     ],

@@ -110,13 +110,13 @@ describe("close", () => {
       },
     ],
     [
-      "asked",
+      "requested",
       (listener) => {
         listener.onHandshake = () => true;
       },
     ],
     [
-      "over",
+      "ended",
       (listener) => {
         listener.reachable = "refuse";
       },

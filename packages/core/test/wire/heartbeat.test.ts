@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { answerWithinMs } from "../../src/wire/heartbeat.ts";
+import { responseTimeoutMs } from "../../src/wire/heartbeat.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { advance, type Opened, open, rejection } from "./support/open-session.ts";
 import { frameBytes, header, ScriptedServer } from "./support/scripted-server.ts";
@@ -15,7 +15,7 @@ describe("the time for an answer", () => {
     ["one that is given up long before the servers do", 40_000, 20_000, 11_333],
     ["one that lasts hardly longer than a ping's turn", 4_000, 1_000, 167],
   ])("of %s leaves enough to find another server", (_, sessionTimeoutMs, lastsMs, expected) => {
-    expect(Math.round(answerWithinMs(sessionTimeoutMs, lastsMs))).toBe(expected);
+    expect(Math.round(responseTimeoutMs(sessionTimeoutMs, lastsMs))).toBe(expected);
   });
 });
 
@@ -113,10 +113,10 @@ describe("the heartbeat", () => {
     };
     await advance(timeoutMs / 2);
     server.onRequest = () => false;
-    expect(message).toMatch(/^no answer for 35\d ms$/);
+    expect(message).toMatch(/^no response for 35\d ms$/);
     const deadline = (session.acknowledgedAt as number) + (3 / 4) * timeoutMs;
     // The last look into the socket takes one turn of the event loop, which is a millisecond of fake time.
-    expect(deadline - disconnectedAt).toBeGreaterThanOrEqual(answerWithinMs(timeoutMs) - 1);
+    expect(deadline - disconnectedAt).toBeGreaterThanOrEqual(responseTimeoutMs(timeoutMs) - 1);
     await session.close();
   });
 
@@ -134,7 +134,7 @@ describe("the heartbeat", () => {
       outcomes.push(rejection(session.request({ op: "sync", path: "/" })));
       await advance(10);
     }
-    expect(disconnectedAt - silentAt).toBeLessThanOrEqual(answerWithinMs(timeoutMs) + 10);
+    expect(disconnectedAt - silentAt).toBeLessThanOrEqual(responseTimeoutMs(timeoutMs) + 10);
     expect(await outcomes[0]).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
     server.onRequest = () => false;
     await session.close();
@@ -186,7 +186,7 @@ describe("the heartbeat", () => {
       answer?.();
       return overdue(callback);
     });
-    await advance(answerWithinMs(timeoutMs));
+    await advance(responseTimeoutMs(timeoutMs));
     vi.unstubAllGlobals();
     server.onRequest = () => false;
     await advance(0);

@@ -138,7 +138,7 @@ describe("reconnecting", () => {
 
   it.each([
     ["garbage", Buffer.from([0, 0, 0, 3, 1, 2, 3]), "early"],
-    ["a TLS alert", Buffer.from([0x15, 3, 3, 0, 2, 2, 80]), "speaks TLS"],
+    ["a TLS alert", Buffer.from([0x15, 3, 3, 0, 2, 2, 80]), "expects TLS"],
     ["HTTP", Buffer.from("HTTP/1.1 400 Bad Request\r\n"), "frame length"],
   ])("survives %s in place of a handshake", async (_, bytes, message) => {
     const [server] = ensemble(network);
@@ -289,7 +289,7 @@ describe("reconnecting in time", () => {
     const { session, events } = open(network, { servers });
     await advance(10);
     const causes = events.all("attemptFailed").map(({ cause }) => cause.message);
-    expect(causes.toSorted()).toEqual(["DNS knows no address of empty.test", "getaddrinfo ENOTFOUND missing.test"]);
+    expect(causes.toSorted()).toEqual(["DNS returned no addresses for empty.test", "getaddrinfo ENOTFOUND missing.test"]);
     await session.close();
   });
 

@@ -2,7 +2,7 @@ import { ErrorCode, type Operation, ProtocolError } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { ConnectionLossError, TooLargeError, UnsupportedError } from "../../src/errors/client-errors.ts";
 import { BadVersionError, NoNodeError, ServerError } from "../../src/errors/server-errors.ts";
-import { nextXid } from "../../src/wire/connection.ts";
+import { nextXid } from "../../src/wire/pending-requests.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { openConnected, rejection, until } from "./support/open-session.ts";
 import { frameBytes, header, noStat, ScriptedServer } from "./support/scripted-server.ts";

@@ -138,7 +138,7 @@ describe("the search for a server", () => {
     }
     const causes = opened.events.all("attemptFailed").map(({ cause }) => cause);
     expect(causes.length).toBeGreaterThan(3);
-    for (const cause of causes) expect(cause.message).toMatch(/^no end of the handshake within \d+ ms$/);
+    for (const cause of causes) expect(cause.message).toMatch(/^the handshake did not complete within \d+ ms$/);
     await opened.session.close();
   });
 
@@ -195,7 +195,7 @@ describe("the search for a server", () => {
     mute(server as ScriptedServer);
     const opened = open(network, { servers: listed(1), attemptTimeoutMs: 300 });
     await advance(310);
-    expect(opened.events.all("attemptFailed")[0]?.cause.message).toBe("no end of the handshake within 300 ms");
+    expect(opened.events.all("attemptFailed")[0]?.cause.message).toBe("the handshake did not complete within 300 ms");
     server?.connections[0]?.openSession();
     await advance(0);
     expect(opened.events.all("connected")).toHaveLength(1);

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { ServerAddress } from "../../src/driver/driver.ts";
-import { backoffMs } from "../../src/wire/backoff.ts";
+import { roundBackoffMs } from "../../src/wire/reconnect-plan.ts";
 import { ServerList, serverName } from "../../src/wire/server-list.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { advance, open, rejection, steadyRandom } from "./support/open-session.ts";
@@ -51,21 +51,21 @@ describe("ServerList", () => {
   });
 });
 
-describe("backoffMs", () => {
+describe("roundBackoffMs", () => {
   const without = { ...steadyRandom, float: () => 0 };
 
   it("doubles from 50 ms to 1 s", () => {
-    expect([1, 2, 3, 5, 6, 1000].map((rounds) => backoffMs(rounds, 60_000, without))).toEqual([
+    expect([1, 2, 3, 5, 6, 1000].map((rounds) => roundBackoffMs(rounds, 60_000, without))).toEqual([
       50, 100, 200, 800, 1000, 1000,
     ]);
   });
 
   it("takes off up to one half", () => {
-    expect(backoffMs(1, 60_000, { ...without, float: () => 0.5 })).toBe(37.5);
+    expect(roundBackoffMs(1, 60_000, { ...without, float: () => 0.5 })).toBe(37.5);
   });
 
   it("is at most a tenth of the session timeout", () => {
-    expect(backoffMs(9, 1000, without)).toBe(100);
+    expect(roundBackoffMs(9, 1000, without)).toBe(100);
   });
 });
 

@@ -1,7 +1,7 @@
 import { AddWatchMode, ErrorCode, OpCode, type Operation, WatcherType } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { silentLogger } from "../../src/diagnostics/logger.ts";
-import { WatchBook } from "../../src/wire/watch-book.ts";
+import { WatchRegistry } from "../../src/wire/watch-registry.ts";
 import { MemoryNetwork } from "./support/memory-network.ts";
 import { type Opened, openConnected, rejection, until } from "./support/open-session.ts";
 import { frameBytes, header, noStat, ScriptedServer, type ServerConnection } from "./support/scripted-server.ts";
@@ -251,8 +251,8 @@ describe("watches", () => {
 });
 
 describe("WatchBook", () => {
-  function booked(): WatchBook {
-    const book = new WatchBook();
+  function booked(): WatchRegistry {
+    const book = new WatchRegistry();
     book.answered({ op: "getData", path: "/a", watch: true }, 0, undefined);
     book.answered({ op: "exists", path: "/a", watch: true }, ErrorCode.NO_NODE, undefined);
     book.answered({ op: "getChildren", path: "/a", watch: true }, 0, undefined);
@@ -289,7 +289,7 @@ describe("WatchBook", () => {
   });
 
   it("keeps each frame under the limit given, and a path longer than that in a frame of its own", () => {
-    const book = new WatchBook();
+    const book = new WatchRegistry();
     const paths = ["/1234567", "/1234568", `/${"x".repeat(100)}`, "/1234569"];
     for (const path of paths) book.answered({ op: "getData", path, watch: true }, 0, undefined);
     const sizes = book.frames(0n, 36 + 24).map((frame) => frameBytes((writer) => frame.write(writer)).length);
@@ -299,6 +299,6 @@ describe("WatchBook", () => {
   });
 
   it("makes no frame out of nothing", () => {
-    expect(new WatchBook().frames(0n, 1000)).toEqual([]);
+    expect(new WatchRegistry().frames(0n, 1000)).toEqual([]);
   });
 });

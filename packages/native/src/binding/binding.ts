@@ -9,7 +9,7 @@ export interface Binding {
 /**
  * The return value of every request: 0, or an error code. After an error code, the binding never calls the callback.
  */
-type Refused = number;
+type ReturnCode = number;
 type Done<Rest extends readonly unknown[] = readonly []> = (code: number, text: string, ...rest: Rest) => void;
 
 /** One instance of the C client. The driver uses each for a single connection, and must not touch it after `close`. */
@@ -20,23 +20,23 @@ export interface Handle {
   emit: (event: string, handle: unknown, detail: unknown) => void;
   init(config: InitConfig): unknown;
   close(): void;
-  a_create(path: string, data: Uint8Array, flags: number, done: Done<[path: string]>): Refused;
-  a_create_ttl(path: string, data: Uint8Array, flags: number, ttl: number, done: Done<[path: string]>): Refused;
-  a_delete_(path: string, version: number, done: Done): Refused;
-  a_exists(path: string, watch: boolean, done: Done): Refused;
-  a_get(path: string, watch: boolean, done: Done): Refused;
-  a_set(path: string, data: Uint8Array, version: number, done: Done): Refused;
-  a_get_children(path: string, watch: boolean, done: Done): Refused;
-  a_get_children2(path: string, watch: boolean, done: Done): Refused;
-  a_set_acl(path: string, version: number, acl: readonly BindingAcl[], done: Done): Refused;
-  a_sync(path: string, done: Done): Refused;
+  a_create(path: string, data: Uint8Array, flags: number, done: Done<[path: string]>): ReturnCode;
+  a_create_ttl(path: string, data: Uint8Array, flags: number, ttl: number, done: Done<[path: string]>): ReturnCode;
+  a_delete_(path: string, version: number, done: Done): ReturnCode;
+  a_exists(path: string, watch: boolean, done: Done): ReturnCode;
+  a_get(path: string, watch: boolean, done: Done): ReturnCode;
+  a_set(path: string, data: Uint8Array, version: number, done: Done): ReturnCode;
+  a_get_children(path: string, watch: boolean, done: Done): ReturnCode;
+  a_get_children2(path: string, watch: boolean, done: Done): ReturnCode;
+  a_set_acl(path: string, version: number, acl: readonly BindingAcl[], done: Done): ReturnCode;
+  a_sync(path: string, done: Done): ReturnCode;
   a_reconfig(
     joining: string | null,
     leaving: string | null,
     members: string | null,
     version: number,
     done: Done,
-  ): Refused;
+  ): ReturnCode;
 }
 
 export interface BindingAcl {

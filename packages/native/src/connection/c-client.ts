@@ -1,14 +1,14 @@
 import { timers } from "@quorate/core/driver";
 import type { Operation } from "@quorate/protocol";
 import type { Binding, Handle } from "../binding/binding.ts";
-import type { Door } from "../relay/loopback.ts";
-import { ask } from "./ask.ts";
+import type { LoopbackEndpoint } from "../relay/loopback.ts";
+import { submit } from "./submit.ts";
 
 export interface CClientEvents {
   /** The C client has processed the server's handshake response. */
   connected(): void;
   /** The C client has processed a response, which the relay has already read. Called from inside the C client. */
-  answered(): void;
+  responded(): void;
   /** The C client has dropped its connection on its own. */
   lost(cause: Error): void;
 }
@@ -17,7 +17,7 @@ export interface CClientEvents {
  * The binding closes a healthy session after this many reads without a complete response. Its default of 10 is too low
  * for a single large response.
  */
-const enoughReads = 1_000_000;
+const responseReadLimit = 1_000_000;
 const connectedState = 3;
 /** The C client's code for a request without a connection. */
 const notStarted = -9;
@@ -33,11 +33,11 @@ export class CClient {
   readonly #binding: Binding;
   readonly #events: CClientEvents;
   /** One callback shared by all requests. */
-  readonly #answered = (): void => {
-    this.#owed--;
-    if (!this.#disposed) this.#events.answered();
+  readonly #responded = (): void => {
+    this.#pendingCount--;
+    if (!this.#disposed) this.#events.responded();
   };
-  #owed = 0;
+  #pendingCount = 0;
   /** Undefined before `start()`. */
   #handle: Handle | undefined;
   #disposed = false;
@@ -55,7 +55,7 @@ export class CClient {
    *
    * @param endpoint its token is sent as the session password
    */
-  start({ port, pass }: Door, timeoutMs: number): void {
+  start({ port, token: pass }: LoopbackEndpoint, timeoutMs: number): void {
     const handle = new this.#binding();
     this.#handle = handle;
     handle.emit = (event, _handle, detail) => this.#emitted(event, detail);
@@ -64,7 +64,7 @@ export class CClient {
       timeout: timeoutMs,
       debug_level: 0,
       host_order_deterministic: false,
-      response_counter_limit: enoughReads,
+      response_counter_limit: responseReadLimit,
       client_id: "0",
       client_password: Buffer.from(pass).toString("hex").toUpperCase(),
     });
@@ -73,16 +73,16 @@ export class CClient {
   }
 
   /** The number of requests whose responses the C client has not processed yet. */
-  get owed(): number {
-    return this.#owed;
+  get pendingCount(): number {
+    return this.#pendingCount;
   }
 
   /** @returns 0, or an error code, in which case nothing is sent */
-  ask(operation: Operation): number {
+  submit(operation: Operation): number {
     if (this.#handle === undefined) return notStarted;
-    const refused = ask(this.#handle, operation, this.#answered);
-    if (refused === 0) this.#owed++;
-    return refused;
+    const code = submit(this.#handle, operation, this.#responded);
+    if (code === 0) this.#pendingCount++;
+    return code;
   }
 
   /**

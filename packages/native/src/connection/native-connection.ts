@@ -1,28 +1,27 @@
 import { AuthFailedError, ConnectionLossError, type Credential } from "@quorate/core";
 import {
-  type Admission,
   type ConnectionEvents,
   type ConnectionOptions,
   cannot,
-  congested,
   errorFromServer,
-  type Heart,
+  type HandshakeResult,
   Heartbeat,
-  isCredentialRefused,
-  Rearming,
+  type HeartbeatTarget,
+  isCredentialRejected,
   type SessionConnection,
-  sessionMoved,
-  verdictIn,
+  sendBufferFullError,
+  sessionFailureOf,
+  sessionMovedError,
+  WatchRearmer,
 } from "@quorate/core/driver";
 import { type ConnectRequest, type ConnectResponse, ErrorCode, type Operation } from "@quorate/protocol";
 import type { Binding } from "../binding/binding.ts";
 import { capabilities } from "../capabilities.ts";
-import type { Call } from "../relay/call.ts";
 import { Relay } from "../relay/relay.ts";
-import type { Arrival } from "../relay/traffic.ts";
+import type { Call, ServerFrame } from "../relay/request-tracker.ts";
 import { CClient } from "./c-client.ts";
-import { check } from "./checked.ts";
-import { PacedSteps } from "./paced-steps.ts";
+import { RequestPacer } from "./request-pacer.ts";
+import { validateOperation } from "./validate.ts";
 
 /** A caller that is waiting for a response. */
 interface Waiter {
@@ -35,7 +34,7 @@ type Failure = (operation: Operation | undefined) => Error;
 
 /** The maximum number of bytes buffered for a server that is not reading. Further requests are rejected immediately. */
 const maxQueuedBytes = 64 * 1024 * 1024;
-const named = { name: "native", capabilities };
+const driverInfo = { name: "native", capabilities };
 
 /**
  * One connection to one server, made of a C client and the relay between it and the server. The C client encodes the
@@ -43,18 +42,18 @@ const named = { name: "native", capabilities };
  * usable: it returns zxids as doubles, truncates some responses, and runs callbacks inside the C client, where a
  * `close()` would crash the process.
  */
-export class NativeConnection implements SessionConnection, Heart {
+export class NativeConnection implements SessionConnection, HeartbeatTarget {
   readonly #options: ConnectionOptions;
   readonly #events: ConnectionEvents;
   readonly #relay: Relay;
   readonly #client: CClient;
-  readonly #steps = new PacedSteps(() => ({ requests: this.#client.owed, bytes: this.#relay.heldBytes }));
+  readonly #pacer = new RequestPacer(() => ({ requests: this.#client.pendingCount, bytes: this.#relay.heldBytes }));
   readonly #waiters = new Set<Waiter>();
   readonly #auths: Waiter[] = [];
   #opening: Waiter | undefined;
   #response: ConnectResponse | undefined;
   #heartbeat: Heartbeat | undefined;
-  #rearming: Rearming | undefined;
+  #rearmer: WatchRearmer | undefined;
   #ended = false;
 
   constructor(binding: Binding, options: ConnectionOptions, events: ConnectionEvents) {
@@ -62,7 +61,7 @@ export class NativeConnection implements SessionConnection, Heart {
     this.#events = events;
     this.#client = new CClient(binding, {
       connected: () => this.#opening?.resolve(this.#response as never),
-      answered: () => this.#steps.advance(),
+      responded: () => this.#pacer.advance(),
       lost: (cause) => this.#break(cause),
     });
     this.#relay = new Relay(options, {
@@ -88,11 +87,14 @@ export class NativeConnection implements SessionConnection, Heart {
     return this.#relay.unansweredSince;
   }
 
-  openSession(request: ConnectRequest, admit: (response: ConnectResponse) => Admission): Promise<ConnectResponse> {
+  openSession(
+    request: ConnectRequest,
+    admit: (response: ConnectResponse) => HandshakeResult,
+  ): Promise<ConnectResponse> {
     return this.#waiting(undefined, (waiter) => {
       this.#opening = waiter;
       this.#relay.listen(request, {
-        listening: (door) => this.#client.start(door, request.timeOut),
+        listening: (endpoint) => this.#client.start(endpoint, request.timeOut),
         admit: (response) => {
           const admission = admit(response);
           if (admission === "replaced") this.#relay.closeSession(() => {});
@@ -119,29 +121,29 @@ export class NativeConnection implements SessionConnection, Heart {
   request(operation: Operation): Promise<never> {
     if (operation.op === "closeSession") {
       return this.#waiting(operation, ({ resolve }) => {
-        this.#steps.enter(() => this.#relay.closeSession(() => resolve({} as never)));
+        this.#pacer.enqueue(() => this.#relay.closeSession(() => resolve({} as never)));
       });
     }
     return this.#waiting(operation, (waiter) => {
-      const refusal = cannot(named, operation) ?? check(operation, this.#options.maxRequestBytes);
-      if (refusal !== undefined) return waiter.reject(refusal);
-      if (this.#relay.queuedBytes > maxQueuedBytes) return waiter.reject(congested(operation));
-      this.#steps.enter(() => this.#ask({ ...waiter, operation }));
+      const error = cannot(driverInfo, operation) ?? validateOperation(operation, this.#options.maxRequestBytes);
+      if (error !== undefined) return waiter.reject(error);
+      if (this.#relay.queuedBytes > maxQueuedBytes) return waiter.reject(sendBufferFullError(operation));
+      this.#pacer.enqueue(() => this.#submit({ ...waiter, operation }));
     });
   }
 
   rearm(late: () => void): void {
     const { watches, ticket, maxRequestBytes } = this.#options;
     const { lastZxid } = ticket;
-    this.#rearming = new Rearming({
+    this.#rearmer = new WatchRearmer({
       frames: () => watches.frames(lastZxid, maxRequestBytes),
       send: (frame) => this.#relay.rearm(frame),
       late,
     });
   }
 
-  startHeartbeat(sessionTimeoutMs: number, withinMs: number): void {
-    this.#heartbeat = new Heartbeat(this, sessionTimeoutMs, withinMs);
+  startHeartbeat(sessionTimeoutMs: number, responseTimeoutMs: number): void {
+    this.#heartbeat = new Heartbeat(this, sessionTimeoutMs, responseTimeoutMs);
   }
 
   ping(): void {
@@ -159,55 +161,55 @@ export class NativeConnection implements SessionConnection, Heart {
     for (const { operation, reject } of waiters) reject(failure(operation));
   }
 
-  #ask(call: Call): void {
+  #submit(call: Call): void {
     this.#relay.expect(call);
-    const refused = this.#client.ask(call.operation);
-    if (refused === 0) return;
+    const code = this.#client.submit(call.operation);
+    if (code === 0) return;
     this.#relay.forget(call);
     // The C client validates paths itself. Any other error code means that it has no connection.
     const { operation } = call;
-    const isBad = refused === ErrorCode.BAD_ARGUMENTS;
-    call.reject(isBad ? errorFromServer(refused, about(operation)) : lossOf(operation, refused));
+    const isBad = code === ErrorCode.BAD_ARGUMENTS;
+    call.reject(isBad ? errorFromServer(code, errorDetails(operation)) : notConnectedError(operation, code));
   }
 
-  #arrived(arrival: Exclude<Arrival, { kind: "closed" }>): void {
+  #arrived(arrival: Exclude<ServerFrame, { kind: "closed" }>): void {
     if (arrival.kind === "watch") return this.#events.watch(arrival.event, arrival.zxid);
-    if (arrival.kind === "answer") return this.#answered(arrival);
+    if (arrival.kind === "response") return this.#responded(arrival);
     const { kind, errorCode } = arrival;
     const waiter = kind === "auth" ? this.#auths.shift() : undefined;
-    if (this.#concernsAll(errorCode)) waiter?.reject(errorFromServer(errorCode));
-    else if (kind === "rearmed") this.#rearming?.answered(errorCode);
-    else if (kind === "auth") this.#authAnswered(waiter, errorCode);
+    if (this.#handleFatalError(errorCode)) waiter?.reject(errorFromServer(errorCode));
+    else if (kind === "rearmed") this.#rearmer?.answered(errorCode);
+    else if (kind === "auth") this.#authResponded(waiter, errorCode);
   }
 
-  #answered({ call, errorCode, reply }: Extract<Arrival, { kind: "answer" }>): void {
+  #responded({ call, errorCode, reply }: Extract<ServerFrame, { kind: "response" }>): void {
     const { operation } = call;
     this.#options.watches.answered(operation, errorCode, reply);
     if (errorCode === 0) return call.resolve(reply as never);
-    const error = errorFromServer(errorCode, about(operation));
-    call.reject(errorCode === ErrorCode.SESSION_MOVED ? sessionMoved(operation, error) : error);
-    this.#concernsAll(errorCode);
+    const error = errorFromServer(errorCode, errorDetails(operation));
+    call.reject(errorCode === ErrorCode.SESSION_MOVED ? sessionMovedError(operation, error) : error);
+    this.#handleFatalError(errorCode);
   }
 
   /**
    * Handles an error that affects the whole session or connection, whichever request it belongs to. Returns true if it
    * was one.
    */
-  #concernsAll(errorCode: number): boolean {
+  #handleFatalError(errorCode: number): boolean {
     if (errorCode === 0) return false;
-    const verdict = verdictIn(errorCode);
+    const verdict = sessionFailureOf(errorCode);
     if (verdict !== undefined) this.#events.verdict(verdict);
     else if (errorCode === ErrorCode.SESSION_MOVED) this.#break(errorFromServer(errorCode));
     else return false;
     return true;
   }
 
-  #authAnswered(waiter: Waiter | undefined, errorCode: number): void {
+  #authResponded(waiter: Waiter | undefined, errorCode: number): void {
     if (errorCode === 0) return waiter?.resolve(undefined as never);
-    const isRefused = isCredentialRefused(errorCode);
-    const cause = isRefused ? new AuthFailedError(errorCode, { op: "addAuth" }) : errorFromServer(errorCode);
+    const isRejected = isCredentialRejected(errorCode);
+    const cause = isRejected ? new AuthFailedError(errorCode, { op: "addAuth" }) : errorFromServer(errorCode);
     waiter?.reject(cause);
-    if (isRefused) this.#events.verdict({ kind: "auth-failed", cause: cause as AuthFailedError });
+    if (isRejected) this.#events.verdict({ kind: "auth-failed", cause: cause as AuthFailedError });
     else this.#break(cause);
   }
 
@@ -236,7 +238,7 @@ export class NativeConnection implements SessionConnection, Heart {
   #stop(): void {
     this.#ended = true;
     this.#heartbeat?.stop();
-    this.#rearming?.stop();
+    this.#rearmer?.stop();
     this.#relay.destroy();
     this.#client.dispose();
   }
@@ -248,14 +250,14 @@ export class NativeConnection implements SessionConnection, Heart {
   }
 }
 
-function about(operation: Operation): { readonly op: string; readonly path?: string | undefined } {
+function errorDetails(operation: Operation): { readonly op: string; readonly path?: string | undefined } {
   return { op: operation.op, path: "path" in operation ? operation.path : undefined };
 }
 
-function lossOf(operation: Operation, code: number): ConnectionLossError {
+function notConnectedError(operation: Operation, code: number): ConnectionLossError {
   const message = `${operation.op}: not connected to a server (C client error ${code})`;
   return new ConnectionLossError(message, {
-    ...about(operation),
+    ...errorDetails(operation),
     outcome: "not-applied",
   });
 }

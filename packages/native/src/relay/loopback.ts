@@ -11,18 +11,18 @@ export interface LoopbackEvents {
 }
 
 /** The port for the C client, and the token that distinguishes it from other local processes. */
-export interface Door {
+export interface LoopbackEndpoint {
   /** A port of 127.0.0.1. */
   readonly port: number;
   /** Secret. The C client sends it in its handshake, as the session password. */
-  readonly pass: Uint8Array;
+  readonly token: Uint8Array;
 }
 
 /** Length of the C client's handshake, with the length prefix. */
 const handshakeBytes = 49;
-const passAt = 32;
+const tokenOffset = 32;
 /** The maximum number of connections that have not sent the token yet. The C client sends it immediately. */
-const maxCallers = 16;
+const maxCandidates = 16;
 
 /**
  * The C client's side of the relay: a loopback port that accepts only the connection that starts with the token.
@@ -31,19 +31,19 @@ const maxCallers = 16;
 export class Loopback {
   readonly #events: LoopbackEvents;
   readonly #server: Server;
-  readonly #pass: Buffer = Buffer.from(systemRandom.uuid().replaceAll("-", ""), "hex");
-  readonly #callers = new Set<Socket>();
+  readonly #token: Buffer = Buffer.from(systemRandom.uuid().replaceAll("-", ""), "hex");
+  readonly #candidates = new Set<Socket>();
   #socket: Socket | undefined;
   #destroyed = false;
 
-  constructor(events: LoopbackEvents, listening: (door: Door) => void) {
+  constructor(events: LoopbackEvents, listening: (endpoint: LoopbackEndpoint) => void) {
     this.#events = events;
-    this.#server = createServer({ noDelay: true }, (socket) => this.#called(socket));
+    this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
     this.#server.once("error", (error) => this.#fail(error));
     this.#server.listen(0, "127.0.0.1", () => {
       const address = this.#server.address();
       if (this.#destroyed || typeof address !== "object" || address === null) return;
-      listening({ port: address.port, pass: this.#pass });
+      listening({ port: address.port, token: this.#token });
     });
   }
 
@@ -60,33 +60,33 @@ export class Loopback {
     if (this.#destroyed) return;
     this.#destroyed = true;
     this.#socket?.destroy();
-    this.#turnAway();
+    this.#closeOthers();
   }
 
-  #called(socket: Socket): void {
+  #accept(socket: Socket): void {
     socket.on("error", () => {});
-    this.#callers.add(socket);
-    const [oldest] = this.#callers;
-    if (this.#callers.size > maxCallers) oldest?.destroy();
-    let said = Buffer.alloc(0);
+    this.#candidates.add(socket);
+    const [oldest] = this.#candidates;
+    if (this.#candidates.size > maxCandidates) oldest?.destroy();
+    let received = Buffer.alloc(0);
     const listen = (chunk: Buffer): void => {
-      said = Buffer.concat([said, chunk]);
-      if (said.length < handshakeBytes) return;
+      received = Buffer.concat([received, chunk]);
+      if (received.length < handshakeBytes) return;
       socket.off("data", listen);
-      if (said.length === handshakeBytes && this.#isPass(said)) this.#admit(socket);
+      if (received.length === handshakeBytes && this.#hasToken(received)) this.#admit(socket);
       else socket.destroy();
     };
-    socket.on("data", listen).once("close", () => this.#callers.delete(socket));
+    socket.on("data", listen).once("close", () => this.#candidates.delete(socket));
   }
 
-  #isPass(handshake: Buffer): boolean {
-    return timingSafeEqual(handshake.subarray(passAt, passAt + this.#pass.length), this.#pass);
+  #hasToken(handshake: Buffer): boolean {
+    return timingSafeEqual(handshake.subarray(tokenOffset, tokenOffset + this.#token.length), this.#token);
   }
 
   #admit(socket: Socket): void {
     this.#socket = socket;
-    this.#callers.delete(socket);
-    this.#turnAway();
+    this.#candidates.delete(socket);
+    this.#closeOthers();
     socket.on("data", (chunk) => {
       if (!this.#destroyed) this.#events.data(chunk);
     });
@@ -95,9 +95,9 @@ export class Loopback {
   }
 
   /** Stops listening and closes all other connections. */
-  #turnAway(): void {
+  #closeOthers(): void {
     this.#server.close();
-    for (const caller of this.#callers) caller.destroy();
+    for (const candidate of this.#candidates) candidate.destroy();
   }
 
   #fail(cause: Error): void {

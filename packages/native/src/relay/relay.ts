@@ -1,13 +1,13 @@
 import type { Credential } from "@quorate/core";
 import {
   type ConnectionOptions,
-  confirm,
-  hungUpEarly,
+  handshakeClosedError,
   now,
   type RearmFrame,
-  speaksTls,
+  recordAcknowledgement,
   timers,
   tlsAlert,
+  tlsRequiredError,
 } from "@quorate/core/driver";
 import {
   AuthPacket,
@@ -21,22 +21,22 @@ import {
   Writer,
   Xid,
 } from "@quorate/protocol";
-import type { Call } from "./call.ts";
-import { type Door, Loopback } from "./loopback.ts";
-import { type Arrival, Traffic } from "./traffic.ts";
+import { Loopback, type LoopbackEndpoint } from "./loopback.ts";
+import type { Call } from "./request-tracker.ts";
+import { RequestTracker, type ServerFrame } from "./request-tracker.ts";
 
 export interface RelayEvents {
   /** The server's stream is open. */
   open(): void;
   /** Called with each frame from the server before the C client sees it. If it throws, the relay breaks. */
-  arrived(arrival: Exclude<Arrival, { kind: "closed" }>): void;
+  arrived(arrival: Exclude<ServerFrame, { kind: "closed" }>): void;
   /** One side has disconnected, or has sent an invalid frame. The relay forwards nothing more. */
   broken(cause: Error): void;
 }
 
 export interface RelayHandshake {
   /** The C client can now connect to this endpoint. */
-  listening(door: Door): void;
+  listening(endpoint: LoopbackEndpoint): void;
   /**
    * Evaluates the ConnectResponse before the C client sees it. Return false to withhold it. If it throws, the relay
    * breaks.
@@ -51,13 +51,13 @@ export interface RelayHandshake {
  */
 export class Relay {
   readonly #events: RelayEvents;
-  readonly #ticket: ConnectionOptions["ticket"];
+  readonly #session: ConnectionOptions["ticket"];
   readonly #server: ReturnType<ConnectionOptions["transport"]["connect"]>;
   readonly #fromServer = new FrameDecoder();
   readonly #fromClient = new FrameDecoder();
-  readonly #traffic = new Traffic();
+  readonly #tracker = new RequestTracker();
   #client: Loopback | undefined;
-  #handshake: "none" | "asked" | "answered" = "none";
+  #handshake: "none" | "sent" | "complete" = "none";
   #handshakeSentAt = 0;
   #admit: RelayHandshake["admit"] = () => false;
   #onClosed: (() => void) | undefined;
@@ -70,19 +70,19 @@ export class Relay {
   /** @throws if the transport's options are invalid */
   constructor({ transport, target, ticket }: ConnectionOptions, events: RelayEvents) {
     this.#events = events;
-    this.#ticket = ticket;
+    this.#session = ticket;
     this.#server = transport.connect(target, {
       open: () => events.open(),
       data: (chunk) => {
         this.lastReceivedAt = timers.performance.now();
-        this.#guarded(() => this.#heard(chunk));
+        this.#guarded(() => this.#receive(chunk));
       },
-      close: (cause) => events.broken(this.#handshake === "asked" ? hungUpEarly(cause) : cause),
+      close: (cause) => events.broken(this.#handshake === "sent" ? handshakeClosedError(cause) : cause),
     });
   }
 
   get unansweredSince(): number | undefined {
-    return this.#traffic.unansweredSince;
+    return this.#tracker.unansweredSince;
   }
 
   /** The local address of the connection to the server. */
@@ -109,7 +109,7 @@ export class Relay {
     this.#admit = admit;
     this.#client = new Loopback(
       {
-        open: () => this.#guarded(() => this.#shakeHands(request)),
+        open: () => this.#guarded(() => this.#sendHandshake(request)),
         data: (chunk) => this.#guarded(() => this.#fromClient.push(chunk, (frame) => this.#toServer(frame))),
         close: (cause) => this.#events.broken(cause),
       },
@@ -119,12 +119,12 @@ export class Relay {
 
   /** Registers a request that is about to be submitted to the C client. */
   expect(call: Call): void {
-    this.#traffic.expect(call);
+    this.#tracker.expect(call);
     this.#nudge ??= timers.setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
   }
 
   forget(call: Call): void {
-    this.#traffic.forget(call);
+    this.#tracker.forget(call);
   }
 
   ping(): void {
@@ -155,7 +155,7 @@ export class Relay {
    */
   closeSession(done: () => void): void {
     this.#onClosed = done;
-    if (!this.#traffic.isBehind) this.#send(closeXid, OpCode.closeSession);
+    if (!this.#tracker.hasUnsent) this.#send(closeXid, OpCode.closeSession);
   }
 
   destroy(): void {
@@ -176,8 +176,8 @@ export class Relay {
     }
   }
 
-  #shakeHands(request: ConnectRequest): void {
-    this.#handshake = "asked";
+  #sendHandshake(request: ConnectRequest): void {
+    this.#handshake = "sent";
     this.lastSentAt = now();
     this.#handshakeSentAt = this.lastSentAt;
     const writer = new Writer();
@@ -185,8 +185,8 @@ export class Relay {
     this.#server.write(writer.take());
   }
 
-  #heard(chunk: Uint8Array): void {
-    if (!this.#hasReceived && chunk[0] === tlsAlert) throw speaksTls();
+  #receive(chunk: Uint8Array): void {
+    if (!this.#hasReceived && chunk[0] === tlsAlert) throw tlsRequiredError();
     this.#hasReceived = true;
     this.#fromServer.push(chunk, (frame) => this.#toClient(frame));
   }
@@ -194,31 +194,32 @@ export class Relay {
   #toServer(frame: Buffer): void {
     if (this.#destroyed) return;
     this.lastSentAt = now();
-    this.#traffic.sent(frame, this.lastSentAt);
+    this.#tracker.sent(frame, this.lastSentAt);
     this.#server.write(withPrefix(frame));
-    if (this.#onClosed !== undefined && !this.#traffic.isBehind) this.closeSession(this.#onClosed);
+    if (this.#onClosed !== undefined && !this.#tracker.hasUnsent) this.closeSession(this.#onClosed);
   }
 
   #toClient(frame: Buffer): void {
     if (this.#destroyed) return;
-    if (this.#handshake !== "answered") return this.#answerHandshake(frame);
-    const arrival = this.#traffic.received(frame);
-    if ("sentAt" in arrival) confirm(this.#ticket, arrival.sentAt, this.lastReceivedAt);
-    const { lastZxid } = this.#traffic;
-    if (lastZxid > this.#ticket.lastZxid) this.#ticket.lastZxid = lastZxid;
+    if (this.#handshake !== "complete") return this.#handshakeResponded(frame);
+    const arrival = this.#tracker.received(frame);
+    if ("sentAt" in arrival) recordAcknowledgement(this.#session, arrival.sentAt, this.lastReceivedAt);
+    const { lastZxid } = this.#tracker;
+    if (lastZxid > this.#session.lastZxid) this.#session.lastZxid = lastZxid;
     if (arrival.kind === "closed") return this.#onClosed?.();
-    if (arrival.kind === "answer" || arrival.kind === "watch") this.#client?.write(withPrefix(frame));
+    if (arrival.kind === "response" || arrival.kind === "watch") this.#client?.write(withPrefix(frame));
     this.#events.arrived(arrival);
   }
 
-  #answerHandshake(frame: Buffer): void {
-    if (this.#handshake === "received a response before the handshake was sent") throw new ProtocolError("an answer before the handshake");
+  #handshakeResponded(frame: Buffer): void {
+    if (this.#handshake === "none")
+      throw new ProtocolError("received a response before the handshake was sent");
     if (!this.#admit(ConnectResponse.read(new Reader(frame)))) return;
-    this.#handshake = "answered";
-    this.#ticket.acknowledgedAt = this.#handshakeSentAt;
+    this.#handshake = "complete";
+    this.#session.acknowledgedAt = this.#handshakeSentAt;
     // The C client reads this field as the session timeout. With the real value, it would abandon a live session after
     // the event loop was blocked.
-    frame.writeInt32BE(neverMs, timeoutAt);
+    frame.writeInt32BE(neverMs, timeoutOffset);
     this.#client?.write(withPrefix(frame));
   }
 
@@ -232,7 +233,7 @@ export class Relay {
     });
     const bytes = writer.take();
     this.lastSentAt = now();
-    this.#traffic.sent(bytes.subarray(prefixBytes), this.lastSentAt);
+    this.#tracker.sent(bytes.subarray(prefixBytes), this.lastSentAt);
     this.#server.write(bytes);
   }
 
@@ -242,7 +243,7 @@ export class Relay {
    */
   #nudged(): void {
     this.#nudge = undefined;
-    if (!this.#traffic.isBehind || this.#destroyed) return;
+    if (!this.#tracker.hasUnsent || this.#destroyed) return;
     this.#client?.write(pong);
     this.#nudge = timers.setTimeout(() => this.#nudged(), nudgeEveryMs).unref();
   }
@@ -252,7 +253,7 @@ const nudgeEveryMs = 5;
 /** The C client never uses this xid, because its xids count up from the current time. */
 const closeXid = 1;
 /** The offset of the timeout in a ConnectResponse, after the protocol version. */
-const timeoutAt = 4;
+const timeoutOffset = 4;
 /** A day. The C client doubles it, as an int32. */
 const neverMs = 86_400_000;
 const prefixBytes = 4;

@@ -34,10 +34,10 @@ function started(): { readonly client: CClient; readonly handle: Recorder; reado
   const told: string[] = [];
   const client = new CClient(Recorder as unknown as Binding, {
     connected: () => told.push("connected"),
-    answered: () => told.push("answered"),
+    responded: () => told.push("answered"),
     lost: ({ message }) => told.push(message),
   });
-  client.start({ port: 4711, pass: Buffer.alloc(16, 0xab) }, 6000);
+  client.start({ port: 4711, token: Buffer.alloc(16, 0xab) }, 6000);
   return { client, handle: Recorder.last, told };
 }
 
@@ -64,19 +64,19 @@ test("disposed by who is told that it lost its connection, it is closed in anoth
   const told: string[] = [];
   const client = new CClient(Recorder as unknown as Binding, {
     connected: () => {},
-    answered: () => {},
+    responded: () => {},
     lost: ({ message }) => {
       told.push(message);
       client.dispose();
     },
   });
-  client.start({ port: 4711, pass: Buffer.alloc(16, 0xab) }, 6000);
+  client.start({ port: 4711, token: Buffer.alloc(16, 0xab) }, 6000);
   const handle = Recorder.last;
   handle.emit("connecting", handle, undefined);
   expect(handle.closes).toBe(0);
   await nextTurn();
   expect(handle.closes).toBe(1);
-  expect(told).toEqual(["the C client gave its connection up"]);
+  expect(told).toEqual(["the C client dropped its connection"]);
 });
 
 test("one that closed itself is told of, and never closed again", async () => {
@@ -91,27 +91,27 @@ test("one that closed itself is told of, and never closed again", async () => {
 
 test("one function serves every request, watched or not: the binding keeps those of watches for ever", () => {
   const { client, handle } = started();
-  for (const watch of [true, false, true]) client.ask({ op: "exists", path: "/a", watch });
+  for (const watch of [true, false, true]) client.submit({ op: "exists", path: "/a", watch });
   expect(handle.asked.map(([path, watch]) => [path, watch])).toEqual([true, false, true].map((watch) => ["/a", watch]));
   expect(new Set(handle.asked.map(([, , done]) => done)).size).toBe(1);
 });
 
 test("it owes what it has taken, and its answers are told, until it is let go of", () => {
   const { client, handle, told } = started();
-  for (let count = 0; count < 3; count++) client.ask({ op: "exists", path: "/a", watch: false });
-  expect(client.owed).toBe(3);
+  for (let count = 0; count < 3; count++) client.submit({ op: "exists", path: "/a", watch: false });
+  expect(client.pendingCount).toBe(3);
   const [first, second] = handle.asked.map((given) => given.at(-1) as () => void);
   first?.();
-  expect([client.owed, told]).toEqual([2, ["answered"]]);
+  expect([client.pendingCount, told]).toEqual([2, ["answered"]]);
   client.dispose();
   second?.();
-  expect([client.owed, told]).toEqual([1, ["answered"]]);
+  expect([client.pendingCount, told]).toEqual([1, ["answered"]]);
 });
 
 test("what it refuses it does not owe", () => {
   const { client, handle } = started();
   handle.a_exists = () => -8;
-  expect([client.ask({ op: "exists", path: "a", watch: false }), client.owed]).toEqual([-8, 0]);
+  expect([client.submit({ op: "exists", path: "a", watch: false }), client.pendingCount]).toEqual([-8, 0]);
 });
 
 test("what it tells of watches is not passed on: it tells of disconnects too, and from within", () => {

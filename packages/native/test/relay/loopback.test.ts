@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type Door, Loopback } from "../../src/relay/loopback.ts";
+import { Loopback, type LoopbackEndpoint } from "../../src/relay/loopback.ts";
 
 let loopback: Loopback;
-let door: Door;
+let door: LoopbackEndpoint;
 let told: string[];
 let sockets: Socket[];
 
@@ -45,7 +45,7 @@ function handshakeWith(pass: Uint8Array): Buffer {
 
 async function cClient(): Promise<Socket> {
   const socket = await caller();
-  socket.write(handshakeWith(door.pass));
+  socket.write(handshakeWith(door.token));
   await expect.poll(() => told).toContain("open");
   return socket;
 }
@@ -68,18 +68,18 @@ test("whoever comes first without the pass gets nothing; the C client is served 
   expect(told).toEqual([]);
   const client = await cClient();
   const answered = once(client, "data");
-  loopback.write(Buffer.from("answer"));
-  expect(String((await answered)[0])).toBe("answer");
+  loopback.write(Buffer.from("response"));
+  expect(String((await answered)[0])).toBe("response");
   client.write("request");
   await expect.poll(() => told).toEqual(["open", "request"]);
 });
 
 test("the pass may come in pieces; with more behind it, it is not the C client's", async () => {
   const talker = await caller();
-  talker.write(Buffer.concat([handshakeWith(door.pass), Buffer.from("more")]));
+  talker.write(Buffer.concat([handshakeWith(door.token), Buffer.from("more")]));
   expect(await heardBy(talker)).toBe("");
   const client = await caller();
-  const bytes = handshakeWith(door.pass);
+  const bytes = handshakeWith(door.token);
   for (const piece of [bytes.subarray(0, 4), bytes.subarray(4, 40), bytes.subarray(40)]) {
     client.write(piece);
     await new Promise((resolve) => setTimeout(resolve, 5));

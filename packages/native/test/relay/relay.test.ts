@@ -16,8 +16,8 @@ import {
   Xid,
 } from "@quorate/protocol";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { blankTicket } from "../../../core/src/wire/ticket.ts";
-import type { Door } from "../../src/relay/loopback.ts";
+import { newSessionState } from "../../../core/src/wire/session-state.ts";
+import type { LoopbackEndpoint } from "../../src/relay/loopback.ts";
 import { Relay } from "../../src/relay/relay.ts";
 
 const request: ConnectRequest = {
@@ -59,7 +59,7 @@ const transport: Transport = {
 
 beforeEach(async () => {
   [toServer, told, seen, isAdmitted] = [[], [], [], true];
-  ticket = blankTicket();
+  ticket = newSessionState();
   const target = { host: "zk", address: "192.0.2.1", port: 2181, tls: undefined };
   const options = { transport, target, ticket, maxRequestBytes: 1_000_000 } as ConnectionOptions;
   relay = new Relay(options, {
@@ -67,12 +67,14 @@ beforeEach(async () => {
     arrived: ({ kind }) => void told.push(kind),
     broken: ({ message }) => void told.push(message),
   });
-  const door = await new Promise<Door>((listening) => relay.listen(request, { listening, admit: () => isAdmitted }));
+  const door = await new Promise<LoopbackEndpoint>((listening) =>
+    relay.listen(request, { listening, admit: () => isAdmitted }),
+  );
   client = connect(door.port, "127.0.0.1").on("error", () => {});
   await once(client, "connect");
   expect(toServer).toEqual([]);
   const writer = new Writer();
-  const own = { ...request, lastZxidSeen: 0n, sessionId: 0n, passwd: door.pass };
+  const own = { ...request, lastZxidSeen: 0n, sessionId: 0n, passwd: door.token };
   writer.frame(() => ConnectRequest.write(writer, own));
   client.write(writer.take());
   await expect.poll(() => toServer.length).toBe(1);
@@ -151,15 +153,15 @@ test("an answer before the C client has come is one that nobody asked for", () =
   });
   fromServer(handshakeAnswer());
   early.destroy();
-  expect(told).toEqual(["an answer before the handshake", "destroyed"]);
+  expect(told).toEqual(["received a response before the handshake was sent", "destroyed"]);
 });
 
 test("a server that hangs up on the handshake, or speaks TLS, is told for that", async () => {
   fromServer(Buffer.from([0x15, 3, 3, 0, 2]));
   hangUp();
   expect(told).toEqual([
-    "the server speaks TLS on this port",
-    expect.stringMatching(/^the server hung up before the handshake was answered: .*TLS/),
+    "the server expects TLS on this port",
+    expect.stringMatching(/^the server hung up during the handshake: .*TLS/),
   ]);
 });
 
@@ -245,7 +247,7 @@ test("a C client that owes requests is woken until it has sent them", async () =
 test("the answer to nothing breaks the relay, and does not reach the C client", async () => {
   await open();
   answer(99);
-  expect(told).toEqual(["an answer with xid 99 that nobody asked for"]);
+  expect(told).toEqual(["received a response with xid 99, but no such request is pending"]);
   expect(await seenByClient()).toEqual([]);
 });
 

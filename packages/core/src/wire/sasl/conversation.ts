@@ -22,15 +22,15 @@ export async function saslConversation(
 ): Promise<void> {
   const challenge = parseDirectives(text(await exchange(new Uint8Array(0)), "does not offer SASL authentication"));
   const nonce = challenge.get("nonce");
-  if (nonce === undefined) throw refused("sent a SASL challenge without a nonce");
-  if (challenge.get("algorithm") !== "md5-sess") throw refused("offers SASL, but not DIGEST-MD5");
+  if (nonce === undefined) throw saslError("sent a SASL challenge without a nonce");
+  if (challenge.get("algorithm") !== "md5-sess") throw saslError("offers SASL, but not DIGEST-MD5");
   const qualities = challenge.get("qop")?.split(/[\s,]+/) ?? ["auth"];
   if (!qualities.includes("auth"))
-    throw refused("requires a SASL integrity or privacy layer, which the ZooKeeper protocol does not support");
+    throw saslError("requires a SASL integrity or privacy layer, which the ZooKeeper protocol does not support");
   const realm = challenge.get("realm") ?? "";
   const cnonce = random.uuid();
   const { response, rspauth } = digestMd5({ username, password, realm, nonce, cnonce, digestUri });
-  const answer = [
+  const clientToken = [
     "charset=utf-8",
     `username=${quoted(username)}`,
     `realm=${quoted(realm)}`,
@@ -41,14 +41,16 @@ export async function saslConversation(
     `response=${response}`,
     "qop=auth",
   ].join(",");
-  const verdict = parseDirectives(text(await exchange(Buffer.from(answer)), "ended the SASL conversation early"));
-  if (!sameText(verdict.get("rspauth") ?? "", rspauth)) {
-    throw refused("failed to prove that it knows the password");
+  const serverProof = parseDirectives(
+    text(await exchange(Buffer.from(clientToken)), "ended the SASL conversation early"),
+  );
+  if (!sameText(serverProof.get("rspauth") ?? "", rspauth)) {
+    throw saslError("failed to prove that it knows the password");
   }
 }
 
 function text({ token }: SaslToken, failure: string): string {
-  if (token === null) throw refused(failure);
+  if (token === null) throw saslError(failure);
   return Buffer.from(token).toString("utf8");
 }
 
@@ -60,15 +62,15 @@ function sameText(a: string, b: string): boolean {
  * The error for a token that the server rejected. A server that requires SASL responds to a wrong password with
  * SESSION_CLOSED_REQUIRE_SASL_AUTH, as if the client had not authenticated at all. This error names the real cause.
  */
-export function saslRefused({ token }: Operation<"sasl">): AuthFailedError {
+export function saslRejectedError({ token }: Operation<"sasl">): AuthFailedError {
   if (token !== null && token.length > 0) return new AuthFailedError(ErrorCode.AUTH_FAILED, { op: "sasl" });
   // The first token is empty, so the server has not seen the user name or password yet.
-  return refused(
+  return saslError(
     "rejected the DIGEST-MD5 mechanism; ZooKeeper does so in FIPS mode, the default since 3.9.4 (set zookeeper.fips-mode=false to allow it)",
   );
 }
 
-function refused(what: string): AuthFailedError {
-  const reason = `the server ${what}`;
+function saslError(problem: string): AuthFailedError {
+  const reason = `the server ${problem}`;
   return new AuthFailedError(ErrorCode.AUTH_FAILED, { op: "sasl", reason, cause: new ProtocolError(reason) });
 }

@@ -2,7 +2,7 @@ import { timers } from "../time/timers.ts";
 import type { Transport } from "../transport/transport.ts";
 
 /** Receives the result of a DNS lookup. */
-export interface Asker {
+export interface LookupListener {
   /**
    * The list is never empty. Called a second time if a late DNS response contains addresses that the cached list did
    * not.
@@ -16,18 +16,18 @@ export interface Asker {
  * long time, and occupies one of the few thread pool threads while it does. Caches the addresses of each name, even
  * from a response that arrived too late for its caller, as a fallback for when DNS is slow or down.
  */
-export class Lookups {
+export class CachingResolver {
   readonly #transport: Transport;
   readonly #running = new Map<string, Promise<readonly string[]>>();
-  readonly #known = new Map<string, readonly string[]>();
+  readonly #cache = new Map<string, readonly string[]>();
 
   constructor(transport: Transport) {
     this.#transport = transport;
   }
 
   /** The cached addresses of a host; empty if there are none. */
-  known(host: string): readonly string[] {
-    return this.#known.get(host) ?? [];
+  cached(host: string): readonly string[] {
+    return this.#cache.get(host) ?? [];
   }
 
   /**
@@ -36,29 +36,29 @@ export class Lookups {
    *
    * @returns a function that cancels further callbacks
    */
-  ask(host: string, patienceMs: number, asker: Asker): () => void {
-    let told: readonly string[] = [];
-    let isOver = false;
-    const tell = (addresses: readonly string[]): void => {
-      const news = addresses.filter((address) => !told.includes(address));
-      told = addresses;
-      if (!isOver && news.length > 0) asker.found(news);
+  lookUp(host: string, staleAfterMs: number, listener: LookupListener): () => void {
+    let reported: readonly string[] = [];
+    let isStopped = false;
+    const report = (addresses: readonly string[]): void => {
+      const added = addresses.filter((address) => !reported.includes(address));
+      reported = addresses;
+      if (!isStopped && added.length > 0) listener.found(added);
     };
-    const timer = this.#known.has(host) ? timers.setTimeout(() => tell(this.known(host)), patienceMs) : undefined;
+    const timer = this.#cache.has(host) ? timers.setTimeout(() => report(this.cached(host)), staleAfterMs) : undefined;
     const stop = (): void => {
-      isOver = true;
+      isStopped = true;
       timers.clearTimeout(timer);
     };
     this.#resolve(host).then(
       (addresses) => {
         timers.clearTimeout(timer);
-        tell(addresses);
+        report(addresses);
       },
       (cause: Error) => {
         timers.clearTimeout(timer);
-        if (isOver || told.length > 0) return;
-        if (this.#known.has(host)) tell(this.known(host));
-        else asker.failed(cause);
+        if (isStopped || reported.length > 0) return;
+        if (this.#cache.has(host)) report(this.cached(host));
+        else listener.failed(cause);
       },
     );
     return stop;
@@ -67,15 +67,15 @@ export class Lookups {
   #resolve(host: string): Promise<readonly string[]> {
     const running = this.#running.get(host);
     if (running !== undefined) return running;
-    const lookup = this.#lookUp(host).finally(() => this.#running.delete(host));
+    const lookup = this.#query(host).finally(() => this.#running.delete(host));
     this.#running.set(host, lookup);
     return lookup;
   }
 
-  async #lookUp(host: string): Promise<readonly string[]> {
+  async #query(host: string): Promise<readonly string[]> {
     const addresses = await this.#transport.resolve(host);
     if (addresses.length === 0) throw new Error(`DNS returned no addresses for ${host}`);
-    this.#known.set(host, addresses);
+    this.#cache.set(host, addresses);
     return addresses;
   }
 }

@@ -1,5 +1,6 @@
 import {
   OpCode,
+  type Operation,
   type OperationName,
   operationName,
   operations,
@@ -8,7 +9,13 @@ import {
   WatcherEvent,
   Xid,
 } from "@quorate/protocol";
-import type { Call } from "./call.ts";
+
+/** A request that was submitted to the C client, with the callbacks of the caller that is waiting for the response. */
+export interface Call {
+  readonly operation: Operation;
+  resolve(reply: never): void;
+  reject(error: Error): void;
+}
 
 /** A response that confirms the session. An auth response does not. */
 interface Confirming {
@@ -18,8 +25,8 @@ interface Confirming {
 }
 
 /** The kinds of frames that a server sends. */
-export type Arrival =
-  | (Confirming & { readonly kind: "answer"; readonly call: Call; readonly reply: unknown })
+export type ServerFrame =
+  | (Confirming & { readonly kind: "response"; readonly call: Call; readonly reply: unknown })
   | { readonly kind: "watch"; readonly event: WatcherEvent; readonly zxid: bigint }
   | (Confirming & { readonly kind: "pong" })
   | { readonly kind: "auth"; readonly errorCode: number }
@@ -43,25 +50,25 @@ interface Sent {
  * response fails an assertion and crashes the process, and a malformed one leaves it with wild pointers. This class
  * detects both before they reach the C client.
  */
-export class Traffic {
+export class RequestTracker {
   /**
    * Requests that were submitted to the C client but that it has not sent yet, in the order in which it will send them.
    */
   readonly #expected: Call[] = [];
   readonly #requests: Sent[] = [];
   /** Control frames by xid. The server responds to the frames of each xid in order. */
-  readonly #own: Readonly<Record<number, Sent[]>> = { [Xid.ping]: [], [Xid.auth]: [], [Xid.setWatches]: [] };
+  readonly #control: Readonly<Record<number, Sent[]>> = { [Xid.ping]: [], [Xid.auth]: [], [Xid.setWatches]: [] };
   /** The highest zxid in any response. */
   lastZxid = 0n;
 
   /** Whether the C client has submitted requests left to send. */
-  get isBehind(): boolean {
+  get hasUnsent(): boolean {
     return this.#expected.length > 0;
   }
 
   get unansweredSince(): number | undefined {
     let oldest: number | undefined;
-    for (const [first] of [this.#requests, ...Object.values(this.#own)]) {
+    for (const [first] of [this.#requests, ...Object.values(this.#control)]) {
       if (first !== undefined && (oldest === undefined || first.sentAt < oldest)) oldest = first.sentAt;
     }
     return oldest;
@@ -86,7 +93,7 @@ export class Traffic {
   sent(frame: Buffer, sentAt: number): void {
     const xid = frame.readInt32BE(0);
     const type = frame.readInt32BE(4);
-    const own = this.#own[xid];
+    const own = this.#control[xid];
     if (own !== undefined) {
       own.push({ xid, type, sentAt, call: undefined });
     } else if (type === OpCode.closeSession) {
@@ -103,15 +110,16 @@ export class Traffic {
    *
    * @throws ProtocolError if the frame must not reach the C client
    */
-  received(frame: Buffer): Arrival {
+  received(frame: Buffer): ServerFrame {
     const reader = new Reader(frame);
     const xid = reader.int();
     const zxid = reader.long();
     const errorCode = reader.int();
     if (xid === Xid.notification) return { kind: "watch", event: WatcherEvent.read(reader), zxid };
-    const queue = this.#own[xid] ?? this.#requests;
+    const queue = this.#control[xid] ?? this.#requests;
     const sent = queue[0];
-    if (sent?.xid !== xid) throw new ProtocolError(`received a response with xid ${xid}, but no such request is pending`);
+    if (sent?.xid !== xid)
+      throw new ProtocolError(`received a response with xid ${xid}, but no such request is pending`);
     // Decode before changing any state: if the reply cannot be parsed, the request stays pending.
     const reply = sent.call !== undefined && errorCode === 0 ? decoded(sent.type, reader) : undefined;
     if (sent.type === OpCode.create && reply !== undefined) Object.assign(reply as object, { zxid });
@@ -121,7 +129,7 @@ export class Traffic {
     if (xid === Xid.ping) return { kind: "pong", sentAt, errorCode };
     if (zxid > this.lastZxid) this.lastZxid = zxid;
     if (xid === Xid.setWatches) return { kind: "rearmed", sentAt, errorCode };
-    return call === undefined ? { kind: "closed" } : { kind: "answer", sentAt, errorCode, call, reply };
+    return call === undefined ? { kind: "closed" } : { kind: "response", sentAt, errorCode, call, reply };
   }
 }
 

@@ -1,8 +1,8 @@
 import { elapsedBetween } from "../time/clock.ts";
-import { pingEveryMs } from "./heartbeat.ts";
+import { pingIntervalMs } from "./heartbeat.ts";
 
 /** Everything that the driver needs to resume a session on any server. */
-export interface Ticket {
+export interface SessionState {
   /** 0 before the first handshake. */
   sessionId: bigint;
   /** Secret: anyone who has it can take over the session. */
@@ -36,7 +36,7 @@ interface Silence {
   readonly to: number;
 }
 
-export function blankTicket(): Ticket {
+export function newSessionState(): SessionState {
   return {
     sessionId: 0n,
     password: new Uint8Array(16),
@@ -59,28 +59,29 @@ export function blankTicket(): Ticket {
  * the leader counts the timeout from an earlier request. The margin covers that as long as requests are frequent. It
  * does not cover a silence, so each silence is kept until the server has been responding again for long enough.
  */
-export function confirm(ticket: Ticket, sentAt: number, answeredAt: number): void {
-  const { acknowledgedAt, negotiatedTimeoutMs, marginMs, silences } = ticket;
+export function recordAcknowledgement(session: SessionState, sentAt: number, answeredAt: number): void {
+  const { acknowledgedAt, negotiatedTimeoutMs, marginMs, silences } = session;
   if (acknowledgedAt === undefined) return;
   const betweenRequestsMs = elapsedBetween(acknowledgedAt, sentAt);
   if (betweenRequestsMs > negotiatedTimeoutMs - marginMs) return;
   // Requests delayed in the network show up only as a gap between responses. A server that responds late but steadily
   // causes no silence.
-  const betweenAnswersMs = answeredAt - Math.max(ticket.answeredAt, acknowledgedAt);
-  ticket.acknowledgedAt = Math.max(acknowledgedAt, sentAt);
-  ticket.answeredAt = answeredAt;
-  while (silences[0] !== undefined && sentAt - silences[0].to >= toldWithinMs(ticket)) silences.shift();
-  const wasSilent = Math.max(betweenRequestsMs, betweenAnswersMs) > latePing * pingEveryMs(negotiatedTimeoutMs);
+  const betweenResponsesMs = answeredAt - Math.max(session.answeredAt, acknowledgedAt);
+  session.acknowledgedAt = Math.max(acknowledgedAt, sentAt);
+  session.answeredAt = answeredAt;
+  while (silences[0] !== undefined && sentAt - silences[0].to >= leaderReportMs(session)) silences.shift();
+  const wasSilent =
+    Math.max(betweenRequestsMs, betweenResponsesMs) > pingTolerance * pingIntervalMs(negotiatedTimeoutMs);
   if (wasSilent) silences.push({ from: acknowledgedAt, to: answeredAt });
 }
 
 /** A ping and its response may be 20% late before the gap counts as a silence. */
-const latePing = 1.2;
+const pingTolerance = 1.2;
 
 /**
  * How long the margin allows a follower to respond without reporting to the leader: the margin minus one ping interval,
  * but at least half of the margin.
  */
-function toldWithinMs({ negotiatedTimeoutMs, marginMs }: Ticket): number {
-  return Math.max(marginMs - pingEveryMs(negotiatedTimeoutMs), marginMs / 2);
+function leaderReportMs({ negotiatedTimeoutMs, marginMs }: SessionState): number {
+  return Math.max(marginMs - pingIntervalMs(negotiatedTimeoutMs), marginMs / 2);
 }

@@ -7,13 +7,13 @@ import {
   type SourceEvents,
   treeSource,
 } from "./fallback.ts";
-import type { Cover } from "./one-shots.ts";
+import type { Coverage } from "./one-shots.ts";
 import type { SessionLink } from "./session-link.ts";
 import type { Subscription } from "./subscription.ts";
 import type { WatchMode, ZnodeChange } from "./watch.ts";
 
 /** The current session, and the hub's callbacks. */
-export interface ArmingContext extends Omit<SourceContext, "link"> {
+export interface SharedWatchContext extends Omit<SourceContext, "link"> {
   /** Undefined between two sessions. */
   readonly link: SessionLink | undefined;
   /**
@@ -24,7 +24,7 @@ export interface ArmingContext extends Omit<SourceContext, "link"> {
   /** Called when the path's persistent watch, on which one-shot watches may rely, was rejected or became recursive. */
   armed(path: string): void;
   /** Called when the last subscription has left. */
-  abandoned(arming: Arming): void;
+  abandoned(watch: SharedWatch): void;
 }
 
 /** The reach of a persistent watch. A wider watch reports everything that a narrower one does. */
@@ -52,18 +52,18 @@ interface RunningSource {
  * reports nothing about children that the session has no read permission for. Those subscriptions use a one-shot child
  * watch instead, which the server tracks separately.
  */
-export class Arming {
+export class SharedWatch {
   readonly path: string;
-  readonly #context: ArmingContext;
+  readonly #context: SharedWatchContext;
   readonly #members = new Set<Subscription>();
   readonly #memberCounts: Record<WatchMode, number> = { node: 0, children: 0, recursive: 0 };
   readonly #sources = new Map<WatchMode, RunningSource>();
   /** The reach that the server has confirmed in this session. */
-  #held: Reach = nothing;
+  #confirmed: Reach = nothing;
   /** The widest reach that has been requested but not yet confirmed. */
-  #asked: Reach = nothing;
+  #requested: Reach = nothing;
 
-  constructor(path: string, context: ArmingContext) {
+  constructor(path: string, context: SharedWatchContext) {
     this.path = path;
     this.#context = context;
   }
@@ -74,12 +74,12 @@ export class Arming {
 
   /** Whether the server has, or is about to have, a persistent watch here. */
   get isPersistent(): boolean {
-    return this.#held !== nothing || this.#asked !== nothing;
+    return this.#confirmed !== nothing || this.#requested !== nothing;
   }
 
   /** The events that this watch reports on behalf of the path's one-shot watches. */
-  get cover(): Cover {
-    if (this.#held === tree || this.#asked === tree) return "all-but-lists";
+  get coverage(): Coverage {
+    if (this.#confirmed === tree || this.#requested === tree) return "all-but-lists";
     return this.isPersistent ? "all" : "nothing";
   }
 
@@ -101,7 +101,7 @@ export class Arming {
 
   reconnected(): void {
     for (const member of this.#members) {
-      const isServed = this.#isFallenBack(member) ? member.isArmed : reachOf(member.mode) <= this.#held;
+      const isServed = this.#usesOneShots(member) ? member.isArmed : reachOf(member.mode) <= this.#confirmed;
       if (isServed) member.rearmed();
     }
     this.#requireAll();
@@ -114,8 +114,8 @@ export class Arming {
   }
 
   sessionEnded(): void {
-    this.#held = nothing;
-    this.#asked = nothing;
+    this.#confirmed = nothing;
+    this.#requested = nothing;
     for (const mode of this.#sources.keys()) this.#closeSource(mode);
     for (const member of this.#members) member.disarmed();
   }
@@ -129,8 +129,8 @@ export class Arming {
   deliver({ type, path, zxid }: ZnodeChange): void {
     if (!this.isPersistent) return;
     for (const member of this.#members) {
-      const isToldElsewhere = this.#sources.get(member.mode)?.isReady === true;
-      if (!isToldElsewhere && tells(member.mode, type)) member.deliver(type, path, zxid);
+      const hasOwnSource = this.#sources.get(member.mode)?.isReady === true;
+      if (!hasOwnSource && reports(member.mode, type)) member.deliver(type, path, zxid);
     }
   }
 
@@ -152,39 +152,39 @@ export class Arming {
     const { link } = this.#context;
     if (member.isArmed || link?.connected !== true) return;
     const reach = reachOf(member.mode);
-    if (this.#isFallenBack(member)) this.#fallBack(link, member);
-    else if (reach <= this.#held) member.armed();
-    else if (reach > this.#asked) this.#ask(link, reach);
+    if (this.#usesOneShots(member)) this.#fallBack(link, member);
+    else if (reach <= this.#confirmed) member.armed();
+    else if (reach > this.#requested) this.#request(link, reach);
   }
 
   /** Whether this subscription uses one-shot watches. */
-  #isFallenBack({ mode }: Subscription): boolean {
-    return this.#context.isUnsupported || (mode === "children" && this.cover === "all-but-lists");
+  #usesOneShots({ mode }: Subscription): boolean {
+    return this.#context.isUnsupported || (mode === "children" && this.coverage === "all-but-lists");
   }
 
-  #ask(link: SessionLink, reach: Reach): void {
-    this.#asked = reach;
+  #request(link: SessionLink, reach: Reach): void {
+    this.#requested = reach;
     const mode = reach === tree ? AddWatchMode.persistentRecursive : AddWatchMode.persistent;
     link.request({ op: "addWatch", path: this.path, mode }).then(
-      () => this.#answered(link, reach, undefined),
-      (error: Error) => this.#answered(link, reach, error),
+      () => this.#responded(link, reach, undefined),
+      (error: Error) => this.#responded(link, reach, error),
     );
     if (reach !== tree) return;
     for (const member of this.#membersOf("children")) this.#fallBack(link, member);
   }
 
-  #answered(link: SessionLink, reach: Reach, error: Error | undefined): void {
+  #responded(link: SessionLink, reach: Reach, error: Error | undefined): void {
     if (this.#context.link !== link) return;
-    if (this.#asked === reach) this.#asked = nothing;
-    if (error !== undefined) return this.#refused(error, reach);
-    if (reach > this.#held) this.#held = reach;
+    if (this.#requested === reach) this.#requested = nothing;
+    if (error !== undefined) return this.#rejected(error, reach);
+    if (reach > this.#confirmed) this.#confirmed = reach;
     for (const member of this.#members) {
-      if (!this.#isFallenBack(member) && reachOf(member.mode) <= this.#held) member.armed();
+      if (!this.#usesOneShots(member) && reachOf(member.mode) <= this.#confirmed) member.armed();
     }
     if (reach === tree) this.#context.armed(this.path);
   }
 
-  #refused(error: Error, reach: Reach): void {
+  #rejected(error: Error, reach: Reach): void {
     const { code } = error as { readonly code?: unknown };
     if (code === "UNSUPPORTED") {
       this.#context.isUnsupported = true;
@@ -195,7 +195,7 @@ export class Arming {
     } else {
       for (const member of this.#members) {
         const needed = reachOf(member.mode);
-        if (needed > this.#held && needed <= reach) member.fail(error);
+        if (needed > this.#confirmed && needed <= reach) member.fail(error);
       }
     }
     if (!this.isPersistent) this.#context.armed(this.path);
@@ -245,6 +245,6 @@ function reachOf(mode: WatchMode): Reach {
 }
 
 /** Whether a watch in this mode reports this type of event for its own path. */
-function tells(mode: WatchMode, type: ZnodeChange["type"]): boolean {
+function reports(mode: WatchMode, type: ZnodeChange["type"]): boolean {
   return type !== (mode === "children" ? "dataChanged" : "childrenChanged");
 }

@@ -10,10 +10,10 @@ import {
   WatcherType,
   type Writer,
 } from "@quorate/protocol";
-import { errorFromServer } from "../errors/server-errors.ts";
-import { timers } from "../time/timers.ts";
 import { capabilitySince } from "../driver/capabilities.ts";
 import type { ServerVersion } from "../driver/driver.ts";
+import { errorFromServer } from "../errors/server-errors.ts";
+import { timers } from "../time/timers.ts";
 
 /**
  * The Java client's limit for the paths in one frame (ClientCnxn.SET_WATCHES_MAX_LENGTH). It is far enough below the
@@ -42,7 +42,7 @@ export interface RearmFrame {
  * Tracks the watches that the server holds for this session, so that the client can register them again after a
  * reconnect.
  */
-export class WatchBook {
+export class WatchRegistry {
   readonly #paths: Readonly<Record<Kind, Set<string>>> = {
     data: new Set(),
     exist: new Set(),
@@ -79,7 +79,7 @@ export class WatchBook {
         if (errorCode === 0 || errorCode === ErrorCode.NO_WATCHER) this.#forget(operation.path, operation.type);
         break;
       case "multiRead":
-        if (errorCode === 0) this.#answeredMultiRead(operation, reply as MultiReply);
+        if (errorCode === 0) this.#recordMultiRead(operation, reply as MultiReply);
         break;
       default:
         break;
@@ -113,7 +113,7 @@ export class WatchBook {
     const limit = Math.min(maxFrameBytes, maxRequestBytes) - frameOverheadBytes;
     // Servers before 3.6 do not support setWatches2, so use it only for persistent watches, which those servers never
     // hold.
-    const isOld = this.#paths.persistent.size === 0 && this.#paths.recursive.size === 0;
+    const isLegacy = this.#paths.persistent.size === 0 && this.#paths.recursive.size === 0;
     const frames: RearmFrame[] = [];
     let paths = noPaths();
     let bytes = 0;
@@ -121,7 +121,7 @@ export class WatchBook {
       for (const path of this.#paths[kind]) {
         const size = 4 + Buffer.byteLength(path);
         if (bytes > 0 && bytes + size > limit) {
-          frames.push(rearmFrame(isOld, relativeZxid, paths));
+          frames.push(rearmFrame(isLegacy, relativeZxid, paths));
           paths = noPaths();
           bytes = 0;
         }
@@ -129,11 +129,11 @@ export class WatchBook {
         bytes += size;
       }
     }
-    if (bytes > 0) frames.push(rearmFrame(isOld, relativeZxid, paths));
+    if (bytes > 0) frames.push(rearmFrame(isLegacy, relativeZxid, paths));
     return frames;
   }
 
-  #answeredMultiRead(operation: Operation<"multiRead">, { results }: MultiReply): void {
+  #recordMultiRead(operation: Operation<"multiRead">, { results }: MultiReply): void {
     operation.operations.forEach((read, index) => {
       const failed = results[index]?.op !== read.op;
       this.answered(read, failed ? ErrorCode.NO_NODE : 0, undefined);
@@ -149,19 +149,19 @@ function noPaths(): Paths {
   return { data: [], exist: [], child: [], persistent: [], recursive: [] };
 }
 
-function rearmFrame(isOld: boolean, relativeZxid: bigint, paths: Paths): RearmFrame {
+function rearmFrame(isLegacy: boolean, relativeZxid: bigint, paths: Paths): RearmFrame {
   const watches = {
     relativeZxid,
     dataWatches: paths.data,
     existWatches: paths.exist,
     childWatches: paths.child,
   };
-  if (isOld) return { type: OpCode.setWatches, write: (writer) => SetWatchesRequest.write(writer, watches) };
+  if (isLegacy) return { type: OpCode.setWatches, write: (writer) => SetWatchesRequest.write(writer, watches) };
   const all = { ...watches, persistentWatches: paths.persistent, persistentRecursiveWatches: paths.recursive };
   return { type: OpCode.setWatches2, write: (writer) => SetWatches2Request.write(writer, all) };
 }
 
-export interface RearmingHooks {
+export interface WatchRearmerHooks {
   /** Returns the frames for the current watches. */
   frames(): readonly RearmFrame[];
   send(frame: RearmFrame): void;
@@ -173,14 +173,14 @@ export interface RearmingHooks {
  * Registers the session's watches with the server after a reconnect. If an overloaded server rejects them
  * (THROTTLED_OP), they are sent again after a delay, because reconnecting would only add to its load.
  */
-export class Rearming {
-  readonly #hooks: RearmingHooks;
-  #unanswered = 0;
+export class WatchRearmer {
+  readonly #hooks: WatchRearmerHooks;
+  #outstanding = 0;
   #isIncomplete = false;
   #isLate = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(hooks: RearmingHooks) {
+  constructor(hooks: WatchRearmerHooks) {
     this.#hooks = hooks;
     this.#send();
   }
@@ -191,11 +191,11 @@ export class Rearming {
    * @throws the server's error if it rejects the watches permanently; otherwise they would silently never fire
    */
   answered(errorCode: number): void {
-    this.#unanswered--;
+    this.#outstanding--;
     if (errorCode === ErrorCode.THROTTLED_OP) this.#isIncomplete = true;
     else if (errorCode !== 0) throw errorFromServer(errorCode, { op: "setWatches" });
-    if (this.#unanswered > 0) return;
-    if (this.#isIncomplete) this.#timer = timers.setTimeout(() => this.#again(), throttledRetryDelayMs);
+    if (this.#outstanding > 0) return;
+    if (this.#isIncomplete) this.#timer = timers.setTimeout(() => this.#retry(), throttledRetryDelayMs);
     else if (this.#isLate) this.#hooks.late();
   }
 
@@ -203,7 +203,7 @@ export class Rearming {
     timers.clearTimeout(this.#timer);
   }
 
-  #again(): void {
+  #retry(): void {
     this.#isLate = true;
     this.#isIncomplete = false;
     this.#send();
@@ -211,7 +211,7 @@ export class Rearming {
 
   #send(): void {
     const frames = this.#hooks.frames();
-    this.#unanswered = frames.length;
+    this.#outstanding = frames.length;
     for (const frame of frames) this.#hooks.send(frame);
   }
 }

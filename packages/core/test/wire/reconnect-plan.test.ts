@@ -1,22 +1,22 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { ServerAddress } from "../../src/driver/driver.ts";
-import { paceOf, type Scene, SearchPlan, type Step } from "../../src/wire/search-plan.ts";
+import { type AttemptStatus, paceOf, ReconnectPlan, type Step } from "../../src/wire/reconnect-plan.ts";
 import { ServerList } from "../../src/wire/server-list.ts";
 import { steadyRandom } from "./support/open-session.ts";
 
 const servers = ["a", "b", "c"].map((host) => ({ host, port: 2181 }));
-const nobody: Scene = { isReady: false, turnEndsAt: Number.NEGATIVE_INFINITY, isUnderWay: () => false };
-const pace = { staggerMs: 100, turnMs: 200, againMs: 1_000 };
+const nobody: AttemptStatus = { isReady: false, turnEndsAt: Number.NEGATIVE_INFINITY, isInFlight: () => false };
+const pace = { staggerMs: 100, turnMs: 200, duplicateAfterMs: 1_000 };
 
-function begin(): SearchPlan {
-  const plan = new SearchPlan(new ServerList(servers, steadyRandom), steadyRandom);
+function begin(): ReconnectPlan {
+  const plan = new ReconnectPlan(new ServerList(servers, steadyRandom), steadyRandom);
   plan.begin(0, pace, 60_000);
   return plan;
 }
 
 function told(step: Step): string {
-  if (step.name === "call") return `call ${step.candidate.server.host}`;
+  if (step.name === "connect") return `call ${step.candidate.server.host}`;
   return step.name === "wait" ? `wait until ${Math.ceil(step.untilMs)}` : step.name;
 }
 
@@ -53,11 +53,11 @@ describe("the plan of a search", () => {
 
   it("ends the pause when there is more to call, as a slow lookup was answered", () => {
     const list = new ServerList(servers.slice(0, 1), steadyRandom);
-    const plan = new SearchPlan(list, steadyRandom);
+    const plan = new ReconnectPlan(list, steadyRandom);
     plan.begin(0, pace, 60_000);
     expect([0, 100].map((now) => told(plan.next(now, nobody)))).toEqual(["call a", "wait until 126"]);
     list.resolved(servers[0] as ServerAddress, ["10.0.0.1"]);
-    plan.more(110);
+    plan.serversAdded(110);
     expect([109, 110].map((now) => told(plan.next(now, nobody)))).toEqual(["wait until 110", "call a"]);
   });
 
@@ -78,16 +78,16 @@ describe("the plan of a search", () => {
 
 describe("the pace of a search", () => {
   it("is that of RFC 8305 where there is time", () => {
-    expect(paceOf(15_000, 3)).toEqual({ staggerMs: 250, turnMs: 500, againMs: 3_000 });
+    expect(paceOf(15_000, 3)).toEqual({ staggerMs: 250, turnMs: 500, duplicateAfterMs: 3_000 });
   });
 
   it("lets every server be called and asked within the time that is left, whatever it is", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 60_000 }), fc.integer({ min: 1, max: 50 }), (leftMs, addresses) => {
-        const { staggerMs, turnMs, againMs } = paceOf(leftMs, addresses);
+        const { staggerMs, turnMs, duplicateAfterMs: duplicateAfterMs } = paceOf(leftMs, addresses);
         expect(staggerMs * addresses).toBeLessThanOrEqual(leftMs / 4 + 1e-6);
         expect(turnMs * addresses).toBeLessThanOrEqual(leftMs / 2 + 1e-6);
-        expect(againMs).toBeLessThanOrEqual(leftMs / 3);
+        expect(duplicateAfterMs).toBeLessThanOrEqual(leftMs / 3);
       }),
       { seed: 14, numRuns: 200 },
     );

@@ -6,7 +6,7 @@ import type { Handle } from "../binding/binding.ts";
  *
  * @returns 0, or an error code, in which case `done` is not called
  */
-export function ask(handle: Handle, operation: Operation, done: (code: number) => void): number {
+export function submit(handle: Handle, operation: Operation, done: (code: number) => void): number {
   switch (operation.op) {
     case "create":
     case "create2":

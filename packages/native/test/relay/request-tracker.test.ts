@@ -1,12 +1,12 @@
 import { ErrorCode, OpCode, type Operation, ProtocolError, Reader, Writer, writeRequest, Xid } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
-import type { Call } from "../../src/relay/call.ts";
-import { Traffic } from "../../src/relay/traffic.ts";
+import type { Call } from "../../src/relay/request-tracker.ts";
+import { RequestTracker } from "../../src/relay/request-tracker.ts";
 
-let traffic: Traffic;
+let traffic: RequestTracker;
 
 beforeEach(() => {
-  traffic = new Traffic();
+  traffic = new RequestTracker();
 });
 
 /** The frame, without its length, that the C client makes of an operation. */
@@ -48,8 +48,8 @@ describe("what the C client must not see", () => {
   it("an answer to another request than the oldest", () => {
     send(5, exists);
     send(6, exists);
-    expect(() => traffic.received(answer(6, 7n, -101))).toThrow("xid 6 that nobody asked for");
-    expect(traffic.received(answer(5, 7n, -101))).toMatchObject({ kind: "answer", errorCode: -101 });
+    expect(() => traffic.received(answer(6, 7n, -101))).toThrow("xid 6, but no such request is pending");
+    expect(traffic.received(answer(5, 7n, -101))).toMatchObject({ kind: "response", errorCode: -101 });
   });
 
   it("an answer that cannot be decoded; its request is still without one", () => {
@@ -154,9 +154,9 @@ describe("what the answers tell of the session", () => {
     traffic.expect(taken);
     traffic.expect(refused);
     traffic.forget(refused);
-    expect(traffic.isBehind).toBe(true);
+    expect(traffic.hasUnsent).toBe(true);
     traffic.sent(asked(5, taken.operation), 1);
-    expect(traffic.isBehind).toBe(false);
+    expect(traffic.hasUnsent).toBe(false);
     expect(traffic.received(answer(5, 7n, ErrorCode.NO_NODE))).toMatchObject({ call: taken });
   });
 });

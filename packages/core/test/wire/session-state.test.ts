@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { blankTicket, confirm } from "../../src/wire/ticket.ts";
+import { newSessionState, recordAcknowledgement } from "../../src/wire/session-state.ts";
 
 it("an answer moves the deadline only if its request left before the session's time was up", () => {
-  const ticket = { ...blankTicket(), negotiatedTimeoutMs: 5_000, marginMs: 1_000, acknowledgedAt: 1_000 };
+  const ticket = { ...newSessionState(), negotiatedTimeoutMs: 5_000, marginMs: 1_000, acknowledgedAt: 1_000 };
   const after = (sentAt: number): number => {
-    confirm(ticket, sentAt, sentAt);
+    recordAcknowledgement(ticket, sentAt, sentAt);
     return ticket.acknowledgedAt;
   };
   expect(after(5_000)).toBe(5_000);
@@ -18,9 +18,9 @@ it("an answer moves the deadline only if its request left before the session's t
 });
 
 it("each silence counts until the server has answered for long enough after its end", () => {
-  const ticket = { ...blankTicket(), negotiatedTimeoutMs: 6_000, marginMs: 4_000, acknowledgedAt: 0 };
+  const ticket = { ...newSessionState(), negotiatedTimeoutMs: 6_000, marginMs: 4_000, acknowledgedAt: 0 };
   const after = (sentAt: number, answeredAt = sentAt): readonly number[] => {
-    confirm(ticket, sentAt, answeredAt);
+    recordAcknowledgement(ticket, sentAt, answeredAt);
     return ticket.silences.map(({ from }) => from);
   };
   expect(after(1_000, 1_100)).toEqual([]);

@@ -11,7 +11,7 @@ export interface Backlog {
  * the event loop, and the rest stay in memory. It may lag far enough to absorb a burst; beyond that, requests wait and
  * proceed at its pace.
  */
-export class PacedSteps {
+export class RequestPacer {
   readonly #backlog: () => Backlog;
   readonly #waiting: (() => void)[] = [];
 
@@ -20,8 +20,8 @@ export class PacedSteps {
   }
 
   /** Runs the task after all earlier ones, as soon as the backlog allows. */
-  enter(step: () => void): void {
-    this.#waiting.push(step);
+  enqueue(task: () => void): void {
+    this.#waiting.push(task);
     this.advance();
   }
 

@@ -1,6 +1,6 @@
 import type { Operation } from "@quorate/protocol";
 import { expect, test } from "vitest";
-import { check } from "../../src/connection/checked.ts";
+import { validateOperation } from "../../src/connection/validate.ts";
 
 const maxRequestBytes = 10_000;
 const set = { op: "setData", path: "/a", data: null, version: -1 } as const;
@@ -24,7 +24,7 @@ test.each<[string, object, string]>([
   ["a configuration above 2^53", { ...reconfig, curConfigId: 2n ** 53n }, "UNSUPPORTED"],
   ["a byte more than a server takes", { ...set, data: new Uint8Array(maxRequestBytes - 21) }, "TOO_LARGE"],
 ])("%s is refused", (_what, operation, code) => {
-  expect(check(operation as Operation, maxRequestBytes)).toMatchObject({ code });
+  expect(validateOperation(operation as Operation, maxRequestBytes)).toMatchObject({ code });
 });
 
 test.each<[string, object]>([
@@ -34,5 +34,5 @@ test.each<[string, object]>([
   ["as much as a server takes", { ...set, data: new Uint8Array(maxRequestBytes - 22) }],
   ["a configuration below 2^53", { ...reconfig, curConfigId: 2n ** 53n - 1n }],
 ])("%s is not", (_what, operation) => {
-  expect(check(operation as Operation, maxRequestBytes)).toBeUndefined();
+  expect(validateOperation(operation as Operation, maxRequestBytes)).toBeUndefined();
 });

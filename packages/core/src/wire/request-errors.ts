@@ -6,26 +6,29 @@ import { AuthFailedError, errorFromServer } from "../errors/server-errors.ts";
  * Creates the error for a request that will get no response. The outcome is `"unknown"` (the default) if the request
  * was sent, and `"not-applied"` if it was not.
  */
-export type Refusal = (operation: Operation | undefined, outcome?: Outcome) => Error;
+export type RequestErrorFactory = (operation: Operation | undefined, outcome?: Outcome) => Error;
 
-export const closed: Refusal = (operation, outcome) =>
-  new ClosedError(`${nameOf(operation)}: the session was closed`, about(operation, outcome));
+export const closedError: RequestErrorFactory = (operation, outcome) =>
+  new ClosedError(`${nameOf(operation)}: the session was closed`, errorDetails(operation, outcome));
 
-export const expired: Refusal = (operation, outcome) =>
-  new SessionExpiredError(`${nameOf(operation)}: the server reported that the session has expired`, about(operation, outcome));
+export const expiredError: RequestErrorFactory = (operation, outcome) =>
+  new SessionExpiredError(
+    `${nameOf(operation)}: the server reported that the session has expired`,
+    errorDetails(operation, outcome),
+  );
 
-export const disconnected: Refusal = (operation, outcome) =>
-  new ConnectionLossError(`${nameOf(operation)}: not connected to a server`, about(operation, outcome));
+export const notConnectedError: RequestErrorFactory = (operation, outcome) =>
+  new ConnectionLossError(`${nameOf(operation)}: not connected to a server`, errorDetails(operation, outcome));
 
-export function lossOf(cause: Error): Refusal {
+export function connectionLossErrors(cause: Error): RequestErrorFactory {
   return (operation, outcome) =>
     new ConnectionLossError(`${nameOf(operation)}: the connection broke: ${cause.message}`, {
-      ...about(operation, outcome),
+      ...errorDetails(operation, outcome),
       cause,
     });
 }
 
-export function authRefused(cause: QuorateError): Refusal {
+export function authFailedErrors(cause: QuorateError): RequestErrorFactory {
   const serverCode = cause instanceof AuthFailedError ? cause.serverCode : ErrorCode.AUTH_FAILED;
   return (operation) =>
     operation === undefined
@@ -37,7 +40,7 @@ function nameOf(operation: Operation | undefined): string {
   return operation?.op ?? "request";
 }
 
-function about(
+function errorDetails(
   operation: Operation | undefined,
   outcome: Outcome = "unknown",
 ): { op?: string; path?: string | undefined; outcome: Outcome } {

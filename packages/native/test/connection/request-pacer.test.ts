@@ -1,18 +1,18 @@
 import { beforeEach, expect, test } from "vitest";
-import { type Backlog, PacedSteps } from "../../src/connection/paced-steps.ts";
+import { type Backlog, RequestPacer } from "../../src/connection/request-pacer.ts";
 
 let backlog: Backlog;
-let line: PacedSteps;
+let line: RequestPacer;
 let taken: number[];
 
 beforeEach(() => {
   backlog = { requests: 0, bytes: 0 };
-  line = new PacedSteps(() => backlog);
+  line = new RequestPacer(() => backlog);
   taken = [];
 });
 
 function enter(...steps: readonly number[]): void {
-  for (const step of steps) line.enter(() => taken.push(step));
+  for (const step of steps) line.enqueue(() => taken.push(step));
 }
 
 test.each<[string, Backlog]>([
@@ -44,7 +44,7 @@ test("no more are let through than there is room for", () => {
     taken.push(taken.length);
     backlog = { requests: backlog.requests + 1, bytes: 0 };
   };
-  for (let count = 0; count < 3; count++) line.enter(ask);
+  for (let count = 0; count < 3; count++) line.enqueue(ask);
   backlog = { requests: 49_999, bytes: 0 };
   line.advance();
   expect(taken).toEqual([0]);

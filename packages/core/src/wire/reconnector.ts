@@ -1,27 +1,27 @@
 import type { ServerAddress } from "../driver/driver.ts";
 import { timers } from "../time/timers.ts";
-import { Attempt, type AttemptContext, type AttemptEvents, type Host } from "./attempt.ts";
-import { paceOf, type Scene, SearchPlan } from "./search-plan.ts";
+import { Attempt, type AttemptContext, type AttemptEvents, type ServerInfo } from "./attempt.ts";
+import { type AttemptStatus, paceOf, ReconnectPlan } from "./reconnect-plan.ts";
 import { type Candidate, ServerList, serverName } from "./server-list.ts";
-import type { SessionConnection, Verdict } from "./session-connection.ts";
-import type { Ticket } from "./ticket.ts";
+import type { SessionConnection, SessionFailure } from "./session-connection.ts";
+import type { SessionState } from "./session-state.ts";
 
-export interface SearchEvents {
+export interface ReconnectorEvents {
   /** A server has created or resumed the session. The handshake is not complete yet. */
-  opened(ticket: Ticket): void;
+  opened(session: SessionState): void;
   /** The handshake with this server is complete. */
-  found(server: ServerAddress, connection: SessionConnection, host: Host): void;
+  found(server: ServerAddress, connection: SessionConnection, host: ServerInfo): void;
   failed(server: ServerAddress, cause: Error): void;
-  verdict(verdict: Verdict): void;
+  sessionFailed(failure: SessionFailure): void;
   /** The connection that `found` last reported broke. */
   broken(connection: SessionConnection, cause: Error): void;
 }
 
 /** The session that needs a connection. */
-export interface Wanted {
-  readonly ticket: Ticket;
+export interface ReconnectTarget {
+  readonly session: SessionState;
   /** The time until the session is lost or, for a new session, until the connect timeout. */
-  readonly leftMs: number;
+  readonly remainingMs: number;
 }
 
 /**
@@ -33,30 +33,30 @@ export interface Wanted {
  * next one gets the request. New sessions do not interfere with each other: the first response wins, and the other
  * sessions are closed.
  */
-export class Search {
+export class Reconnector {
   readonly #context: AttemptContext;
-  readonly #wanted: () => Wanted;
-  readonly #events: SearchEvents;
+  readonly #target: () => ReconnectTarget;
+  readonly #events: ReconnectorEvents;
   readonly #servers: ServerList;
-  readonly #plan: SearchPlan;
+  readonly #plan: ReconnectPlan;
   readonly #attempts = new Set<Attempt>();
   readonly #dismissed = new Set<Attempt>();
-  #isOn = false;
+  #isRunning = false;
   /** The attempt that sent the latest ConnectRequest. */
-  #asked: Attempt | undefined;
+  #requesting: Attempt | undefined;
   /** The number of servers that did not respond within their turn. */
-  #silent = 0;
+  #unresponsive = 0;
   #isStepping = false;
   #timer: NodeJS.Timeout | undefined;
-  #allGone: () => void = nothing;
+  #drained: () => void = noop;
 
-  constructor(context: AttemptContext, wanted: () => Wanted, events: SearchEvents) {
+  constructor(context: AttemptContext, target: () => ReconnectTarget, events: ReconnectorEvents) {
     this.#context = context;
-    this.#wanted = wanted;
+    this.#target = target;
     this.#events = events;
     const { servers, random } = context.options;
     this.#servers = new ServerList(servers, random);
-    this.#plan = new SearchPlan(this.#servers, random);
+    this.#plan = new ReconnectPlan(this.#servers, random);
   }
 
   /** The current server list. */
@@ -67,23 +67,25 @@ export class Search {
   /** The servers being tried: first the one with the outstanding ConnectRequest, then the rest, newest first. */
   get trying(): readonly ServerAddress[] {
     const newestFirst = [...this.#attempts].filter(({ stage }) => stage !== "late").toReversed();
-    const servers = [...(this.#asked === undefined ? [] : [this.#asked]), ...newestFirst].map(({ server }) => server);
+    const servers = [...(this.#requesting === undefined ? [] : [this.#requesting]), ...newestFirst].map(
+      ({ server }) => server,
+    );
     return [...new Map(servers.map((server) => [serverName(server), server])).values()];
   }
 
   /** The connection on which the session is open, while its handshake is not complete. */
   get authenticating(): SessionConnection | undefined {
-    return this.#asked?.authenticating;
+    return this.#requesting?.authenticating;
   }
 
   start(): void {
-    this.#isOn = true;
-    this.#silent = 0;
-    const { ticket, leftMs } = this.#wanted();
-    const { lookups, options } = this.#context;
-    const addresses = this.servers.reduce((sum, { host }) => sum + Math.max(1, lookups.known(host).length), 0);
-    const timeoutMs = ticket.negotiatedTimeoutMs || options.sessionTimeoutMs;
-    this.#plan.begin(timers.performance.now(), paceOf(leftMs, addresses), timeoutMs);
+    this.#isRunning = true;
+    this.#unresponsive = 0;
+    const { session, remainingMs } = this.#target();
+    const { resolver: lookups, options } = this.#context;
+    const addresses = this.servers.reduce((sum, { host }) => sum + Math.max(1, lookups.cached(host).length), 0);
+    const timeoutMs = session.negotiatedTimeoutMs || options.sessionTimeoutMs;
+    this.#plan.begin(timers.performance.now(), paceOf(remainingMs, addresses), timeoutMs);
     this.#step();
   }
 
@@ -91,17 +93,17 @@ export class Search {
    * Dismisses all attempts. If a server still creates a session for one of them, that session is closed; see `drain`.
    */
   stop(): void {
-    this.#isOn = false;
+    this.#isRunning = false;
     timers.clearTimeout(this.#timer);
     for (const attempt of this.#attempts) this.#dismiss(attempt);
   }
 
   /** Waits up to `timeoutMs` for the dismissed attempts to close their orphaned sessions, then ends the attempts. */
-  async gone(timeoutMs: number): Promise<void> {
+  async drain(timeoutMs: number): Promise<void> {
     if (this.#dismissed.size > 0 && timeoutMs > 0) {
       await new Promise<void>((resolve) => {
         const timer = timers.setTimeout(resolve, timeoutMs);
-        this.#allGone = () => {
+        this.#drained = () => {
           timers.clearTimeout(timer);
           resolve();
         };
@@ -141,28 +143,31 @@ export class Search {
     if (this.#isStepping) return;
     this.#isStepping = true;
     timers.clearTimeout(this.#timer);
-    while (this.#isOn) {
+    while (this.#isRunning) {
       const now = timers.performance.now();
-      const step = this.#plan.next(now, this.#scene(now));
+      const step = this.#plan.next(now, this.#status(now));
       if (step.name === "wait") {
         this.#timer = timers.setTimeout(() => this.#step(), Math.max(1, Math.ceil(step.untilMs - now)));
         break;
       }
-      if (step.name === "ask") this.#ask();
-      else this.#call(step.candidate);
+      if (step.name === "request") this.#requestSession();
+      else this.#connect(step.candidate);
     }
     this.#isStepping = false;
   }
 
-  #scene(now: number): Scene {
-    const { againMs } = this.#plan.pace;
+  #status(now: number): AttemptStatus {
+    const { duplicateAfterMs: againMs } = this.#plan.pace;
     // One open stream per address is enough. More would only add to the load of a slow server.
     const isEnough = ({ stage, startedAt }: Attempt): boolean =>
       stage === "resolving" || stage === "ready" || now - startedAt < againMs;
     return {
       isReady: this.#ready !== undefined,
-      turnEndsAt: this.#asked === undefined ? Number.NEGATIVE_INFINITY : this.#asked.since + this.#turnMs(this.#asked),
-      isUnderWay: (candidate) => [...this.#attempts].some((attempt) => attempt.isAt(candidate) && isEnough(attempt)),
+      turnEndsAt:
+        this.#requesting === undefined
+          ? Number.NEGATIVE_INFINITY
+          : this.#requesting.since + this.#turnMs(this.#requesting),
+      isInFlight: (candidate) => [...this.#attempts].some((attempt) => attempt.isAt(candidate) && isEnough(attempt)),
     };
   }
 
@@ -174,62 +179,62 @@ export class Search {
    * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
    * the servers are then probably slow rather than dead.
    */
-  #turnMs({ answersAfterMs }: Attempt): number {
-    const rounds = Math.floor(this.#silent / Math.max(1, this.servers.length));
+  #turnMs({ latencyMs: answersAfterMs }: Attempt): number {
+    const rounds = Math.floor(this.#unresponsive / Math.max(1, this.servers.length));
     return Math.max(this.#plan.pace.turnMs, 3 * answersAfterMs) * 2 ** Math.min(rounds, 10);
   }
 
-  #ask(): void {
-    const [next, before] = [this.#ready, this.#asked];
-    this.#asked = next;
+  #requestSession(): void {
+    const [next, before] = [this.#ready, this.#requesting];
+    this.#requesting = next;
     if (before !== undefined) {
-      this.#silent++;
-      if (before.stage !== "requested" || before.ticket.resumable) before.giveUp();
+      this.#unresponsive++;
+      if (before.stage !== "requested" || before.session.resumable) before.timeOut();
     }
-    next?.ask(this.#wanted().ticket);
+    next?.requestSession(this.#target().session);
   }
 
-  #call({ server, address }: Candidate): void {
+  #connect({ server, address }: Candidate): void {
     const { attemptTimeoutMs } = this.#context.options;
-    const withinMs = Math.min(attemptTimeoutMs, this.#wanted().leftMs);
-    const attempt = new Attempt(this.#context, server, withinMs, this.#attemptEvents);
+    const timeoutMs = Math.min(attemptTimeoutMs, this.#target().remainingMs);
+    const attempt = new Attempt(this.#context, server, timeoutMs, this.#attemptEvents);
     this.#attempts.add(attempt);
-    if (address === undefined) attempt.resolve(Math.min(this.#plan.pace.staggerMs, withinMs / 4));
+    if (address === undefined) attempt.resolve(Math.min(this.#plan.pace.staggerMs, timeoutMs / 4));
     else attempt.connect(address);
   }
 
   #resolved(attempt: Attempt, addresses: readonly string[]): string | undefined {
-    if (!this.#isOn) return undefined;
+    if (!this.#isRunning) return undefined;
     const { server } = attempt;
     const now = timers.performance.now();
-    const { isUnderWay } = this.#scene(now);
-    const news = addresses.filter((address) => !isUnderWay({ server, address }));
-    if (news.length === 0) {
+    const { isInFlight: isUnderWay } = this.#status(now);
+    const added = addresses.filter((address) => !isUnderWay({ server, address }));
+    if (added.length === 0) {
       if (attempt.stage === "resolving") this.#dismiss(attempt);
       this.#plan.failed(now);
       this.#step();
       return undefined;
     }
-    this.#servers.resolved(server, news);
+    this.#servers.resolved(server, added);
     const isLate = attempt.stage !== "resolving";
     const own = isLate ? undefined : this.#servers.next()?.address;
-    if (isLate) this.#plan.more(now);
-    else if (news.length > 1) this.#plan.more(now + this.#plan.pace.staggerMs);
+    if (isLate) this.#plan.serversAdded(now);
+    else if (added.length > 1) this.#plan.serversAdded(now + this.#plan.pace.staggerMs);
     this.#step();
     return own;
   }
 
   #opened(attempt: Attempt): void {
-    this.#asked = attempt;
+    this.#requesting = attempt;
     for (const other of this.#attempts) {
       if (other !== attempt && ["requested", "late", "authenticating"].includes(other.stage)) this.#dismiss(other);
     }
-    this.#events.opened(attempt.ticket);
+    this.#events.opened(attempt.session);
   }
 
   #failed(attempt: Attempt, cause: Error): void {
     if (attempt.stage !== "late") this.#dismiss(attempt);
-    else if (this.#asked === attempt) this.#asked = undefined;
+    else if (this.#requesting === attempt) this.#requesting = undefined;
     this.#plan.failed(timers.performance.now());
     this.#events.failed(attempt.server, cause);
     this.#step();
@@ -237,27 +242,27 @@ export class Search {
 
   #dismiss(attempt: Attempt): void {
     this.#attempts.delete(attempt);
-    if (this.#asked === attempt) this.#asked = undefined;
+    if (this.#requesting === attempt) this.#requesting = undefined;
     attempt.dismiss();
     if (attempt.stage === "dismissed") this.#dismissed.add(attempt);
   }
 
-  #gone(attempt: Attempt): void {
+  #finished(attempt: Attempt): void {
     this.#attempts.delete(attempt);
     this.#dismissed.delete(attempt);
-    if (this.#dismissed.size === 0) this.#allGone();
+    if (this.#dismissed.size === 0) this.#drained();
   }
 
   readonly #attemptEvents: AttemptEvents = {
     resolved: (attempt, addresses) => this.#resolved(attempt, addresses),
     ready: () => this.#step(),
     opened: (attempt) => this.#opened(attempt),
-    serves: ({ server }, connection, host) => this.#events.found(server, connection, host),
+    established: ({ server }, connection, host) => this.#events.found(server, connection, host),
     failed: (attempt, cause) => this.#failed(attempt, cause),
-    gone: (attempt) => this.#gone(attempt),
-    verdict: (verdict) => this.#events.verdict(verdict),
+    finished: (attempt) => this.#finished(attempt),
+    sessionFailed: (failure) => this.#events.sessionFailed(failure),
     broken: (connection, cause) => this.#events.broken(connection, cause),
   };
 }
 
-function nothing(): void {}
+function noop(): void {}

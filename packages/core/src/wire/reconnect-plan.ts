@@ -1,5 +1,5 @@
-import type { RandomSource } from "../runtime/random.ts";
 import { backoffMs } from "../retry/backoff.ts";
+import type { RandomSource } from "../runtime/random.ts";
 import type { Candidate, ServerList } from "./server-list.ts";
 
 /** The timing of one reconnect, derived from the time available. */
@@ -12,7 +12,7 @@ export interface Pace {
    * After this long, a second attempt at an unresponsive address is allowed, because the operating system retransmits a
    * lost SYN less and less often.
    */
-  readonly againMs: number;
+  readonly duplicateAfterMs: number;
 }
 
 /**
@@ -20,27 +20,27 @@ export interface Pace {
  * addresses within a quarter of it, and requests the session from all of them within half of it. So it finds a healthy
  * server even if that server is last in the list.
  */
-export function paceOf(leftMs: number, addresses: number): Pace {
-  const shareMs = leftMs / Math.max(1, addresses);
+export function paceOf(remainingMs: number, addresses: number): Pace {
+  const shareMs = remainingMs / Math.max(1, addresses);
   return {
     staggerMs: Math.min(250, shareMs / 4),
     turnMs: Math.min(500, shareMs / 2),
-    againMs: Math.min(3_000, leftMs / 3),
+    duplicateAfterMs: Math.min(3_000, remainingMs / 3),
   };
 }
 
 /** The facts about the current attempts that the next step depends on. */
-export interface Scene {
+export interface AttemptStatus {
   /** Whether an attempt has an open stream and is waiting to send its ConnectRequest. */
   readonly isReady: boolean;
   /** The `performance.now()` at which the next ConnectRequest may be sent; -Infinity if none is outstanding. */
   readonly turnEndsAt: number;
-  isUnderWay(candidate: Candidate): boolean;
+  isInFlight(candidate: Candidate): boolean;
 }
 
 export type Step =
-  | { readonly name: "ask" }
-  | { readonly name: "call"; readonly candidate: Candidate }
+  | { readonly name: "request" }
+  | { readonly name: "connect"; readonly candidate: Candidate }
   | { readonly name: "wait"; readonly untilMs: number };
 
 /**
@@ -48,12 +48,12 @@ export type Step =
  * no sockets or timers, and the caller passes in the time. The plan outlives a single reconnect, so that a server that
  * drops the connection right away counts as one more failure in its round.
  */
-export class SearchPlan {
+export class ReconnectPlan {
   readonly #servers: ServerList;
   readonly #random: RandomSource;
   #pace: Pace = paceOf(0, 1);
   #sessionTimeoutMs = 0;
-  #nextCallAt = Number.NEGATIVE_INFINITY;
+  #nextConnectAt = Number.NEGATIVE_INFINITY;
   #isRoundOver = false;
   #failedRounds = 0;
 
@@ -70,43 +70,46 @@ export class SearchPlan {
   begin(now: number, pace: Pace, sessionTimeoutMs: number): void {
     this.#pace = pace;
     this.#sessionTimeoutMs = sessionTimeoutMs;
-    if (!this.#isRoundOver) this.#nextCallAt = now;
+    if (!this.#isRoundOver) this.#nextConnectAt = now;
   }
 
-  next(now: number, scene: Scene): Step {
-    if (scene.isReady && scene.turnEndsAt <= now) return { name: "ask" };
-    if (this.#nextCallAt <= now) {
-      const candidate = this.#draw(scene);
+  next(now: number, status: AttemptStatus): Step {
+    if (status.isReady && status.turnEndsAt <= now) return { name: "request" };
+    if (this.#nextConnectAt <= now) {
+      const candidate = this.#nextCandidate(status);
       if (candidate !== undefined) {
-        this.#nextCallAt = now + this.#pace.staggerMs;
-        return { name: "call", candidate };
+        this.#nextConnectAt = now + this.#pace.staggerMs;
+        return { name: "connect", candidate };
       }
       this.#isRoundOver = true;
       this.#failedRounds++;
-      this.#nextCallAt = now + roundBackoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
+      this.#nextConnectAt = now + roundBackoffMs(this.#failedRounds, this.#sessionTimeoutMs, this.#random);
     }
-    return { name: "wait", untilMs: scene.isReady ? Math.min(this.#nextCallAt, scene.turnEndsAt) : this.#nextCallAt };
+    return {
+      name: "wait",
+      untilMs: status.isReady ? Math.min(this.#nextConnectAt, status.turnEndsAt) : this.#nextConnectAt,
+    };
   }
 
   /** Call when an attempt has failed, so that the next one starts without waiting for the stagger delay. */
   failed(now: number): void {
-    if (!this.#isRoundOver) this.#nextCallAt = now;
+    if (!this.#isRoundOver) this.#nextConnectAt = now;
   }
 
   /** Call when more servers were added to this round. The next attempt is due at `connectAt`. */
-  more(callAt: number): void {
+  serversAdded(connectAt: number): void {
     this.#isRoundOver = false;
-    this.#nextCallAt = Math.min(this.#nextCallAt, callAt);
+    this.#nextConnectAt = Math.min(this.#nextConnectAt, connectAt);
   }
 
   /** Starts a round and resets the backoff. */
-  startRound(callAt: number): void {
+  startRound(connectAt: number): void {
     this.#isRoundOver = false;
     this.#failedRounds = 0;
-    this.#nextCallAt = callAt;
+    this.#nextConnectAt = connectAt;
   }
 
-  #draw({ isUnderWay }: Scene): Candidate | undefined {
+  #nextCandidate({ isInFlight: isUnderWay }: AttemptStatus): Candidate | undefined {
     if (this.#isRoundOver) this.#servers.startRound();
     this.#isRoundOver = false;
     let candidate = this.#servers.next();
