@@ -63,16 +63,16 @@ describe("the plan of a search", () => {
 
   it("passes over what is being called already", () => {
     const plan = begin();
-    const scene = { ...nobody, isUnderWay: ({ server }: { server: { host: string } }) => server.host !== "c" };
+    const scene = { ...nobody, isInFlight: ({ server }: { server: { host: string } }) => server.host !== "c" };
     expect(told(plan.next(0, scene))).toBe("call c");
   });
 
   it("lets one server alone be asked for the session until its turn is over", () => {
     const plan = begin();
-    expect(told(plan.next(0, { ...nobody, isReady: true }))).toBe("ask");
+    expect(told(plan.next(0, { ...nobody, isReady: true }))).toBe("request");
     plan.next(0, nobody);
     const asked = { ...nobody, isReady: true, turnEndsAt: 70 };
-    expect([0, 69, 70].map((now) => told(plan.next(now, asked)))).toEqual(["wait until 70", "wait until 70", "ask"]);
+    expect([0, 69, 70].map((now) => told(plan.next(now, asked)))).toEqual(["wait until 70", "wait until 70", "request"]);
   });
 });
 

@@ -85,7 +85,7 @@ describe("reconnecting", () => {
     }
     const { session, events } = await openConnected(network, { servers: three });
     expect(events.all("connected")[0]?.server).toEqual(three[2]);
-    for (const { cause } of events.all("attemptFailed")) expect(cause.message).toContain("before the handshake");
+    for (const { cause } of events.all("attemptFailed")) expect(cause.message).toContain("during the handshake");
     await session.close();
   });
 
