@@ -7,7 +7,10 @@ import { selectTiers } from "./test/support/tiers.ts";
 
 /** Tests run from the sources: the packages' `@quorate/source` export condition points there. */
 const conditions = ["@quorate/source", "node", "import", "default"];
-/** Vitest's module cache gives the main process bytes where it expects text, so that an error in a global setup ends the run: it is for workers. */
+/**
+ * Restricts vitest's module cache to workers. In the main process it returns bytes instead of strings, so an error in a
+ * global setup would abort the run.
+ */
 const cacheForWorkers: Plugin = {
   name: "quorate:cache-for-workers",
   configureVitest({ experimental_defineCacheKeyGenerator: define }) {
@@ -16,12 +19,14 @@ const cacheForWorkers: Plugin = {
 };
 const plugins = [cacheForWorkers];
 const shared = { plugins, resolve: { conditions }, ssr: { resolve: { conditions } } };
-/** Files share processes and the modules loaded there: to load all for each takes longer than most of their tests. */
+/** Test files share processes and loaded modules, because loading them for each file takes longer than most tests. */
 const together = { isolate: false };
-/** A bound for a test that hangs, not for one that is slow: by default a poll gives up after a second. */
+/** The default poll timeout of one second is too short on a busy machine. This one only catches hangs. */
 const patient = { poll: { timeout: 45_000 } };
 
-/** Suites by another driver: what it cannot do is skipped, and says so. TLS and SASL it has not at all. */
+/**
+ * Runs suites with the native driver. Tests that need a missing capability are skipped. The driver has no TLS or SASL.
+ */
 const byNative: TestProjectInlineConfiguration = {
   plugins,
   resolve: {
@@ -38,7 +43,7 @@ const byNative: TestProjectInlineConfiguration = {
     ...together,
     name: "native",
     include: [
-      // All that a driver does, and each recipe once.
+      // Every driver feature, and each recipe once.
       "test/integration/{auth,caches,chroot,errors,limits,operations,session,transactions,watches}*.test.ts",
       "test/integration/{config,leader,liveness,lock,registry-register,sync-barrier,sync-counter,sync-value}.test.ts",
       "test/faults/{close,connect,dns,expiry,failover,replies,session-deadline}.test.ts",
@@ -53,7 +58,10 @@ const byNative: TestProjectInlineConfiguration = {
   },
 };
 
-/** Suites of the integration project on servers of another release, as processes of this machine. None where the release is not here. */
+/**
+ * Runs integration suites on another ZooKeeper release, as local processes. Returns no project if that release is not
+ * installed.
+ */
 function onRelease(release: Release, include: readonly string[]): readonly TestProjectInlineConfiguration[] {
   const home = homeOfRelease(release);
   if (home === undefined) return [];
@@ -74,7 +82,7 @@ function onRelease(release: Release, include: readonly string[]): readonly TestP
   ];
 }
 
-/** What clients and recipes do under faults: on simulated servers. */
+/** The fault tests of clients and recipes, which run on simulated servers. */
 const inVirtualTime = [
   "test/faults/{config,expiry,leader,leader-liveness-reaped,liveness,lock-losses,registry,replies}.test.ts",
   "test/faults/sync-{barrier,double-barrier,queue,values}.test.ts",
@@ -101,7 +109,7 @@ function simulated(name: string, release?: string): TestProjectInlineConfigurati
         zookeeper: { connectString: sharedMembers.join(), members: sharedMembers },
         ...(release !== undefined && { release }),
       },
-      // Bounds of what hangs, in real time.
+      // These timeouts are in real time, and only catch hangs.
       testTimeout: 240_000,
       hookTimeout: 60_000,
     },
@@ -123,7 +131,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       ],
       exclude: [nestjs],
       expect: patient,
-      // Of a machine with much else to do: a bound of what hangs, not of what is slow.
+      // Generous enough for a busy machine; it only catches hangs.
       testTimeout: 180_000,
       hookTimeout: 60_000,
     },
@@ -135,12 +143,12 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       // Thousands of runs in virtual time: no servers.
       name: "simulation",
       include: ["test/simulation/**/*.test.ts"],
-      // A bound of what hangs: it takes a tenth of that on a machine with much else to do.
+      // Only catches hangs: the slowest test takes a tenth of this on a busy machine.
       testTimeout: 900_000,
     },
   },
   simulated("simulated"),
-  // Every watch tells one event there, and has to be left anew.
+  // These servers have only one-shot watches.
   simulated("simulated-3.5", "3.5.10"),
   {
     ...shared,
@@ -150,7 +158,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       include: ["test/{integration,examples,permissions}/**/*.test.ts"],
       exclude: inVirtualTime,
       globalSetup: ["test/support/shared-ensemble.ts"],
-      // One example loads a database, which takes a minute on a machine with much else to do.
+      // One example loads a database, which takes a minute on a busy machine.
       testTimeout: 240_000,
       hookTimeout: 120_000,
     },
@@ -180,7 +188,8 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       ...together,
-      // Up to 3.8.3 servers answer otherwise; patched ones, as Debian's, also keep their events to themselves.
+      // Servers up to 3.8.3 respond differently to missing permissions. Patched builds, such as Debian's, also withhold
+      // watch events.
       name: "embedded-3.8",
       include: ["test/permissions/**/*.test.ts"],
       env: { EMBEDDED_VERSION: "3.8.0+CVE-2024-23944" },
@@ -196,7 +205,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       name: "command",
       include: ["test/command/**/*.test.ts"],
       globalSetup: ["test/command/support/build.ts", "test/support/shared-ensemble.ts"],
-      // A test starts up to ten processes, each of which takes seconds on a machine with much else to do.
+      // A test starts up to ten processes, each of which takes seconds on a busy machine.
       testTimeout: 240_000,
       hookTimeout: 120_000,
     },
@@ -251,7 +260,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       name: "packaging",
       include: ["test/packaging/**/*.test.ts"],
       globalSetup: ["test/packaging/tarballs.ts", "test/runtimes/support/downloads.ts"],
-      // npm, compilers and bundlers, on a machine with much else to do.
+      // These tests run npm, compilers and bundlers, which are slow on a busy machine.
       testTimeout: 600_000,
       hookTimeout: 600_000,
     },
@@ -262,7 +271,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       name: "runtimes",
       include: ["test/runtimes/**/*.test.ts"],
       globalSetup: ["test/command/support/build.ts", "test/runtimes/support/downloads.ts"],
-      // Each test starts other runtimes, on a machine with much else to do.
+      // Each test starts other runtimes, which is slow on a busy machine.
       testTimeout: 300_000,
       hookTimeout: 120_000,
     },
@@ -300,7 +309,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
 
 export default defineConfig(({ mode }) => ({
   test: {
-    // Most of the time is spent waiting for servers; every file has servers or paths of its own.
+    // The tests mostly wait for servers, and every file has its own servers or paths.
     maxWorkers: 6,
     sequence: { sequencer: UnitFirstSequencer },
     // The projects share most of the sources: each is compiled once, and again when it has changed.

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { CodeBlock } from "./documents.ts";
 
-/** Type-checks the blocks, each as a module of its own, and tells the errors by document and line. */
+/** Type-checks each block as its own module, and returns the errors with their document and line. */
 export function typeErrors(blocks: readonly CodeBlock[]): string[] {
   using directory = new BlockDirectory(blocks);
   return directory.tsc({ noEmit: true }).map((message) =>
@@ -14,7 +14,7 @@ export function typeErrors(blocks: readonly CodeBlock[]): string[] {
   );
 }
 
-/** The blocks as JavaScript, for Node.js to run. Disposing deletes them. */
+/** The blocks, compiled to JavaScript files. Disposing of this object deletes the files. */
 export class CompiledBlocks implements Disposable {
   readonly #directory: BlockDirectory;
 
@@ -48,11 +48,11 @@ class BlockDirectory implements Disposable {
     return join(this.#path, `block-${this.#blocks.indexOf(block)}.${extension}`);
   }
 
-  /** Runs the compiler over all of them; its messages. */
+  /** Compiles all blocks, and returns the compiler's messages. */
   tsc(options: Readonly<Record<string, boolean>>): string[] {
     const without = { composite: false, isolatedDeclarations: false, declaration: false, declarationMap: false };
     const loose = { ...without, sourceMap: false, noUnusedLocals: false };
-    // NestJS needs decorators of the older kind.
+    // NestJS needs legacy decorators.
     const compilerOptions = { ...loose, experimentalDecorators: true, ...options };
     const config = { extends: "../tsconfig.base.json", compilerOptions, include: ["*.ts"] };
     writeFileSync(join(this.#path, "tsconfig.json"), JSON.stringify(config));

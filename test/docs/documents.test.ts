@@ -5,7 +5,7 @@ import { ErrorCode } from "@quorate/protocol";
 import { expect, test } from "vitest";
 import { anchors, documents, externalLinks, links } from "./documents.ts";
 
-test("every link to a file of the repository, and to a heading in it, leads somewhere", () => {
+test("every link to a file or heading in the repository resolves", () => {
   const leads = (from: string, file: string, anchor: string): boolean => {
     const target = file === "" ? from : resolve(dirname(from), file);
     return existsSync(target) && (anchor === "" || anchors(readFileSync(target, "utf8")).includes(anchor));
@@ -18,10 +18,13 @@ test("every link to a file of the repository, and to a heading in it, leads some
   expect(broken).toEqual([]);
 });
 
-/** Where the documents send people. Whether those pages are there is asked where there is a network: .github/workflows/links.yml. */
+/**
+ * The hosts that documents may link to. .github/workflows/links.yml checks that the pages exist, because that needs a
+ * network.
+ */
 const expectedHosts = ["github.com", "standardschema.dev"];
 
-test("links out of the repository are to https pages of hosts that are expected", () => {
+test("every external link uses https and an expected host", () => {
   const odd = documents()
     .flatMap((document) => externalLinks(document).map((link) => ({ path: document.path, link })))
     .filter(({ link }) => {
@@ -31,7 +34,7 @@ test("links out of the repository are to https pages of hosts that are expected"
   expect(odd).toEqual([]);
 });
 
-test("every error code has its place in the troubleshooting page", () => {
+test("every error code has a heading in the error reference", () => {
   const paths = execFileSync("git", ["ls-files", "packages/*/src/*.ts"], { encoding: "utf8" })
     .split("\n")
     .filter(Boolean);

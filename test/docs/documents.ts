@@ -8,21 +8,24 @@ export interface Document {
 
 export interface CodeBlock {
   readonly path: string;
-  /** The document and the heading it stands under, with a number from the second one on: `docs/recipes/locks.md#fencing 2`. */
+  /**
+   * The document and the enclosing heading. Further blocks under one heading are numbered:
+   * `docs/recipes/locks.md#fencing 2`.
+   */
   readonly name: string;
-  /** Of the first line of code, counted from 1. */
+  /** The 1-based line number of the first line of code. */
   readonly line: number;
   readonly code: string;
 }
 
-/** Every Markdown file of the repository that is not ignored; the changesets are no documents. */
+/** Every Markdown file of the repository, except ignored files and changesets. */
 export function documents(): Document[] {
   const args = ["ls-files", "--cached", "--others", "--exclude-standard", "*.md", ":!.changeset"];
   const paths = execFileSync("git", args, { encoding: "utf8" }).split("\n").filter(Boolean);
   return paths.map((path) => ({ path, text: readFileSync(path, "utf8") }));
 }
 
-/** The ```ts blocks, each a whole module; or those of another language. */
+/** The code blocks of one language. Each `ts` block is a complete module. */
 export function codeBlocks({ path, text }: Document, language = "ts"): CodeBlock[] {
   const counts = new Map<string, number>();
   return [...text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, "gms"))].map((match) => {
@@ -40,16 +43,16 @@ export function codeBlocks({ path, text }: Document, language = "ts"): CodeBlock
 }
 
 export interface Link {
-  /** The file it leads to, relative to the document's; empty for the document itself. */
+  /** The target file, relative to the document. Empty for a link within the document. */
   readonly file: string;
-  /** The heading in it, without `#`; empty for the file as a whole. */
+  /** The target heading, without `#`. Empty for a link to the whole file. */
   readonly anchor: string;
 }
 
-/** Files of this repository as the packages' pages on npm link to them. */
+/** The URL prefix with which the packages' READMEs link to this repository. */
 const ownPages = "https://github.com/quorate/quorate/blob/main/";
 
-/** Links to files of the repository and to headings in them, those by way of GitHub too. */
+/** The links to files and headings of the repository, including those that go through GitHub. */
 export function links({ path, text }: Document): Link[] {
   return targets(text)
     .map((target) => (target.startsWith(ownPages) ? fromRoot(path, target.slice(ownPages.length)) : target))
@@ -60,7 +63,7 @@ export function links({ path, text }: Document): Link[] {
     });
 }
 
-/** Links to the rest of the world. */
+/** The links to other sites. */
 export function externalLinks({ text }: Document): string[] {
   return targets(text).filter((target) => isExternal(target) && !target.startsWith(ownPages));
 }
@@ -78,7 +81,7 @@ function fromRoot(path: string, file: string): string {
   return "../".repeat(path.split("/").length - 1) + file;
 }
 
-/** The anchors of a document's headings, as GitHub makes them. */
+/** The anchors that GitHub generates for a document's headings. */
 export function anchors(text: string): string[] {
   return [...withoutCode(text).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
     heading

@@ -7,7 +7,7 @@ import { needs } from "../support/by-driver/needs.ts";
 
 const root = new URL("../../", import.meta.url);
 
-test("docs/reference/drivers.md shows what the drivers declare", () => {
+test("docs/reference/drivers.md lists the capabilities that the drivers declare", () => {
   const page = readFileSync(new URL("docs/reference/drivers.md", root), "utf8");
   const table = page.slice(page.indexOf("<!-- capabilities -->"), page.indexOf("<!-- /capabilities -->"));
   const shown = [...table.matchAll(/^\| `([a-z0-9-]+)` +\| (yes|no) +\| (yes|no) +\|$/gm)].map(([, ...row]) => row);
@@ -19,7 +19,7 @@ test("docs/reference/drivers.md shows what the drivers declare", () => {
 });
 
 test.each(Object.values(needs).flatMap((ofProject) => Object.keys(ofProject)))(
-  "%s, whose tests are listed as needing something, is there",
+  "the suite %s in needs.ts exists",
   (suite) => {
     expect(existsSync(new URL(`test/${suite}.test.ts`, root))).toBe(true);
   },

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 
 const page = new URL("../SCENARIOS.md", import.meta.url);
 
-it("each scenario of test/SCENARIOS.md names tests that are there", async () => {
+it("every scenario in test/SCENARIOS.md names existing tests", async () => {
   const scenarios = (await readFile(page, "utf8")).split(/^- /m).slice(1);
   expect(scenarios.length).toBeGreaterThan(50);
   const missing: string[] = [];

@@ -14,12 +14,13 @@ const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   queued: [2, 2, 4, 8, 1],
 };
 
-/** A bare socket shows the floor of these. */
+/** The commands that the bare-socket host also implements. */
 const withFloor = new Set(scenarios.filter(({ hasFloor }) => hasFloor).map(({ command }): string => command));
 
-// A few operations each, so that the benchmarks do not rot; what they measure is for `npm run bench:recipes`.
-describe("the benchmarks' hosts", () => {
-  it("run every command that is measured", async () => {
+// Runs a few operations of each command, so that the benchmarks keep working. `npm run bench:recipes` does the
+// measuring.
+describe("benchmark hosts", () => {
+  it("each host runs every benchmark command", async () => {
     const { connectString } = inject("zookeeper");
     await using client = await connect(connectString);
     const base = await ownPath(client);

@@ -19,7 +19,7 @@ interface NativeAcl {
 
 type Watcher = (type: number, state: number, path: string) => void;
 
-/** What is used of the binding's promise API. */
+/** The part of the binding's promise API that these tests use. */
 interface NativeClient extends NodeJS.EventEmitter {
   readonly client_id: string;
   init(config: object): void;
@@ -52,7 +52,7 @@ interface NativeModule {
 }
 
 describePeer("zookeeper", (server) => {
-  // When the first test needs it: the package may be missing, and the tests skipped.
+  // Loaded lazily, because the package may be missing and the tests skipped.
   const library = (): NativeModule => requireNpmPeer("zookeeper") as NativeModule;
   let client: NativeClient;
   let isOpen = false;
@@ -69,7 +69,9 @@ describePeer("zookeeper", (server) => {
     if (isOpen) await close();
   });
 
-  /** Blocks this thread for 1.5 s: what answers the binding, a proxy at least, runs in it too. */
+  /**
+   * Blocks this thread for 1.5 s, because the binding waits for a response from a proxy that runs in the same thread.
+   */
   async function close(): Promise<void> {
     isOpen = false;
     const closed = once(client, "close");
@@ -77,13 +79,13 @@ describePeer("zookeeper", (server) => {
     await closed;
   }
 
-  test("creates, reads, changes, lists and deletes", async () => {
+  test("the binding creates, reads, updates, lists and deletes znodes", async () => {
     const { constants } = library();
     const root = await ownPath(server.client);
     const path = `${root}/node`;
 
     expect(await client.create(path, Buffer.from("one"), 0)).toBe(path);
-    // Of errors its promises tell the code within a text only.
+    // The binding reports the error code only inside the message.
     await expect(client.create(path, Buffer.from("again"), 0)).rejects.toThrow(/^-110 /);
     expect(await server.look.text(path)).toBe("one");
     const [stat, data] = await client.get(path, false);
@@ -104,7 +106,7 @@ describePeer("zookeeper", (server) => {
     expect(await server.look.children(path)).toEqual(["n-0000000000"]);
   });
 
-  test("watches fire once", async () => {
+  test("the binding's watches fire once, and survive a reconnect", async () => {
     const { constants } = library();
     const root = await ownPath(server.client);
     const path = `${root}/node`;
@@ -112,9 +114,9 @@ describePeer("zookeeper", (server) => {
     const names = new Map(
       (["CREATED", "DELETED", "CHANGED", "CHILD"] as const).map((name) => [constants[`ZOO_${name}_EVENT`], name]),
     );
-    // One function for all: the binding keeps every one for ever.
+    // One function for all watches, because the binding never frees a watcher.
     const watcher: Watcher = (type, _state, changed) => {
-      // It tells every watcher of the connection's coming and going too.
+      // The binding also sends connection events to every watcher.
       if (type !== constants.ZOO_SESSION_EVENT) events.push(`${names.get(type)} ${changed}`);
     };
     const seen = (...expected: readonly string[]): Promise<unknown> =>
@@ -137,14 +139,14 @@ describePeer("zookeeper", (server) => {
     await seen(`CHANGED ${path}`, `DELETED ${path}`);
     events.length = 0;
 
-    // They outlive a cut connection, and tell of what happened meanwhile.
+    // Watches survive a disconnect, and report the changes that happened during it.
     await expect(client.w_exists(path, watcher)).rejects.toThrow(/^-101 /);
     await client.w_get_children(root, watcher);
     await server.whileCutOff(() => server.client.create(path, "again"));
     await seen(`CREATED ${path}`, `CHILD ${root}`);
   });
 
-  test("ACLs and credentials", async () => {
+  test("the binding authenticates, and reads and sets ACLs", async () => {
     const root = await ownPath(server.client);
     const path = `${root}/guarded`;
     await client.create(path, Buffer.from("treasure"), 0);
@@ -160,8 +162,8 @@ describePeer("zookeeper", (server) => {
     expect(guarded).toEqual([{ perms: Permission.all, scheme: "digest", auth: expect.stringMatching(/^guard:/) }]);
   });
 
-  // The last one: it closes the client of all others.
-  test("closing ends the session", async () => {
+  // This test must run last, because it closes the shared client.
+  test("closing the binding ends its session", async () => {
     const root = await ownPath(server.client);
     await client.create(`${root}/gone`, Buffer.from(""), library().constants.ZOO_EPHEMERAL);
     expect(await server.look.children(root)).toEqual(["gone"]);

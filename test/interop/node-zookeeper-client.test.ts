@@ -18,7 +18,7 @@ type Operation =
   | "getACL"
   | "setACL";
 
-/** What is used of the package, which comes without types. Each operation takes its callback last. */
+/** The part of the untyped package that these tests use. Each operation takes its callback last. */
 interface PureJsClient extends NodeJS.EventEmitter, Record<Operation, (...args: readonly unknown[]) => void> {
   connect(): void;
   close(): void;
@@ -47,7 +47,7 @@ interface WatchEvent {
 }
 
 describePeer("node-zookeeper-client", (server) => {
-  // When the first test needs it: the package may be missing, and the tests skipped.
+  // Loaded lazily, because the package may be missing and the tests skipped.
   const library = (): PureJsModule => requireNpmPeer("node-zookeeper-client") as PureJsModule;
   let client: PureJsClient;
 
@@ -82,7 +82,7 @@ describePeer("node-zookeeper-client", (server) => {
     return settled((callback) => client[operation](...args, callback));
   }
 
-  test("creates, reads, changes, lists and deletes", async () => {
+  test("the client creates, reads, updates, lists and deletes znodes", async () => {
     const root = await ownPath(server.client);
     const path = `${root}/node`;
 
@@ -106,7 +106,7 @@ describePeer("node-zookeeper-client", (server) => {
     expect(await server.look.children(path)).toEqual(["a", "n-0000000000"]);
   });
 
-  test("watches fire once", async () => {
+  test("the client's watches fire once, and survive a reconnect", async () => {
     const root = await ownPath(server.client);
     const path = `${root}/node`;
     const events: string[] = [];
@@ -115,7 +115,7 @@ describePeer("node-zookeeper-client", (server) => {
     };
     const seen = (...expected: readonly string[]): Promise<unknown> =>
       eventually(() => expect([...events].sort()).toEqual([...expected].sort()));
-    // Its member, which may lag behind ours, has seen everything before a write of its own that it answers.
+    // Its server may lag. After it has responded to a write, it has applied all earlier writes.
     const catchUp = (): Promise<unknown> => run("setData", root, Buffer.from(""), -1);
 
     await catchUp();
@@ -135,14 +135,14 @@ describePeer("node-zookeeper-client", (server) => {
     await seen(`NODE_DATA_CHANGED ${path}`, `NODE_DELETED ${path}`);
     events.length = 0;
 
-    // They outlive a cut connection, and tell of what happened meanwhile.
+    // Watches survive a disconnect, and report the changes that happened during it.
     await run("exists", path, watcher);
     await run("getChildren", root, watcher);
     await server.whileCutOff(() => server.client.create(path, "again"));
     await seen(`NODE_CREATED ${path}`, `NODE_CHILDREN_CHANGED ${root}`);
   });
 
-  test("transactions: all or nothing", async () => {
+  test("the client's transactions are atomic", async () => {
     const root = await ownPath(server.client);
     await settled((callback) =>
       client
@@ -160,7 +160,7 @@ describePeer("node-zookeeper-client", (server) => {
     expect(await server.look.children(root)).toEqual(["x"]);
   });
 
-  test("ACLs and credentials", async () => {
+  test("the client authenticates, and reads and sets ACLs", async () => {
     const root = await ownPath(server.client);
     const path = `${root}/guarded`;
     await run("create", path, Buffer.from("treasure"));
@@ -175,7 +175,7 @@ describePeer("node-zookeeper-client", (server) => {
     await run("remove", path, 0);
   });
 
-  test("closing ends the session", async () => {
+  test("closing the client ends its session", async () => {
     const root = await ownPath(server.client);
     const other = await open();
     await settled((callback) => other.create(`${root}/gone`, library().CreateMode.EPHEMERAL, callback));

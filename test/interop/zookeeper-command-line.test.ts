@@ -9,14 +9,14 @@ describePeer("ZooKeeper's command line", (server) => {
   let cli: CommandLine;
   beforeAll(async () => {
     cli = new CommandLine(server.connectString);
-    // Greetings and the like.
+    // Skips the startup banner.
     await cli.run("");
   });
   afterAll(() => cli?.[Symbol.asyncDispose]());
-  /** Its member may lag behind ours. */
+  /** The command line's server may lag. */
   const catchUp = async (path: string): Promise<void> => expect(await cli.run(`sync ${path}`)).toBe("Sync is OK");
 
-  test("create, get, set, ls, stat and delete", async () => {
+  test("zkCli creates, reads, updates, lists and deletes znodes", async () => {
     const root = await ownPath(server.client);
     const path = `${root}/node`;
 
@@ -66,7 +66,7 @@ describePeer("ZooKeeper's command line", (server) => {
     expect(await cli.run(`get ${path}`)).toBe(`Node does not exist: ${path}`);
   });
 
-  test("ephemeral znodes belong to its session", async () => {
+  test("zkCli's ephemeral znodes belong to its session", async () => {
     const root = await ownPath(server.client);
 
     expect(await cli.run(`create -e ${root}/mine`)).toBe(`Created ${root}/mine`);
@@ -78,7 +78,7 @@ describePeer("ZooKeeper's command line", (server) => {
     expect(await server.look.owner(`${root}/mine`)).toBe(await server.look.owner(`${root}/mine-0000000001`));
   });
 
-  test("ACLs, addauth and whoami", async () => {
+  test("zkCli authenticates, and reads and sets ACLs", async () => {
     const root = await ownPath(server.client);
     const path = `${root}/guarded`;
 
@@ -103,7 +103,7 @@ describePeer("ZooKeeper's command line", (server) => {
     expect(await cli.run(`delete ${path}`)).toBe("");
   });
 
-  test("watches: once, persistent and recursive", async () => {
+  test("zkCli receives events of one-shot, persistent and recursive watches", async () => {
     const root = await ownPath(server.client);
     const before = cli.events.length;
     const events = (): readonly string[] => cli.events.slice(before);
@@ -115,7 +115,7 @@ describePeer("ZooKeeper's command line", (server) => {
     await cli.run(`ls -w ${root}`);
     await server.client.create(`${root}/first`);
     await server.client.create(`${root}/second`);
-    // First, as a recursive watch takes the place of the one-shot ones on its path.
+    // Waits for these events first, because a recursive watch replaces the one-shot watches on its path.
     await eventually(() => events().length === 2);
     await catchUp(root);
     await cli.run(`stat -w ${root}/later`);
@@ -139,7 +139,7 @@ describePeer("ZooKeeper's command line", (server) => {
     expect(events().filter((event) => event === `NodeDataChanged ${root}`)).toHaveLength(1);
   });
 
-  test("watches outlive a cut connection, and tell of what happened meanwhile", async () => {
+  test("zkCli's watches survive a disconnect and report the changes made during it", async () => {
     const root = await ownPath(server.client);
     for (const name of ["data", "list", "gone"]) await server.client.create(`${root}/${name}`);
     const before = cli.events.length;
@@ -165,7 +165,7 @@ describePeer("ZooKeeper's command line", (server) => {
       `NodeDeleted ${root}/gone`,
     ];
     await eventually(() => expect([...events()].sort()).toEqual(missed));
-    // Of those that stay, servers tell nothing of what they missed.
+    // The servers do not report missed changes to persistent watches.
     await server.client.set(root, "changed");
     await server.client.create(`${root}/never`);
     await eventually(() =>

@@ -24,7 +24,7 @@ beforeAll(async () => {
 
 afterAll(() => consumer?.[Symbol.asyncDispose]());
 
-/** What the service printed, run from a folder that holds nothing but its bundle. */
+/** Bundles the service, runs it from a directory that contains only the bundle, and returns its output. */
 async function bundleAndRun(way: string): Promise<unknown> {
   const [bundler = "", ...format] = way.split(" ");
   const folder = await mkdtemp(join(tmpdir(), "quorate-bundle-"));
@@ -67,7 +67,7 @@ test.for(ways)("a service bundled by %s works without the parsers", async (way) 
 describe("with the parsers installed", () => {
   beforeAll(() => consumer.run("npm", "install", "--no-save", ...bundlers, ...pluginsOfRollup, ...parsers));
 
-  test.for(ways)("%s takes them into the bundle", async (way) => {
+  test.for(ways)("%s includes the parsers in the bundle", async (way) => {
     const config = [{ size: 8 }, { size: 8 }, { size: 8 }, { size: "8" }];
     expect(await bundleAndRun(way)).toEqual({ ...works, config });
   });

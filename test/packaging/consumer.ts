@@ -6,14 +6,14 @@ import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
-/** What npm has in its cache it does not ask the registry for again. */
+/** Makes npm use its cache instead of the registry where possible. */
 const ofNpm: NodeJS.ProcessEnv = {
   npm_config_prefer_offline: "true",
   npm_config_audit: "false",
   npm_config_fund: "false",
 };
 
-/** Resolves with what the command printed; rejects, with all of it, unless it ends with 0. */
+/** Resolves with the command's stdout. Rejects with its whole output if the exit status is not 0. */
 export async function runIn(
   cwd: string,
   environment: NodeJS.ProcessEnv,
@@ -29,7 +29,7 @@ export async function runIn(
   }
 }
 
-/** A project of somebody who uses the packages: in a directory of its own, far from this repository's node_modules. */
+/** A user's project, in a temporary directory from which this repository's node_modules cannot be resolved. */
 export class Consumer implements AsyncDisposable {
   readonly directory: string;
 
@@ -63,7 +63,7 @@ export class Consumer implements AsyncDisposable {
     return runIn(this.directory, environment, command, ...args);
   }
 
-  /** Packages in its node_modules, by the lock file, and how large they are. */
+  /** The installed packages according to the lockfile, and their total size. */
   async installed(): Promise<{ readonly names: readonly string[]; readonly megabytes: number }> {
     const lock = JSON.parse(await readFile(join(this.directory, "package-lock.json"), "utf8")) as {
       packages: Record<string, unknown>;

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 
 import { Consumer, runIn } from "./consumer.ts";
 
-/** This repository as it stands, as somebody has it who has just cloned it. */
+/** A fresh clone of the working tree. */
 let clone: string;
 
 beforeAll(async () => {
@@ -21,14 +21,17 @@ beforeAll(async () => {
 
 afterAll(() => rm(clone, { recursive: true, force: true }));
 
-test("the demo is one command, which installs no more than it needs", async () => {
+test("npm run demo works in a fresh clone, with only the minimal install", async () => {
   expect(await runIn(clone, { QUORATE_CONNECT: undefined }, "npm", "run", "demo")).toContain("Who is alive");
   const installed = await readFile(join(clone, "node_modules/.package-lock.json"), "utf8");
   expect(installed).toContain('"node_modules/vitest"');
   for (const heavy of ["zookeeper", "testcontainers", "oxlint"]) expect(installed).not.toContain(`/${heavy}"`);
 });
 
-/** npm leaves the native driver's optional binding out then, which takes longer to compile than all the rest to install. */
+/**
+ * Without a compiler, npm skips the native driver's optional binding, which takes longer to compile than everything
+ * else takes to install.
+ */
 const withoutCompiler = { CC: "false", CXX: "false" };
 
 test("npm installs the packages and the command from a git URL", async () => {

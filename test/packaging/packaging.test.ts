@@ -15,7 +15,7 @@ function tarballsOf(...names: readonly string[]): Record<string, string> {
   return Object.fromEntries(wanted.map(({ name, file }) => [name, `file:${file}`]));
 }
 
-/** As strict as a consumer can be: the packages' own declarations are checked too. */
+/** The strictest settings, which also check the packages' own declarations. */
 const tsconfig = JSON.stringify({
   compilerOptions: {
     module: "nodenext",
@@ -37,7 +37,7 @@ async function readmeExample(): Promise<string> {
   return example.code;
 }
 
-describe("the lock and the core, as a user installs them", () => {
+describe("a project with only @quorate/lock and its dependencies", () => {
   let consumer: Consumer;
   let alone: Awaited<ReturnType<Consumer["installed"]>>;
 
@@ -69,7 +69,7 @@ describe("the lock and the core, as a user installs them", () => {
     await consumer.run(process.execPath, `node_modules/typescript-${version}/bin/tsc`, "-p", ".");
   });
 
-  test("compiles and runs with the settings of getting started", async () => {
+  test("compiles and runs with the tsconfig of Getting started", async () => {
     const path = "docs/getting-started.md";
     const [settings] = codeBlocks({ path, text: await readFile(path, "utf8") }, "json");
     await consumer.write("guide/tsconfig.json", settings?.code ?? "no settings");
@@ -101,7 +101,7 @@ test("every package installs from its tarball, and every entry point loads", asy
       await readFile(join(consumer.directory, "node_modules", name, "package.json"), "utf8"),
     ) as { readonly exports: Record<string, string | { readonly default: string }> };
     for (const [path, target] of Object.entries(exports)) {
-      // Entries for what only some have installed, such as a test runner, are loaded where it is.
+      // Subpaths with an optional peer, such as a test runner, are tested where that peer is installed.
       if (typeof target === "string" || path === "./vitest" || path === "./undici") continue;
       specifiers.push(name + path.slice(1));
     }
@@ -111,7 +111,7 @@ test("every package installs from its tarball, and every entry point loads", asy
   expect(specifiers).toEqual(expect.arrayContaining(["@quorate/core", "@quorate/core/recipe", "@quorate/testing"]));
 });
 
-test("the command is small, runs its servers without testcontainers, and says what containers need", async () => {
+test("the command installs within its size limit, starts servers without testcontainers, and names that package for Docker", async () => {
   const needed = [
     "config",
     "core",

@@ -13,7 +13,7 @@ import { EmbeddedServer, type TreeSnapshot } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 
-/** What the releases have stored, by `write.ts`: every later release opens it and continues with it. */
+/** The data that each release stored with `write.ts`. Every later release must be able to read and update it. */
 const formats = { 1: join(import.meta.dirname, "data"), 2: join(import.meta.dirname, "data/format-2") };
 let server: EmbeddedServer;
 let client: Client;
@@ -34,7 +34,7 @@ function storedZnodes(data: string): TreeSnapshot {
   const { zxid } = JSON.parse(first) as Pick<TreeSnapshot, "zxid">;
   const znodes = rest.map((line) => {
     const znode = JSON.parse(line) as TreeSnapshot["znodes"][number];
-    // Ephemeral ones stand for processes of that release that still run.
+    // Ephemeral znodes represent processes of that release that are still running.
     const isEphemeral = znode.lifetime.kind === "ephemeral";
     return { ...znode, acl: openAcl, lifetime: isEphemeral ? ({ kind: "persistent" } as const) : znode.lifetime };
   });
@@ -44,7 +44,7 @@ function storedZnodes(data: string): TreeSnapshot {
 describe.for(Object.entries(formats))("format %s", ([, data]) => {
   beforeEach(() => open(data));
 
-  test("a queue: ready, given back, due, delayed and failed items", async () => {
+  test("Queue delivers stored ready, released, due, delayed and dead-lettered items", async () => {
     const jobs = new Queue<string>(client, "/queues/jobs", { maxAttempts: 3 });
     const [failed] = await jobs.failed.list();
     expect(failed).toMatchObject({ value: "poison", attempts: 1 });
@@ -60,7 +60,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     expect(await jobs.stats()).toEqual({ ready: 0, delayed: 1, claimed: 0, failed: 0 });
   });
 
-  test("counters of every layout, and a shared value", async () => {
+  test("AtomicCounter and SharedValue read and update stored values of every layout", async () => {
     expect(await new AtomicCounter(client, "/counters/int64").increment()).toMatchObject({ after: 42n });
     expect(await new AtomicCounter(client, "/counters/int32", { layout: "int32" }).add(8)).toMatchObject({ after: 1n });
     expect(await new AtomicCounter(client, "/counters/text", { layout: "text" }).add(8)).toMatchObject({ after: 20n });
@@ -69,7 +69,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     await routing.set({ zone: "b" }, { version: 0 });
   });
 
-  test("a configuration with its history", async () => {
+  test("ConfigWatcher reads a stored configuration and its history", async () => {
     await using config = await ConfigWatcher.open(client, "/config/app", { history: 5 });
     expect(config.value).toEqual({ poolSize: 4 });
     const history = await config.history();
@@ -83,7 +83,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     expect(await config.history()).toHaveLength(4);
   });
 
-  test("snapshot files of configurations, while no server can be reached", async () => {
+  test("configurations open from stored snapshot files while no server is reachable", async () => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-released-"));
     try {
       const [snapshotFile, treeFile] = [join(directory, "config.snapshot"), join(directory, "tree.snapshot")];
@@ -102,14 +102,14 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     }
   });
 
-  test("the shared limit of a semaphore", async () => {
+  test("Semaphore enforces a stored shared limit", async () => {
     const semaphore = new Semaphore(client, "/limits/exports", { limit: { path: "/limits/size" } });
     await using both = await semaphore.acquire({ permits: 2 });
     both.assertHeld();
     expect(await semaphore.tryAcquire()).toBeUndefined();
   });
 
-  test("a barrier, a latch and a double barrier between two rounds", async () => {
+  test("Barrier, CountDownLatch and DoubleBarrier continue from their stored state", async () => {
     const barrier = new Barrier(client, "/barriers/migration");
     expect(await barrier.isSet()).toBe(true);
     await barrier.remove();
@@ -129,7 +129,7 @@ describe.for(Object.entries(formats))("format %s", ([, data]) => {
     ]);
   });
 
-  test("registered instances of every type, with payloads of every kind", async () => {
+  test("discover() reads stored instances of every type and payload", async () => {
     const registry = new ServiceRegistry(client);
     await using orders = await registry.discover("orders");
     expect(orders.invalid).toEqual([]);

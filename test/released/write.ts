@@ -1,6 +1,6 @@
 /**
- * Writes the data that `data.test.ts` opens: run it from the checkout of a release, with nothing else changed, when the release stores anything
- * in a new form. `npx tsx --conditions=@quorate/source test/released/write.ts <directory>`
+ * Writes the data that `data.test.ts` opens. When a release changes a stored format, run this from an otherwise
+ * unchanged checkout of that release: `npx tsx --conditions=@quorate/source test/released/write.ts <directory>`
  */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";

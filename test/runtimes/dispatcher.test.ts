@@ -5,7 +5,10 @@ import { expect, test } from "vitest";
 import { RunningProcess } from "../support/running-process.ts";
 import { folderOf, runOn } from "./support/runtimes.ts";
 
-/** The global `fetch` of each Node.js is another undici: 6 in Node.js 22, 7 in 24, 8 in 26. The repository's own Node.js and undici run elsewhere. */
+/**
+ * Each Node.js version bundles a different undici for its global `fetch`: 6 in Node.js 22, 7 in 24, and 8 in 26. Other
+ * projects cover the repository's own versions.
+ */
 test.for([
   ["node-22", "undici-6"],
   ["node-24", "undici-8"],
@@ -18,33 +21,36 @@ test.for([
   expect(JSON.parse(report)).toMatchObject({ success: true, numPendingTests: 0 });
 });
 
-test.for(["undici-6", "undici-7", "undici-8"] as const)("its declarations fit the types of %s", async (undici) => {
-  const root = process.cwd();
-  const directory = await mkdtemp(join(tmpdir(), "quorate-types-"));
-  const compilerOptions = {
-    customConditions: [], // the declarations as they are published, not the sources
-    skipLibCheck: false,
-    exactOptionalPropertyTypes: false, // Node.js' own declarations do not fit it
-    typeRoots: [join(root, "node_modules/@types")],
-    paths: { undici: [join(folderOf(undici), "index.d.ts")] },
-  };
-  const files = [join(root, "test/runtimes/programs/typed-call.ts")];
-  const project = { extends: join(root, "tsconfig.test.json"), compilerOptions, include: [], files };
-  await writeFile(join(directory, "tsconfig.json"), JSON.stringify(project));
-  await using compiler = new RunningProcess("npx", ["tsc", "-p", directory]);
-  const result = await compiler.result;
-  await rm(directory, { recursive: true });
-  expect(result).toMatchObject({ status: 0, stdout: "" });
-});
+test.for(["undici-6", "undici-7", "undici-8"] as const)(
+  "the dispatcher's declarations compile against the types of %s",
+  async (undici) => {
+    const root = process.cwd();
+    const directory = await mkdtemp(join(tmpdir(), "quorate-types-"));
+    const compilerOptions = {
+      customConditions: [], // the declarations as they are published, not the sources
+      skipLibCheck: false,
+      exactOptionalPropertyTypes: false, // Node.js' own declarations do not compile with it
+      typeRoots: [join(root, "node_modules/@types")],
+      paths: { undici: [join(folderOf(undici), "index.d.ts")] },
+    };
+    const files = [join(root, "test/runtimes/programs/typed-call.ts")];
+    const project = { extends: join(root, "tsconfig.test.json"), compilerOptions, include: [], files };
+    await writeFile(join(directory, "tsconfig.json"), JSON.stringify(project));
+    await using compiler = new RunningProcess("npx", ["tsc", "-p", directory]);
+    const result = await compiler.result;
+    await rm(directory, { recursive: true });
+    expect(result).toMatchObject({ status: 0, stdout: "" });
+  },
+);
 
 const callByName = "test/runtimes/programs/call-by-name.mjs";
 
-test("on Bun it is refused, and a discovered service is called without it", async () => {
+test("createDispatcher() throws UNSUPPORTED on Bun, where discover() works", async () => {
   const answers = JSON.parse(await runOn("bun", [callByName]));
   expect(answers).toEqual(["orders", expect.stringMatching(/^UNSUPPORTED: .* on Bun: discover\(\) the service/)]);
 });
 
-test("on Deno it is refused until undici's fetch is the global one", async () => {
+test("createDispatcher() throws UNSUPPORTED on Deno unless undici's fetch is the global fetch", async () => {
   const answers = JSON.parse(await runOn("deno", [callByName]));
   expect(answers).toEqual(["orders", expect.stringMatching(/^UNSUPPORTED: .*set globalThis.fetch to undici's fetch/)]);
   expect(JSON.parse(await runOn("deno", [callByName, "undici"]))).toEqual(["orders", "orders", "orders"]);

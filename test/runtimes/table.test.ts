@@ -13,7 +13,7 @@ type Outcomes = Readonly<Record<string, string>>;
 /** The columns of the table in docs/reference/runtimes.md, in their order. */
 const columns: readonly Runtime[] = ["node-20", "node-22", "node-24", "node-26", "bun", "deno"];
 
-/** What the table says of a runtime: the first word of each cell, by the row's package. */
+/** The table's column for a runtime: the first word of each cell, by package. */
 async function told(runtime: Runtime): Promise<Outcomes> {
   const page = await readFile("docs/reference/runtimes.md", "utf8");
   const rows = page.split("\n").filter((line) => line.startsWith("| `"));
@@ -25,7 +25,7 @@ async function told(runtime: Runtime): Promise<Outcomes> {
   );
 }
 
-/** Uses each package in one program, and the command. */
+/** Runs a program that uses every package, and then the command. */
 async function found(runtime: Runtime): Promise<Outcomes> {
   await using binding = runtime.startsWith("node") ? await NativeBinding.compile(runtime) : undefined;
   const { ca, server } = await makeCertificates();
@@ -43,15 +43,15 @@ async function useCommand(runtime: Runtime): Promise<string> {
   return "yes";
 }
 
-test.for(columns)("docs/reference/runtimes.md tells what works on %s", async (runtime) => {
-  // Where the binding was not installed there is nothing to compile.
+test.for(columns)("docs/reference/runtimes.md lists the packages that work on %s", async (runtime) => {
+  // If the binding is not installed, it cannot be compiled for another runtime.
   const { "@quorate/native": native, ...others } = await found(runtime);
   const { "@quorate/native": nativeTold, ...othersTold } = await told(runtime);
   expect(others).toEqual(othersTold);
   if (isNativeExpected) expect(native).toBe(nativeTold);
 });
 
-test("Deno needs to allow the network and system information, and nothing else", async () => {
+test("a lock works on Deno with only --allow-net and --allow-sys", async () => {
   await using server = await EmbeddedServer.start();
   const args = ["run", "--no-prompt", "--no-lock", "--allow-net", "--allow-sys", "test/runtimes/programs/one-lock.mjs"];
   await using program = new RunningProcess(join(folderOf("deno"), "deno"), [...args, server.connectString]);

@@ -1,6 +1,7 @@
 /**
- * The long form: `npm run simulate -- --runs 10000 --seed 1`. Goes on with every recipe's scenario, seed after seed, until each had so many runs
- * or Ctrl-C ends it. A scenario is done at its first violation; then the status is 1. See test/README.md.
+ * The long search: `npm run simulate -- --runs 10000 --seed 1`. Runs every scenario with consecutive seeds until each
+ * has had that many runs, or until Ctrl-C. A scenario stops at its first violation, and the exit status is then 1. See
+ * test/README.md.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -22,7 +23,9 @@ const runs = values.runs === "Infinity" ? Number.POSITIVE_INFINITY : numberOptio
 const firstSeed = numberOption("seed", values.seed, 0);
 const workers = numberOption("workers", values.workers, 1);
 
-/** A worker's next task: long enough that asking costs nothing, short enough to wait for at the end. */
+/**
+ * The size of a worker's task: large enough to hide the messaging overhead, and small enough to wait for at the end.
+ */
 const runsOfTask = 100;
 const reportEveryMs = 30_000;
 
@@ -36,12 +39,12 @@ if (searches.length === 0) {
 
 let isInterrupted = false;
 process.on("SIGINT", () => {
-  // A second Ctrl-C does not wait for the runs under way.
+  // A second Ctrl-C exits without waiting for the runs in progress.
   if (isInterrupted) process.exit(130);
   isInterrupted = true;
 });
 
-/** Of the scenario that had the least time: quick ones get more runs, and as good a chance to show a fault. */
+/** Picks the scenario that has used the least time, so fast scenarios get more runs. */
 function nextTask(): { readonly search: (typeof searches)[number]; readonly task: Task } | undefined {
   const open = searches.filter(({ begun, hasFailed }) => begun < runs && !hasFailed);
   if (isInterrupted || open.length === 0) return undefined;

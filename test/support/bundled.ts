@@ -9,8 +9,8 @@ const directory = join(root, "node_modules/.cache/quorate-tests");
 const made = new Map<string, Promise<string>>();
 
 /**
- * A program of the tests with the sources it uses, as one file that Node.js runs as it is. To start it takes a tenth of the processor time of
- * a process that compiles them itself.
+ * Bundles a test program and its sources into one JavaScript file. That file starts in a tenth of the CPU time of a
+ * process that compiles the sources.
  */
 export function bundled(program: URL): Promise<string> {
   const file = made.get(program.href) ?? bundle(fileURLToPath(program));
@@ -29,7 +29,7 @@ async function bundle(program: string): Promise<string> {
   });
   const file = join(directory, relative(root, program).replaceAll(/[/\\]/g, "-").replace(/\.ts$/, ".mjs"));
   await mkdir(directory, { recursive: true });
-  // Another test may start it meanwhile, and must find a whole file.
+  // Another test may start the program concurrently, and must find a complete file.
   await writeFile(`${file}.${pid}`, output[0].code);
   await rename(`${file}.${pid}`, file);
   return file;

@@ -1,4 +1,4 @@
-/** As clients hand data out: a plain Uint8Array. */
+/** Encodes a string as a plain Uint8Array, the type that clients return. */
 export function bytes(content: string): Uint8Array {
   return new Uint8Array(Buffer.from(content));
 }

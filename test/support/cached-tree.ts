@@ -1,12 +1,12 @@
 import type { CacheChange, CachedNode, Client } from "@quorate/core";
 import { expect } from "vitest";
 
-/** What tells one state of a znode from another, and its data. */
+/** Identifies one state of a znode, including its data. */
 function stateOf({ data, stat }: Pick<CachedNode, "data" | "stat">): string {
   return `${stat.czxid}/${stat.mzxid} ${data === null ? "null" : Buffer.from(data).toString()}`;
 }
 
-/** The subtree as the server has it now, read znode by znode. */
+/** Reads the subtree's current state from the server, znode by znode. */
 export async function treeOf(
   client: Client,
   root: string,
@@ -26,7 +26,9 @@ export function statesOf(entries: Iterable<[string, CachedNode]>): Map<string, s
   return new Map([...entries].map(([path, node]) => [path, stateOf(node)]));
 }
 
-/** A copy of a cache made of its changes alone; each must fit what was there before. */
+/**
+ * A copy of a cache that is built only from its change events. Each event must be consistent with the previous state.
+ */
 export class Replica {
   readonly nodes: Map<string, CachedNode>;
 

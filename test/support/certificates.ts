@@ -8,16 +8,19 @@ export interface KeyPair {
   readonly cert: string;
 }
 
-/** An authority with one certificate for servers at 127.0.0.1 or localhost, and one for clients. All PEM. */
+/**
+ * A certificate authority, a server certificate for 127.0.0.1 and localhost, and a client certificate, all in PEM
+ * format.
+ */
 export interface Certificates {
   readonly ca: string;
   readonly server: KeyPair;
   readonly client: KeyPair;
 }
 
-/** Makes new ones, so that no key lies about in the repository and none expires. */
+/** Generates new certificates, so that the repository contains no key and nothing expires. */
 export async function makeCertificates(): Promise<Certificates> {
-  // OpenSSL looks for a certificate's issuer by name: two authorities of one name would be mixed up.
+  // OpenSSL finds a certificate's issuer by name, so each authority needs a unique name.
   const authority = await issue(`Quorate test authority ${randomUUID()}`, {
     extensions: [
       { name: "basicConstraints", cA: true, critical: true },

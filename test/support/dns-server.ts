@@ -4,9 +4,9 @@ import { once } from "node:events";
 const headBytes = 12;
 const srv = 33;
 
-/** Answers questions for SRV records, on a port of this machine. */
+/** A DNS server on loopback that responds to SRV queries. */
 export class DnsServer implements AsyncDisposable {
-  /** By the service's name: `host:port` of each server. A name that is not here does not exist. */
+  /** The `host:port` of each server, by service name. Any other name gets NXDOMAIN. */
   readonly services = new Map<string, readonly string[]>();
   readonly #socket: Socket;
 
@@ -21,7 +21,7 @@ export class DnsServer implements AsyncDisposable {
     return new DnsServer(socket);
   }
 
-  /** As `dns.setServers()` takes it. */
+  /** The address in the format of `dns.setServers()`. */
   get address(): string {
     return `127.0.0.1:${this.#socket.address().port}`;
   }
@@ -36,7 +36,7 @@ export class DnsServer implements AsyncDisposable {
     const question = message.subarray(headBytes, end);
     const servers = this.services.get(nameIn(question));
     const head = Buffer.from(message.subarray(0, headBytes));
-    // An answer; with code 3 there is no such name.
+    // The response flags. Code 3 is NXDOMAIN.
     head.writeUInt16BE(servers === undefined ? 0x8183 : 0x8180, 2);
     head.writeUInt16BE(servers?.length ?? 0, 6);
     head.writeUInt32BE(0, 8);
@@ -59,7 +59,7 @@ function record(server: string): Buffer {
     Buffer.alloc(1),
   ]);
   const head = Buffer.alloc(18);
-  // The question's name, once more.
+  // A pointer to the name in the question.
   head.writeUInt16BE(0xc000 + headBytes, 0);
   head.writeUInt16BE(srv, 2);
   head.writeUInt16BE(1, 4);

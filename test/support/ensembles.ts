@@ -2,12 +2,12 @@ import { type EnsembleOptions, type EnsembleProvider, ZooKeeperEnsemble } from "
 import { findJavaRuntime } from "../../packages/testing/src/ensemble/process/java-runtime.ts";
 
 /**
- * The provider of the ensembles that many tests share. Docker unless QUORATE_ENSEMBLE says otherwise: the tests must not fall back by themselves to
- * what they were not meant to run on.
+ * The provider of shared ensembles: Docker, unless QUORATE_ENSEMBLE is set. The tests must not silently fall back to
+ * another provider.
  */
 export const provider: EnsembleProvider | "auto" = providerFrom(process.env["QUORATE_ENSEMBLE"]);
 
-/** An ensemble in containers takes the machine nearly twice the time of one that runs as processes. */
+/** An ensemble in containers needs almost twice the CPU time of one that runs as processes. */
 const quickest =
   process.env["QUORATE_ENSEMBLE"] === undefined && (await findJavaRuntime()) !== undefined ? "process" : provider;
 
@@ -23,5 +23,5 @@ export function startEnsemble(options: EnsembleOptions = {}): Promise<ZooKeeperE
 function providerFrom(value: string | undefined): EnsembleProvider | "auto" {
   if (value === undefined || value === "") return "docker";
   if (value === "docker" || value === "process" || value === "auto") return value;
-  throw new Error(`QUORATE_ENSEMBLE must be docker, process or auto, not ${value}`);
+  throw new Error(`QUORATE_ENSEMBLE must be docker, process or auto, got ${value}`);
 }

@@ -1,7 +1,7 @@
 export interface EventuallyOptions {
   /**
-   * How long to go on asking, in milliseconds; default 45000. Generous, as it bounds a failure and not the passing test. Where failure is
-   * what is expected, QUORATE_EVENTUALLY_MS shortens it.
+   * How long to poll. Default 45 000. It is generous, because it only delays a failing test. QUORATE_EVENTUALLY_MS
+   * shortens it where a failure is expected.
    */
   readonly boundMs?: number;
   /** Default 25 ms. */
@@ -9,8 +9,8 @@ export interface EventuallyOptions {
 }
 
 /**
- * Asks again until `check` gives a value other than `undefined` or `false`, and returns that. A check that throws is asked again too,
- * so that it may hold assertions; at the bound the last failure is thrown.
+ * Polls until `check` returns a value other than `undefined` or `false`, and returns that value. A check that throws is
+ * also retried, so it can contain assertions. On timeout, throws the last failure.
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,
@@ -24,7 +24,7 @@ export async function eventually<T>(
       if (value !== undefined && value !== false) return value as Exclude<T, undefined | false>;
       failure = new Error(`the condition did not hold within ${boundMs} ms: ${check.toString()}`);
     } catch (error) {
-      // What a driver lacks it will not have later.
+      // A missing capability is permanent.
       if ((error as { readonly code?: unknown }).code === "UNSUPPORTED") throw error;
       failure = error;
     }

@@ -15,7 +15,7 @@ export async function failureOf(call: Promise<unknown> | (() => unknown)): Promi
   return error as QuorateError;
 }
 
-/** Everything of an error a log would show, its causes included. */
+/** Everything that a log would print for an error, including its causes. */
 export function shown(error: unknown): string {
   return inspect(error, { depth: Number.POSITIVE_INFINITY, showHidden: true });
 }

@@ -1,6 +1,6 @@
 import type { SharedState, SharedValue } from "@quorate/sync";
 
-/** What `watch()` has told so far, undefined where there was no value; `end` ends it. */
+/** Collects the values that `watch()` yields, with undefined for an absent value. `end` stops the watch. */
 export function followed<Value>(value: SharedValue<Value>): {
   readonly told: readonly SharedState<Value>["value"][];
   end(): Promise<void>;
@@ -10,7 +10,7 @@ export function followed<Value>(value: SharedValue<Value>): {
   const following = (async () => {
     for await (const state of value.watch({ signal: controller.signal })) told.push(state.value);
   })();
-  // Told by `end`, unless the test has failed before.
+  // `end` rethrows the error, unless the test has already failed.
   following.catch(() => {});
   return {
     told,

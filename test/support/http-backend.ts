@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** A real HTTP server, such as services register; it answers with its name unless told otherwise. */
+/** A real HTTP server to register as a service instance. By default it responds with its name. */
 export class HttpBackend {
   readonly name: string;
   readonly seen: string[] = [];

@@ -4,14 +4,14 @@ import type { NodeState } from "@quorate/liveness";
 
 export interface SeenNode {
   readonly data: string;
-  /** Session id; 0n if none owns it. */
+  /** The owner's session id, or 0n for a persistent znode. */
   readonly owner: bigint;
   readonly version: number;
   readonly czxid: bigint;
   readonly mzxid: bigint;
 }
 
-/** The node by the servers' word, at the member that the observer is connected to. */
+/** Reads the node from the server that the observer is connected to. */
 export async function seenBy(observer: Client, path: string): Promise<SeenNode | undefined> {
   await observer.sync(path, { quorum: true });
   const node = await ignoreNoNode(observer.get(path));
@@ -20,7 +20,7 @@ export async function seenBy(observer: Client, path: string): Promise<SeenNode |
   return { data: Buffer.from(node.data ?? []).toString(), owner, version, czxid, mzxid };
 }
 
-/** The states of what keeps a node, from now on, in a word each. */
+/** Collects the kind of each state that the node reports from now on. */
 export function kindsOf(kept: { states(): AsyncIterable<NodeState> }): readonly string[] {
   const kinds: string[] = [];
   void (async () => {

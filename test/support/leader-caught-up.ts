@@ -2,10 +2,10 @@ import type { Client } from "@quorate/core";
 import { ask } from "./wire.ts";
 
 /**
- * Once the member that leads has applied what any member has answered. Behind a plain `sync` the others have; that one answers it at once
- * (decision 0051), so that recipes which read behind one may be a moment late there.
+ * Resolves when the leader has applied every write that any member has acknowledged. A plain `sync` guarantees that
+ * only for followers: the leader responds to it immediately, so a read after it can be slightly stale there.
  *
- * @param clients the first one at the first member, and so on
+ * @param clients one client for each member, in the same order
  */
 export async function leaderCaughtUp(members: readonly string[], clients: readonly Client[]): Promise<void> {
   const answers = await Promise.all(members.map((member) => ask(member, "srvr")));

@@ -26,7 +26,7 @@ export async function childServers(): Promise<readonly string[]> {
   return servers;
 }
 
-/** Empty for what has gone meanwhile. */
+/** Returns an empty string if the process has exited meanwhile. */
 async function read(path: string): Promise<string> {
   try {
     return await readFile(path, "utf8");

@@ -2,13 +2,13 @@ import type { Client } from "@quorate/core";
 import { ignoreNoNode } from "@quorate/core/recipe";
 import { eventually } from "./eventually.ts";
 
-/** What is in a recipe's directory by the servers' word. Once it is empty they may remove it at any moment. */
+/** The children of a recipe's directory on the servers. The servers can remove an empty directory at any time. */
 export async function allAt(observer: Client, path: string): Promise<readonly string[]> {
   await observer.sync(path, { quorum: true });
   return (await ignoreNoNode(observer.children(path))) ?? [];
 }
 
-/** Who stands in a lock's directory, in the order of their numbers. */
+/** The contenders in a lock's directory, in sequence order. */
 export async function lineAt(observer: Client, path: string): Promise<readonly string[]> {
   const names = await allAt(observer, path);
   return names.filter((name) => /\d{10}$/.test(name)).sort((a, b) => numberOf(a).localeCompare(numberOf(b)));
@@ -18,13 +18,13 @@ export function lined(observer: Client, path: string, count: number): Promise<bo
   return eventually(async () => {
     const line = await lineAt(observer, path);
     if (line.length === count) return true;
-    throw new Error(`${count} should stand in line at ${path}, and there are: ${line.join(", ") || "none"}`);
+    throw new Error(`expected ${count} contenders at ${path}, got ${line.join(", ") || "none"}`);
   });
 }
 
 /**
- * Resolves once what `acquire` starts stands in line; what comes of it is in `lease`. Told by its name, not by how many there are: whoever
- * was first in a semaphore's line may still be leaving it.
+ * Resolves when the contender that `acquire` starts is enqueued; `lease` has its result. It detects the contender by
+ * name, not by count, because the previous first contender of a semaphore may still be leaving.
  */
 export async function queued<T>(
   observer: Client,

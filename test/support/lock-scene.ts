@@ -7,13 +7,13 @@ import { ownPath } from "./own-path.ts";
 export interface LockScene {
   readonly one: Client;
   readonly two: Client;
-  /** Looks at what the servers have, and plays the operator. */
+  /** Reads the servers' state, and acts as the operator. */
   readonly observer: Client;
-  /** A path of the test's own. */
+  /** A path for this test only. */
   readonly root: string;
 }
 
-/** Sets the scene before each test of a file. What `arrange` returns is called after the test. */
+/** Sets up the clients before each test of a file. A function that `arrange` returns is called after the test. */
 export function setLockScene(arrange: (scene: LockScene) => void | (() => Promise<void>)): void {
   const { connectString } = inject("zookeeper");
   let one: Client;

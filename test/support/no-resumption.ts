@@ -1,12 +1,12 @@
 import { createServer, connect as dial, type Socket } from "node:net";
 import type { EmbeddedServer } from "@quorate/testing";
 
-/** Of the frame's length, the protocol's version, the zxid and the timeout, which stand before it in a client's first frame. */
+/** The offset of the session id in a connect request: after the frame length, protocol version, zxid and timeout. */
 const sessionIdAt = 4 + 4 + 8 + 4;
 
 /**
- * Makes a server one that cannot resume sessions, as ClickHouse Keeper: it answers a reconnect with a new session. A proxy in front of it
- * blanks the session that a client asks for.
+ * Makes a server behave like ClickHouse Keeper, which cannot resume sessions and responds to a reconnect with a new
+ * one. A proxy zeroes the session id in each connect request.
  */
 export class NoResumption implements AsyncDisposable {
   readonly #server = createServer((client) => this.#accept(client));

@@ -1,8 +1,11 @@
 import { type ConnectOptions, wireDriver } from "@quorate/core";
 
-/** For clients that only look, or set the scene: whatever driver a suite is run by, these can do everything. */
+/**
+ * Options for clients that only observe or set up a test. They use the wire driver, which has all capabilities,
+ * whatever the suite's driver is.
+ */
 export const observing: ConnectOptions = {
-  // Made when it is asked for: a driver keeps to the network, real or simulated, that it was made in.
+  // Created lazily, because a driver is bound to the network, real or simulated, in which it was created.
   get driver() {
     return wireDriver();
   },

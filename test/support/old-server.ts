@@ -3,10 +3,13 @@ import { OpCode } from "@quorate/protocol";
 import { netTransport } from "../../packages/core/src/transport/net-transport.ts";
 import { wireDriver } from "../../packages/core/src/wire/wire-driver.ts";
 
-/** No server knows it. */
+/** An op code that no server implements. */
 const unknownOpCode = 999;
 
-/** A driver whose servers answer `addWatch` as those before 3.6 do: the real server is asked for something it does not know. */
+/**
+ * A driver whose servers reject `addWatch`, as those before 3.6 do: it sends the real server an unknown op code
+ * instead.
+ */
 export function oldServerDriver(): Driver {
   return wireDriver({
     transport: {
@@ -25,7 +28,7 @@ export function oldServerDriver(): Driver {
   });
 }
 
-/** Writes hold whole frames: length, xid, op code and the rest. */
+/** Each write contains whole frames: length, xid, op code and body. */
 function withoutAddWatch(bytes: Uint8Array): Uint8Array {
   const frames = Buffer.from(bytes);
   for (let at = 0; at < frames.length; at += 4 + frames.readInt32BE(at)) {

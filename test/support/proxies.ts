@@ -2,10 +2,10 @@ import { FaultProxy } from "@quorate/testing";
 import { inject } from "vitest";
 import { SimulatedProxy } from "./simulated/simulated-proxy.ts";
 
-/** What tests ask of a fault proxy, whatever it is made of. */
+/** The interface that real and simulated fault proxies share. */
 export type Proxy = Pick<FaultProxy, keyof FaultProxy>;
 
-/** A proxy of the test's own in front of a server, or of another proxy. */
+/** Opens a proxy for one test, in front of a server or another proxy. */
 export async function openProxy(target: { readonly host: string; readonly port: number }): Promise<Proxy> {
   return inject("servers") === "simulated" ? new SimulatedProxy(target.host) : FaultProxy.listen({ target });
 }

@@ -8,13 +8,14 @@ export interface RefusingPort extends AsyncDisposable {
   readonly connectString: string;
 }
 
-/** It is the near end of a connection of our own: taken, so that no server can have it, and nobody listens there. */
+/** The port is the local end of an open connection, so no server can bind it and nothing listens on it. */
 export async function refusingPort(host = "127.0.0.1"): Promise<RefusingPort> {
   const server = await listen(0, host);
   const client = connect((server.address() as AddressInfo).port, host);
   await once(client, "connect");
   const port = client.localPort ?? 0;
-  // Linux may pick this port for a connection to it, too, which then reaches itself: not while a server has the port at another address.
+  // Linux can pick this port as the source of a connection to it, which then connects to itself. A listener on the same
+  // port at another address prevents that.
   const guard = process.platform === "linux" ? await listen(port, "127.0.0.2") : undefined;
   return {
     port,

@@ -2,14 +2,14 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { eventually } from "./eventually.ts";
 
 export interface Result {
-  /** Of a process ended by a signal: the signal's name. */
+  /** The exit status, or the name of the signal that ended the process. */
   readonly status: number | NodeJS.Signals;
   readonly stdout: string;
   readonly stderr: string;
 }
 
 export interface ProcessOptions {
-  /** Added to the environment, of which nothing that configures Quorate or its colours is passed on. */
+  /** Additional environment variables. Inherited variables that configure Quorate or colours are removed. */
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string | Uint8Array;
   /** Leaves stdin open for `type()`. */
@@ -25,7 +25,7 @@ export class RunningProcess implements AsyncDisposable {
   #stderr = "";
 
   constructor(program: string, args: readonly string[], { env = {}, input, isTypedTo, cwd }: ProcessOptions = {}) {
-    // Nothing of the machine's own settings may get in.
+    // The machine's own settings must not affect the program.
     const inherited = Object.entries(process.env).filter(
       ([name]) => !/^(QUORATE_(?!TEST_RUN)|NO_COLOR|FORCE_COLOR)/.test(name),
     );
@@ -62,12 +62,12 @@ export class RunningProcess implements AsyncDisposable {
     return this.#stderr;
   }
 
-  /** Resolves once this has come out. */
+  /** Resolves when the process has printed this. */
   async says(text: string | RegExp): Promise<void> {
     await eventually(() => {
       const all = `${this.#stdout}\n${this.#stderr}`;
       if (typeof text === "string" ? all.includes(text) : text.test(all)) return true;
-      throw new Error(`${String(text)} did not come out, but:\n${all}`);
+      throw new Error(`expected the output to contain ${String(text)}, got:\n${all}`);
     });
   }
 
@@ -79,7 +79,7 @@ export class RunningProcess implements AsyncDisposable {
     this.#child.kill(signal);
   }
 
-  /** Takes no more of its output, as `head` does when it has seen enough. */
+  /** Closes the read end of stdout, as `head` does after its last line. */
   stopReading(): void {
     this.#child.stdout?.destroy();
   }

@@ -15,7 +15,7 @@ export interface ServerMember extends Pick<EnsembleMember, "id" | "connectString
   readonly proxy: Proxy;
 }
 
-/** What of an ensemble simulated servers can stand in for. */
+/** The part of an ensemble's API that simulated servers also implement. */
 export interface Servers
   extends Pick<
     ZooKeeperEnsemble,
@@ -40,16 +40,16 @@ export interface Servers
 export interface ServersOptions {
   /** Default 3. */
   readonly nodes?: number | undefined;
-  /** How often containers and TTL nodes are looked for, milliseconds. Default ZooKeeper's 60 000. */
+  /** How often the servers check for expired containers and TTL nodes. Default: ZooKeeper's 60 000. */
   readonly containerCheckMs?: number | undefined;
 }
 
-/** Servers for one file, for it to close: real ones, or what the project has in their place. */
+/** Starts real or simulated servers for one file, depending on the project. The caller closes them. */
 export async function startServers({ nodes, containerCheckMs }: ServersOptions = {}): Promise<Servers> {
   if (inject("servers") === "simulated") return SimulatedServers.start({ nodes, containerCheckMs });
   return startEnsemble({
     ...(nodes !== undefined && { nodes }),
-    // Sessions are given the time they ask for: on a busy machine electing another leader takes its own.
+    // Grants long session timeouts, because a leader election can be slow on a busy machine.
     config: { maxSessionTimeout: 60_000 },
     ...(containerCheckMs !== undefined && {
       systemProperties: {

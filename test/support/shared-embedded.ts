@@ -3,7 +3,7 @@ import type { TestProject } from "vitest/node";
 
 /** Vitest's global setup: an embedded server in place of the ensemble that the integration tests share. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
-  // Undefined in a project that sets none, whatever its type says.
+  // Despite its type, this is undefined in a project that sets no environment.
   const env: Partial<NodeJS.ProcessEnv> | undefined = project.config.env;
   const version = env?.["EMBEDDED_VERSION"];
   const server = await EmbeddedServer.start(version === undefined ? {} : { version });

@@ -4,7 +4,7 @@ import { provider, startEnsemble } from "./ensembles.ts";
 
 /** What `inject("zookeeper")` gives the tests of the integration project. */
 export interface SharedEnsemble {
-  /** Three voting members. Tests share them: no faults here, and only znodes below a path of the test's own. */
+  /** Three voting members. Tests share them, so they must inject no faults, and must use only their own subtrees. */
   readonly connectString: string;
   readonly members: readonly string[];
 }
@@ -21,13 +21,13 @@ interface Running {
 }
 
 declare global {
-  /** By release. Each project loads this module anew, and they share what is here. */
+  /** Keyed by release. Each project loads this module separately, so they share the ensembles through this global. */
   var runningEnsembles: Map<string | undefined, Running> | undefined;
 }
 
 /** Vitest's global setup: starts the ensemble that the tests of all projects for one release share, unless another project has started it. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
-  // Undefined in a project that sets none, whatever its type says.
+  // Despite its type, this is undefined in a project that sets no environment.
   const env: Partial<NodeJS.ProcessEnv> | undefined = project.config.env;
   const zookeeperHome = env?.["ZOOKEEPER_HOME"];
   globalThis.runningEnsembles ??= new Map();
@@ -36,7 +36,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   globalThis.runningEnsembles.set(zookeeperHome, running);
   running.projects++;
   const ensemble = await running.ensemble;
-  // Nobody makes faults here, and the proxies would only cost this process time.
+  // These tests inject no faults, so the proxies would only cost CPU time.
   const connectString = await ensemble.directConnectString();
   project.provide("zookeeper", { connectString, members: connectString.split(",") });
   return async () => {

@@ -1,6 +1,6 @@
 import { ask } from "./wire.ts";
 
-/** The sessions that watch each path at or below `path`, lists of children aside, by the servers' word. */
+/** The sessions that watch each path at or below `path`, according to the servers. Child watches are not included. */
 export async function watchersBelow(
   members: readonly string[],
   path: string,

@@ -1,11 +1,11 @@
 import type { Watch } from "@quorate/core";
 
 export interface FollowOptions {
-  /** Whether `seen` has the gaps too. Default true. */
+  /** Whether to include `resync` events. Default true. */
   readonly resyncs?: boolean;
 }
 
-/** Reads a watch to its end; `seen` grows by `type path`, and by `end` or the error's name at last. */
+/** Consumes a watch. The returned array gets `type path` for each event, and finally `end` or the error's name. */
 export function follow(watch: Watch, { resyncs = true }: FollowOptions = {}): string[] {
   const seen: string[] = [];
   const read = async (): Promise<void> => {

@@ -2,7 +2,7 @@ import type { WireOp } from "@quorate/testing";
 import { defaultTransport } from "../../packages/core/src/transport/default-transport.ts";
 import { openProxy, type Proxy } from "./proxies.ts";
 
-/** A server's answer to one of ZooKeeper's four-letter words, also within a simulation. Rejects if there is none. */
+/** Sends a four-letter word to a real or simulated server. Rejects if there is no response. */
 export function ask(server: string, word: string): Promise<string> {
   const { host, port } = addressOf(server);
   return new Promise((resolve, reject) => {
@@ -20,13 +20,13 @@ export function ask(server: string, word: string): Promise<string> {
   });
 }
 
-/** A proxy of the test's own in front of one server: its faults are nobody else's, and its counters count nobody else. */
+/** Opens a proxy to one server for one test, so that its faults and counters affect no other test. */
 export function proxyTo(server: string | undefined): Promise<Proxy> {
   if (server === undefined) throw new Error("there is no such server");
   return openProxy(addressOf(server));
 }
 
-/** What of `run` went over the wire: round trips, and how many requests of which kind. */
+/** Counts the round trips of `run`, and its requests by type. */
 export async function traffic(
   proxy: Proxy,
   run: () => Promise<unknown>,

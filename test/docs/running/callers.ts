@@ -7,8 +7,8 @@ import type { RunningProcess } from "../../support/running-process.ts";
 import type { Stage } from "./stage.ts";
 
 /**
- * Calls the service `orders` without a pause while the instance in that process leaves after SIGTERM. Not one request may fail. The stage's own web
- * server is the instance that stays.
+ * Calls the service `orders` continuously while the instance in `running` shuts down after SIGTERM. No request may
+ * fail. The stage's web server is the remaining instance.
  */
 export async function leaveUnderLoad({ client, webPort }: Stage, running: RunningProcess): Promise<void> {
   await using registry = new ServiceRegistry(client);
@@ -16,7 +16,7 @@ export async function leaveUnderLoad({ client, webPort }: Stage, running: Runnin
   await orders.waitFor({ atLeast: 1 });
   await registry.register({ name: "orders", address: "127.0.0.1", port: webPort });
   await orders.waitFor({ atLeast: 2 });
-  // It would try another instance where one takes no connection, and hide the mistake.
+  // A retry on another instance would hide a refused connection.
   await using dispatcher = createDispatcher(registry, { attempts: 1 });
 
   let isGone = false;

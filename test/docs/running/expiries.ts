@@ -13,11 +13,11 @@ type Step = (stage: Stage, running: RunningProcess) => Promise<unknown>;
 
 /** How to expire the session of a long-running sample, and how to see that its work continues. */
 export interface Expiry {
-  /** Replaces a text in the sample, so that its work starts during the test. */
+  /** Replaces a string in the sample, so that its work starts during the test. */
   readonly replace?: readonly [text: string, replacement: string];
   /** Runs before the sample starts. */
   readonly before?: (stage: Stage) => Promise<unknown>;
-  /** Resolves when the sample is at work and holds its item, lease or znode. The session expires then. */
+  /** Resolves when the sample is working and holds its item, lease or znode. The session then expires. */
   readonly ready: Step;
   /** Resolves when the sample has worked in its new session. */
   readonly continues: Step;

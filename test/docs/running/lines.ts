@@ -15,13 +15,16 @@ import {
 } from "./expiries.ts";
 import type { Stage } from "./stage.ts";
 
-/** What is to be known of a line of a `sh` block, where it does not just end by itself with status 0. */
+/** The setup and the expectations for a line of an `sh` block that does more than exit with status 0. */
 export interface Line {
   readonly before?: (stage: Stage) => Promise<unknown>;
   readonly shows?: RegExp;
-  /** It runs until Ctrl-C and ends with status 130. Before that it shows what it shows, and survives this expiry of its session. */
+  /**
+   * The command runs until Ctrl-C and exits with status 130. Before that it prints `shows`, and survives this session
+   * expiry.
+   */
   readonly endless?: Expiry;
-  /** In the repository's root instead of a directory of its own. */
+  /** Runs the command in the repository's root instead of a temporary directory. */
   readonly inRepository?: true;
 }
 
@@ -39,7 +42,7 @@ const holdsMail: Expiry = {
   },
 };
 
-/** By the line without its comment. Any other is run as it stands, and has to end with status 0. */
+/** Keyed by the line without its comment. Any other line runs unchanged, and must exit with status 0. */
 export const lines: Readonly<Record<string, Line>> = {
   "npm start --workspace examples/exclusive-job": { inRepository: true, shows: /holding the lock, fencing token \d+/ },
   "npm start --workspace examples/nightly-job": { inRepository: true, shows: /: done\n/ },
@@ -99,7 +102,7 @@ export const lines: Readonly<Record<string, Line>> = {
   },
   "quorate schedule /schedules/backup": {
     before: async ({ client }) => {
-      // Ctrl-C may have come before the line above had its turn.
+      // The previous line may have been interrupted before its first run.
       const { Schedule } = await import("@quorate/schedule");
       const stop = new AbortController();
       const schedule = new Schedule(client, "/schedules/backup", { cron: "0 3 * * *", timeZone: "Europe/Berlin" });
@@ -122,7 +125,7 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate config history /config/app": { shows: /\{"limit": 10\}/ },
   "quorate config rollback /config/app 3": {
     before: async ({ client }) => {
-      // What is written with a history is kept; the fourth write is version 3.
+      // Only writes with the history option are recorded. The fourth write is version 3.
       const { ConfigWatcher } = await import("@quorate/config");
       await using config = await ConfigWatcher.open(client, "/config/app", { history: 20 });
       while (config.version.version < 4) await config.set({ limit: config.version.version });
@@ -136,9 +139,9 @@ export const notRun: readonly (readonly [line: RegExp, reason: string])[] = [
   [/^(?:with_sock_cloexec=yes )?npm install /, "test/packaging installs the packed packages"],
   [
     /^(SIMULATION_\w+=\d+ )*npm (test|run (test:\w+|check|chaos|simulate|pack:all|bench:\w+))\b/,
-    "a run of this repository's own checks, tests or benchmarks",
+    "runs this repository's own checks, tests or benchmarks",
   ],
-  [/^npm start --workspace examples\/box-office$/, "a thousand runs: its own tests make them"],
+  [/^npm start --workspace examples\/box-office$/, "takes a thousand runs; its own tests cover it"],
   [/^npm start --workspace examples\/jvm-lock$/, "it needs a JVM: test/interop runs it"],
   [/^(npm run|(npx )?quorate) demo$/, "20 seconds: test/command/demo.test.ts runs it"],
   [/^(npx )?quorate ensemble (up|down)$/, "three servers in containers: test/command/ensemble.test.ts runs it"],

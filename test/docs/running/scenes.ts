@@ -10,22 +10,25 @@ import type { Stage } from "./stage.ts";
 
 type Before = (stage: Stage) => Promise<unknown>;
 
-/** What a block needs and shows, where there is more to say than that it ends by itself, with status 0 and nothing on stderr. */
+/** The setup and the expectations for a block that does more than exit with status 0 and an empty stderr. */
 export interface Scene {
   /** The server speaks TLS, and the certificates are in the stage's directory. */
   readonly tls?: true;
   readonly env?: (stage: Stage) => Readonly<Record<string, string>>;
-  /** Makes what it expects to be there. */
+  /** Creates the znodes and files that the block expects. */
   readonly before?: Before;
-  /** What has to come out. */
+  /** The expected output. */
   readonly shows?: RegExp;
-  /** What happens meanwhile; it begins when the block does. */
+  /** Runs concurrently with the block. */
   readonly meanwhile?: (stage: Stage, running: RunningProcess) => Promise<unknown>;
-  /** It never ends by itself: it is killed once it has shown what it shows, and what happens meanwhile has happened. */
+  /** The block never exits. It is killed after it has printed `shows` and `meanwhile` has finished. */
   readonly isEndless?: true;
-  /** By which program, and with which arguments before the file; default Node.js itself. */
+  /** The program that runs the file, with its arguments. Default: Node.js. */
   readonly by?: readonly string[];
-  /** By which a test runner knows the file, which gets its directory then. Default `.js`. */
+  /**
+   * The extension by which a test runner discovers the file. The runner then gets the directory instead of the file.
+   * Default `.js`.
+   */
   readonly extension?: ".js" | ".spec.ts";
 }
 
@@ -46,7 +49,7 @@ const ordersServices =
       await registry.register({ name: "orders", address: "127.0.0.1", port: webPort, payload: { zone: "eu-1" } });
   };
 
-/** The four others of the documents' double barrier, for so many rounds. */
+/** Runs the four other members of the manual's double barrier for the given number of rounds. */
 const fourMembers =
   (rounds: number): NonNullable<Scene["meanwhile"]> =>
   ({ client }) =>
@@ -68,7 +71,7 @@ const vitest = [
   process.execPath,
   resolve("node_modules/vitest/vitest.mjs"),
   "run",
-  // Not that of this repository.
+  // Avoids this repository's configuration.
   "--config",
   resolve("packages/testing/test/embedded/fixtures/vitest.config.ts"),
   "--root",
@@ -83,7 +86,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/concepts/client.md#servers-that-join-and-leave": { shows: /^\[ '[\w.:]+'/ },
   "docs/concepts/client.md#following-changes": {
     meanwhile: async ({ client }, running) => {
-      // It says nothing until there is something to tell: the first of these may come before it watches.
+      // The block prints nothing before its first event, and the first of these writes may precede its watch.
       await client.create("/orders");
       await eventually(async () => {
         await client.set("/orders", "changed");
@@ -167,7 +170,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/locks.md#semaphore": { shows: /^at most five at a time\n$/ },
   "docs/recipes/locks.md#several-locks-at-once": { before: znodes("/accounts/3", "/accounts/7") },
   "docs/operating/metrics.md#set-up": {
-    // If another process has the port there, the exporter does without.
+    // If the port is in use, the exporter runs without its server.
     env: () => ({ OTEL_EXPORTER_PROMETHEUS_HOST: "127.0.0.1" }),
     shows: /^counted and timed\n$/,
   },

@@ -26,24 +26,24 @@ const blocks: readonly Block[] = documents()
 
 const isRun = (command: string): boolean => !notRun.some(([line]) => line.test(command));
 
-test("what is said here of lines is said of lines there are", () => {
+test("every entry of lines.ts matches a line of the manual", () => {
   const all = blocks.flatMap(({ commands }) => commands);
   expect(Object.keys(lines).filter((line) => !all.includes(line) || !isRun(line))).toEqual([]);
   expect(notRun.filter(([line]) => !all.some((command) => line.test(command)))).toEqual([]);
 });
 
-/** The one it is typed in. */
+/** The shell that the command is written for. */
 const shellOf = (command: string): string => /quorate complete (\w+)/.exec(command)?.[1] ?? "sh";
 
 const shells = new Set(blocks.flatMap(({ commands }) => commands.filter(isRun).map(shellOf)));
-test.for([...shells].filter((shell) => !isHere(shell)))("lines for %s", (shell, { skip }) => {
+test.for([...shells].filter((shell) => !isHere(shell)))("the lines for %s run", (shell, { skip }) => {
   skip(`${shell} is not installed`);
 });
 
 const runnable = blocks.filter(({ commands }) => commands.some(isRun));
 
-describe.concurrent("can be typed as it stands:", () => {
-  // Some have many lines, each of them several processes.
+describe.concurrent("runs as typed:", () => {
+  // Some blocks have many lines, and each line starts several processes.
   test.for(runnable)("$name", { timeout: 300_000 }, async ({ commands }, { expect: expectHere }) => {
     await using stage = await Stage.open();
     const path = await writePrograms(stage.directory);
@@ -54,7 +54,7 @@ describe.concurrent("can be typed as it stands:", () => {
       QUORATE_CONNECT: stage.server.connectString,
     };
     for (const command of commands.filter(isRun)) {
-      // It tells where the servers of its block are.
+      // The stage sets this variable instead.
       if (command.startsWith("export QUORATE_CONNECT=")) continue;
       const shell = shellOf(command);
       if (!isHere(shell)) continue;
@@ -62,7 +62,7 @@ describe.concurrent("can be typed as it stands:", () => {
       const isEndless = endless !== undefined;
       await before?.(stage);
       const cwd = inRepository === true ? resolve(".") : stage.directory;
-      // The shell makes way, so that the signal reaches the command.
+      // `exec` replaces the shell, so that the signal reaches the command.
       const script = isEndless ? `exec ${command}` : command;
       await using running = new RunningProcess(shell, ["-c", stage.adapted(script)], { cwd, env });
       if (isEndless) {
@@ -81,7 +81,7 @@ describe.concurrent("can be typed as it stands:", () => {
   });
 });
 
-/** What the lines call: `quorate`, as installed, and programs of the reader's own. */
+/** Writes the programs that the lines call: `quorate`, and the reader's own scripts. */
 async function writePrograms(directory: string): Promise<string> {
   const path = join(directory, "bin");
   await mkdir(path);
@@ -89,7 +89,7 @@ async function writePrograms(directory: string): Promise<string> {
   const executables = {
     "bin/quorate": `exec "${process.execPath}" "${resolve("packages/quorate/bin/quorate.js")}" "$@"`,
     "bin/npx": '"$@"',
-    // Nobody wants to see the pages of a test.
+    // Tests must not open a browser.
     "bin/xdg-open": "true",
     "bin/open": "true",
     "backup.sh": "echo backed up",

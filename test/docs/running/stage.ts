@@ -10,14 +10,14 @@ import { eventually } from "../../support/eventually.ts";
 
 const answerMs = 5;
 
-/** What stands in for the servers, the services and the files that a block names. */
+/** Provides the servers, services and files that a code block refers to. */
 export class Stage implements AsyncDisposable {
   readonly server: EmbeddedServer;
   readonly client: Client;
-  /** For files: those of `/var/lib/orders` and `/etc/ssl` are here. */
+  /** Replaces `/var/lib/orders` and `/etc/ssl`. */
   readonly directory: string;
   readonly certificates: Certificates | undefined;
-  /** Requests that the service named in the block has had. */
+  /** The number of requests that the block's service has received. */
   requests = 0;
   /** While true, that service sends no response to new requests: their callers stay in the middle of their work. */
   isStalled = false;
@@ -88,7 +88,10 @@ export class Stage implements AsyncDisposable {
       .length;
   }
 
-  /** The code with the addresses and directories of this stage in place of those it names; what has two ports is a member, not an address. */
+  /**
+   * Replaces the addresses and directories in the code with those of this stage. A host with two ports is an ensemble
+   * member, and is left unchanged.
+   */
   adapted(code: string): string {
     return code
       .replace(/\bzk\d(\.example\.org)?:\d+(?![\d:])(,zk\d(\.example\.org)?:\d+)*/g, this.server.connectString)

@@ -12,15 +12,15 @@ const compiled = new CompiledBlocks(blocks);
 
 afterAll(() => compiled[Symbol.dispose]());
 
-test("what is said here of blocks is said of blocks there are", () => {
+test("every entry of scenes.ts matches a code block", () => {
   const names = blocks.map(({ name }) => name);
   expect(Object.keys(scenes).filter((name) => !names.includes(name))).toEqual([]);
 });
 
-/** Where the binding cannot be compiled, its tests are skipped everywhere. */
+/** Blocks that use the native driver are skipped where its binding cannot be compiled. */
 const canRun = ({ code }: CodeBlock): boolean => isNativeExpected || !code.includes('"@quorate/native"');
 
-describe.concurrent("runs as it stands:", () => {
+describe.concurrent("runs as written:", () => {
   test.for(blocks.filter(canRun))("$name", async (block, { expect: expectHere }) => {
     const scene = scenes[block.name] ?? {};
     await using stage = await Stage.open({ tls: scene.tls === true });
@@ -33,7 +33,7 @@ describe.concurrent("runs as it stands:", () => {
       return;
     }
     expectHere(await running.result).toEqual({ status: 0, stderr: "", stdout: expect.stringMatching(shows) });
-    // Whoever disposes of a client ends its session: only the one of this test is left.
+    // The block must close its clients, so only this test's session remains.
     await eventually(() => stage.server.stats.sessions === 1);
   });
 });

@@ -14,7 +14,7 @@ import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 
-/** One of Curator's clients, the recipes it has in use, and the commands for them. Used by one thread only. */
+/** A Curator client with its open recipes and their commands. Used by one thread only. */
 final class Actor {
     interface Command {
         Object run(Args args) throws Exception;
@@ -66,7 +66,7 @@ final class Actor {
         return client;
     }
 
-    /** The recipe in use under this kind and path, made at its first mention. */
+    /** Returns the recipe of this kind and path, and creates it on first use. */
     @SuppressWarnings("unchecked")
     <T> T recipe(String kind, String path, Maker<T> maker) throws Exception {
         String key = kind + " " + path;
@@ -121,19 +121,19 @@ final class Actor {
     }
 
     /**
-     * Waits until the member in use, which may lag behind, has what was written before. A refused write is ordered behind all of that, also
-     * at the member that leads, which answers a sync at once.
+   * Waits until this client's server, which may lag, has applied all earlier writes. A failing write is ordered after all of them, even
+   * on the leader, which responds to a sync immediately.
      */
     private Object sync(String path) throws Exception {
         try {
             zookeeper().delete(path + "/" + UUID.randomUUID(), -1);
         } catch (KeeperException.NoNodeException | KeeperException.NoAuthException expected) {
-            // Refused in its turn, for either reason.
+            // Either error shows that the write was ordered.
         }
         return null;
     }
 
-    /** Ends the session at the server behind the client's back: a second connection takes it over and closes it. */
+    /** Ends the session without the client's knowledge: a second connection takes it over and closes it. */
     private Object killSession() throws Exception {
         ZooKeeper own = zookeeper();
         CountDownLatch connected = new CountDownLatch(1);

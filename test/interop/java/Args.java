@@ -1,7 +1,7 @@
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 
-/** A command's arguments: all travel as text. */
+/** A command's arguments: all are strings. */
 record Args(List<String> values) {
     String text(int index) {
         return values.get(index);

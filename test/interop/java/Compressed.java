@@ -1,6 +1,6 @@
 import org.apache.curator.framework.CuratorFramework;
 
-/** Znodes that Curator compresses: its reader takes nothing else. */
+/** Curator's compressed znodes. Its decompressing reader rejects other data. */
 final class Compressed {
     private Compressed() {}
 

@@ -6,7 +6,7 @@ import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
 import org.apache.zookeeper.CreateMode;
 
-/** Holds again and again. What is done meanwhile is safe only if nobody else holds: see support/register.ts, which reads it. */
+/** Acquires a lock repeatedly, and makes writes that are safe only under mutual exclusion. support/register.ts checks them. */
 final class Contention {
     private static final long PATIENTLY_SECONDS = 240;
 

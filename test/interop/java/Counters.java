@@ -37,7 +37,7 @@ final class Counters {
             actor.<SharedValue>recipe("value", args.text(0)).setValue(args.text(1).getBytes(StandardCharsets.UTF_8));
             return null;
         });
-        // Over what this SharedValue has seen last, as Curator's version is its own.
+        // Compares with the version that this SharedValue saw last, because Curator does not accept another.
         actor.on("value.trySet", args -> {
             SharedValue value = actor.recipe("value", args.text(0));
             return value.trySetValue(value.getVersionedValue(), args.text(1).getBytes(StandardCharsets.UTF_8));

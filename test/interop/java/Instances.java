@@ -5,7 +5,7 @@ final class Instances {
 
     /**
      * As ServiceInstance.builder(), without a default address. Curator looks for that address in the machine's network interfaces, and throws if one
-     * of them goes meanwhile. That happens whenever another test stops a container.
+     * of them disappears meanwhile. That happens whenever another test stops a container.
      */
     @SuppressWarnings("unchecked")
     static <T> ServiceInstanceBuilder<T> builder() throws ReflectiveOperationException {

@@ -15,7 +15,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Runs Curator's recipes as it is told, one JSON object a line: {"id":1,"actor":"a","command":"mutex.acquire","args":["/lock","1000"]} is
+ * Runs commands on Curator's recipes, one JSON object per line: {"id":1,"actor":"a","command":"mutex.acquire","args":["/lock","1000"]} is
  * answered by {"id":1,"result":true} or {"id":1,"error":"..."}. Each actor is a thread with a session of its own, so several of them can
  * contend within one JVM. The end of the input ends every session and the process.
  */

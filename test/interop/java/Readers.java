@@ -8,7 +8,7 @@ import org.apache.curator.x.discovery.ServiceInstance;
 import org.apache.curator.x.discovery.details.JsonInstanceSerializer;
 import org.springframework.cloud.zookeeper.discovery.ZookeeperInstance;
 
-/** One service read with each class that services on the JVM expect payloads to have. */
+/** Reads one service with each payload class that JVM services commonly use. */
 final class Readers {
     private static final List<Class<?>> CLASSES =
         List.of(Object.class, String.class, Map.class, Void.class, ZookeeperInstance.class);
@@ -57,7 +57,7 @@ final class Readers {
         }
     }
 
-    /** Spring Cloud's load balancer takes those whose status is UP, or nothing. */
+    /** Spring Cloud's load balancer uses instances whose status is UP or absent. */
     private static boolean isCalled(ServiceInstance<ZookeeperInstance> instance) {
         ZookeeperInstance payload = instance.getPayload();
         String status = payload == null ? null : payload.getMetadata().get("instance_status");

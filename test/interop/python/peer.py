@@ -1,4 +1,4 @@
-"""Runs kazoo's recipes as it is told, one JSON object a line: {"id": 1, "actor": "a", "command": "lock.acquire", "args": ["/lock", "1"]}
+"""Runs commands on kazoo's recipes, one JSON object per line: {"id": 1, "actor": "a", "command": "lock.acquire", "args": ["/lock", "1"]}
 is answered by {"id": 1, "result": true} or {"id": 1, "error": "..."}. Each actor is a thread with a session of its own. The end of the
 input ends every session and the process.
 """

@@ -12,7 +12,7 @@ interface Reply {
   readonly error?: string;
 }
 
-/** Another client's recipes in a process of their own, which does what it is told: see java/Peer.java and python/peer.py. */
+/** A process that runs another client's recipes on command: see java/Peer.java and python/peer.py. */
 export class Actors implements AsyncDisposable {
   readonly #process: PeerProcess;
   readonly #calls = new Map<number, Call>();
@@ -27,7 +27,7 @@ export class Actors implements AsyncDisposable {
     });
   }
 
-  /** A thread with a session of its own, opened now. The names of one process's actors differ. */
+  /** Starts a thread with its own session. Actor names must be unique within a process. */
   async actor(name: string, servers: string, ...args: readonly string[]): Promise<Actor> {
     const actor = new Actor((command, values) => this.#call(name, command, values));
     await actor.call("connect", servers, ...args);
@@ -62,7 +62,7 @@ export class Actor implements AsyncDisposable {
     this.#call = call;
   }
 
-  /** Commands of one actor run one after the other. */
+  /** Sends a command. An actor runs its commands sequentially. */
   call(command: string, ...args: readonly (string | number)[]): Promise<unknown> {
     return this.#call(command, args.map(String));
   }

@@ -1,9 +1,9 @@
 import { startZooKeeperMain } from "./java.ts";
 import type { PeerProcess } from "./peer-process.ts";
 
-/** Printed for `version`, which follows every command: what that printed is complete then. */
+/** The output of `version`, which is sent after every command to mark the end of that command's output. */
 const versionLine = /^ZooKeeper CLI version: .*$/m;
-/** Another thread prints events, line by line, perhaps between the lines of a command. */
+/** Another thread prints watch events, possibly between the lines of a command's output. */
 const eventLine = /^\n(?:WATCHER::|WatchedEvent state:\w+ type:(\w+) path:(\S+))\n/gm;
 
 /** ZooKeeper's own command line in its interactive mode, one session. */
@@ -22,13 +22,13 @@ export class CommandLine implements AsyncDisposable {
     void this.#process.ended.then(() => this.#wake());
   }
 
-  /** The watch events so far, `"NodeCreated /path"`; those of the connection are left out. */
+  /** The watch events so far, such as `"NodeCreated /path"`, without connection events. */
   get events(): readonly string[] {
     this.#takeEvents();
     return this.#events;
   }
 
-  /** Runs one command, and gives what it printed, watch events aside. */
+  /** Runs one command, and returns its output without watch events. */
   async run(command: string): Promise<string> {
     this.#process.stdin.write(`${command}\nversion\n`);
     for (;;) {
@@ -43,7 +43,7 @@ export class CommandLine implements AsyncDisposable {
     }
   }
 
-  /** Leaves by `quit`: at the end of its input it would go without closing its session. */
+  /** Sends `quit`, because at the end of its input the program exits without closing its session. */
   [Symbol.asyncDispose](): Promise<void> {
     this.#process.stdin.write("quit\n");
     return this.#process[Symbol.asyncDispose]();
@@ -56,7 +56,7 @@ export class CommandLine implements AsyncDisposable {
     });
   }
 
-  /** Resolves when there is more output, or will be none. */
+  /** Resolves when more output arrives or the program exits. */
   async #more(): Promise<void> {
     let over = false;
     await Promise.race([

@@ -11,11 +11,11 @@ const jars = "/usr/share/java";
 const sources = fileURLToPath(new URL("../java/", import.meta.url));
 const cache = fileURLToPath(new URL("../../../node_modules/.cache/quorate-interop/", import.meta.url));
 
-/** The manifests of the distribution's jars name what these need; a logger is left to us. */
+/** The manifests of the system's jars name all dependencies except a logger. */
 const zookeeperJars = classPath("zookeeper", "slf4j-simple");
 const curatorJars = classPath("curator-recipes", "curator-x-discovery", "slf4j-simple");
 
-/** Small and quick to start. No SASL: the client would look up the servers' names for it. */
+/** Options for a small JVM that starts quickly. SASL is off, because it would cause DNS lookups of the servers. */
 const jvmOptions = [
   "-Xmx128m",
   "-XX:+UseSerialGC",
@@ -28,13 +28,13 @@ function classPath(...names: readonly string[]): string {
   return names.map((name) => join(jars, `${name}.jar`)).join(":");
 }
 
-/** ZooKeeper's command line, reading commands from its input. What it says on either output comes on `stdout`, in order. */
+/** Starts ZooKeeper's command line, which reads commands from stdin. Its stdout and stderr are merged into `stdout`. */
 export function startZooKeeperMain(args: readonly string[]): PeerProcess {
   const command = ["java", ...jvmOptions, "-cp", zookeeperJars, "org.apache.zookeeper.ZooKeeperMain", ...args];
   return new PeerProcess("sh", ["-c", 'exec "$@" 2>&1', "sh", ...command]);
 }
 
-/** Compiles java/*.java unless that was done before, and runs it. */
+/** Compiles java/*.java if necessary, and starts the Curator peer. */
 export async function startCurator(): Promise<Actors> {
   const classes = await compile();
   return new Actors(new PeerProcess("java", [...jvmOptions, "-cp", `${classes}:${curatorJars}`, "Peer"]));
@@ -51,7 +51,7 @@ async function compile(): Promise<string> {
   try {
     await promisify(execFile)("javac", ["-proc:none", "-d", fresh, "-cp", curatorJars, ...files]);
     await rename(fresh, classes).catch(async (error: unknown) => {
-      // Another test file was compiling at the same time, and was faster.
+      // Another test file compiled the classes concurrently, and finished first.
       if (!(await exists(classes))) throw error;
     });
   } finally {

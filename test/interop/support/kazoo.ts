@@ -4,7 +4,7 @@ import { PeerProcess } from "./peer-process.ts";
 
 const script = fileURLToPath(new URL("../python/peer.py", import.meta.url));
 
-/** By the distribution's interpreter, which its kazoo is installed for; without leaving byte code beside the sources. */
+/** Starts the kazoo peer with the system's interpreter, for which kazoo is installed. Writes no bytecode files. */
 export function startKazoo(): Actors {
   return new Actors(new PeerProcess("/usr/bin/python3", ["-B", script]));
 }

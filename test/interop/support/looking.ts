@@ -1,7 +1,7 @@
 import type { Client, Stat } from "@quorate/core";
 import { ignoreNoNode } from "@quorate/core/recipe";
 
-/** Sees what a server holds: everything written through any member before, which a plain read may miss. */
+/** Reads the servers' current state, including earlier writes through other members that a plain read can miss. */
 export class Looking {
   readonly #client: Client;
 
@@ -9,7 +9,7 @@ export class Looking {
     this.#client = client;
   }
 
-  /** None where the path is gone, as a container is some time after its last child. */
+  /** Returns an empty array if the path does not exist, as after the servers remove an empty container. */
   async children(path: string): Promise<string[]> {
     await this.#client.sync(path, { quorum: true });
     return ((await ignoreNoNode(this.#client.children(path))) ?? []).sort();
@@ -20,7 +20,7 @@ export class Looking {
     return this.#client.exists(path);
   }
 
-  /** The session whose ephemeral znode this is, in hexadecimal; undefined if there is no such znode. */
+  /** The id of the session that owns this ephemeral znode, in hexadecimal. Undefined if the znode does not exist. */
   async owner(path: string): Promise<string | undefined> {
     const stat = await this.stat(path);
     return stat && BigInt.asUintN(64, stat.ephemeralOwner).toString(16);

@@ -1,6 +1,6 @@
 import { missing, peerNames } from "./peers.ts";
 
-/** Vitest's global setup: one line for each client whose tests will be skipped. */
+/** Vitest's global setup: prints a warning for each missing client, whose tests are skipped. */
 export default function setup(): void {
   for (const name of peerNames) {
     const remedy = missing(name);

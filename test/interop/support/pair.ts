@@ -21,7 +21,7 @@ export function usePair(server: TestedServer, start: () => Actors | Promise<Acto
   });
   afterAll(() => process?.[Symbol.asyncDispose]());
   const running = (): Pair => {
-    if (pair === undefined) throw new Error("the pair is there within tests and hooks only");
+    if (pair === undefined) throw new Error("the pair is available only inside tests and hooks");
     return pair;
   };
   return {

@@ -1,14 +1,14 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
 
-/** Many sessions take their time to close. */
+/** Closing many sessions can be slow. */
 const endBoundMs = 60_000;
 
-/** A program of another client. It ends with its input, so that none outlives the tests, however those end. */
+/** A process of another client. It exits at the end of its input, so it never outlives the tests. */
 export class PeerProcess implements AsyncDisposable {
   readonly stdin: Writable;
   readonly stdout: Readable;
-  /** Resolves with what went wrong, for messages, or with nothing. */
+  /** Resolves when the process exits: with a description of the failure, or with undefined. */
   readonly ended: Promise<string | undefined>;
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   #errors = "";
@@ -17,7 +17,7 @@ export class PeerProcess implements AsyncDisposable {
     this.#child = spawn(command, args, { stdio: ["pipe", "pipe", "pipe"] });
     this.stdin = this.#child.stdin;
     this.stdout = this.#child.stdout;
-    // A peer that died is told by `ended`.
+    // `ended` reports a crashed peer.
     this.stdin.on("error", () => {});
     this.#child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
       this.#errors += chunk;
@@ -30,12 +30,12 @@ export class PeerProcess implements AsyncDisposable {
     });
   }
 
-  /** What it has written to its error output so far. */
+  /** The process's stderr so far. */
   get errors(): string {
     return this.#errors;
   }
 
-  /** Ends the input and waits for the process; kills it if it stays. */
+  /** Closes stdin and waits for the process to exit. Kills it after a timeout. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.stdin.end();
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), endBoundMs);

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { missingPackages, peerNames as packagedNames } from "../../../scripts/environment/peers.mjs";
 
-/** npm's clients are dependencies of the benchmark, which measures beside them. */
+/** The other npm clients are installed as dependencies of the benchmarks. */
 export const requireNpmPeer: NodeJS.Require = createRequire(new URL("../../bench/package.json", import.meta.url));
 
 const npmNames = ["zookeeper", "node-zookeeper-client"] as const;
@@ -9,7 +9,7 @@ const npmNames = ["zookeeper", "node-zookeeper-client"] as const;
 export const peerNames = [...packagedNames, ...npmNames] as const;
 export type PeerName = (typeof peerNames)[number];
 
-/** How to install the peer; undefined if it is here. */
+/** Instructions for installing the peer, or undefined if it is installed. */
 export function missing(name: PeerName): string | undefined {
   if (name === "zookeeper") return canLoad(name) ? undefined : "npm ci, with python3, make and g++ at hand";
   if (name === "node-zookeeper-client") return canLoad(name) ? undefined : "npm ci";

@@ -4,8 +4,9 @@ import { ownPath } from "../../support/own-path.ts";
 import { Looking } from "./looking.ts";
 
 /**
- * Something that only a lock keeps right, for clients of any kind: a number in a znode, written back after it was read with nothing checked.
- * Before and after, a note is made below it, `<name> write` (or `read`) and `<name> end`: the servers put these in one order.
+ * Checks mutual exclusion among clients of any kind. A holder reads a number from a znode and writes it back without a
+ * version check. Before and after that, it creates a sequential child, `<name> write` (or `read`) and `<name> end`, so
+ * the servers record the order.
  */
 export class Register {
   readonly path: string;
@@ -22,7 +23,7 @@ export class Register {
     return new Register(client, path);
   }
 
-  /** What every kind of client does while it holds a lock, or writes. */
+  /** The critical section of an exclusive holder. */
   async write(client: Client, name: string): Promise<void> {
     await this.#note(client, `${name} write`);
     const count = Number(Buffer.from((await client.get(this.path)).data ?? []).toString());
@@ -30,14 +31,18 @@ export class Register {
     await this.#note(client, `${name} end`);
   }
 
-  /** The same while it reads. */
+  /** The critical section of a reader. */
   async read(client: Client, name: string): Promise<void> {
     await this.#note(client, `${name} read`);
     await client.get(this.path);
     await this.#note(client, `${name} end`);
   }
 
-  /** Fails if any writer was not alone. @returns who wrote, in the servers' order, and how many read together at most */
+  /**
+   * Fails if a writer overlapped with another holder.
+   *
+   * @returns the writers in the servers' order, and the largest number of concurrent readers
+   */
   async check(): Promise<{ readonly writers: readonly string[]; readonly readersTogether: number }> {
     const look = new Looking(this.#client);
     const writers: string[] = [];
@@ -66,7 +71,7 @@ export class Register {
   }
 }
 
-/** How often a turn went to another than before. */
+/** The number of times that the holder changed. */
 export function handOvers(turns: readonly string[]): number {
   return turns.filter((turn, index) => index > 0 && turn !== turns[index - 1]).length;
 }

@@ -5,20 +5,20 @@ import { eventually } from "../../support/eventually.ts";
 import { Looking } from "./looking.ts";
 import { missing, type PeerName } from "./peers.ts";
 
-/** What one peer's tests run against. Holds within tests and hooks. */
+/** The server for one peer's tests. Valid only inside tests and hooks. */
 export interface TestedServer {
-  /** For the peer. */
+  /** The address for the peer. */
   readonly connectString: string;
-  /** A session of our own, to change things with. */
+  /** A Quorate client for making changes. */
   readonly client: Client;
   readonly look: Looking;
-  /** Cuts the peer's connections, and lets it come back only when `change` is done. */
+  /** Disconnects the peer, and lets it reconnect only after `change` has finished. */
   whileCutOff(change: () => Promise<unknown>): Promise<void>;
 }
 
 interface RunningServer {
   readonly connectString: string;
-  /** Rejects if the peer, closed by now, left anything behind. */
+  /** Rejects if the peer, which must be closed by now, has leaked sessions, watches or ephemeral znodes. */
   close(): Promise<void>;
 }
 
@@ -40,7 +40,7 @@ const kinds: readonly ServerKind[] = [
         connectString: server.connectString,
         async close() {
           try {
-            // Some peers go without waiting for the answer to their last request.
+            // Some peers exit without waiting for the response to their last request.
             await eventually(() => expect(server.leaks()).toEqual({ sessions: [], watches: [], ephemerals: [] }));
           } finally {
             await server.close();
@@ -73,7 +73,7 @@ export function describePeer(peer: PeerName, body: (server: TestedServer) => voi
           return proxies.map((proxy) => proxy.connectString).join(",");
         },
         get client() {
-          if (client === undefined) throw new Error("the server is there within tests and hooks only");
+          if (client === undefined) throw new Error("the server is available only inside tests and hooks");
           return client;
         },
         get look() {
@@ -84,7 +84,8 @@ export function describePeer(peer: PeerName, body: (server: TestedServer) => voi
           try {
             expect(proxies.reduce((count, proxy) => count + proxy.cut(), 0)).toBeGreaterThan(0);
             await change();
-            // A member opens a session when it has all that was written before: none is left that would tell the peer of it as news.
+            // A member opens a session only after it has applied all earlier writes, so no member can later report
+            // those writes as new events.
             for (const member of running?.connectString.split(",") ?? []) await (await connect(member)).close();
           } finally {
             for (const proxy of proxies) proxy.mode = "pass";
@@ -95,7 +96,7 @@ export function describePeer(peer: PeerName, body: (server: TestedServer) => voi
   });
 }
 
-/** The peer's bytes pass as they are. */
+/** Starts a proxy that forwards the peer's bytes unchanged. */
 function inFrontOf(server: string): Promise<FaultProxy> {
   const { hostname, port } = new URL(`tcp://${server}`);
   return FaultProxy.listen({ target: { host: hostname, port: Number(port) }, parse: false });

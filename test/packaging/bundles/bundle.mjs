@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * Bundles a program as the bundlers' guides show it for Node.js. Runs where the bundlers are installed.
+ * Bundles a program for Node.js as each bundler's guide recommends. Run it in the project that has the bundlers installed.
  *
  *   node bundle.mjs esbuild | rollup | webpack <program> <folder for the bundle> esm | cjs [minified]
  */
@@ -11,10 +11,10 @@ const isModule = format === "esm";
 const minify = minified !== undefined;
 const file = `service.${isModule ? "mjs" : "cjs"}`;
 
-/** Some packages in CommonJS, of which `yaml` is one, ask for Node.js's own modules by `require`. */
+/** Some CommonJS packages, such as `yaml`, load Node.js built-ins with `require()`. */
 const banner = 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 
-/** Not installed here, so that their types are not either. @param {string} name @returns {Promise<any>} */
+/** The bundlers are not installed in this repository, so they have no types. @param {string} name @returns {Promise<any>} */
 const installed = (name) => import(name);
 
 /** @type {Record<string, () => Promise<void>>} */

@@ -1,6 +1,6 @@
 /**
- * A service that uses every package that belongs in a bundle. It is JavaScript as it stands, and bundlers get it as such. It prints what it
- * found as one line of JSON.
+ * A service that uses every package that can be bundled. It is valid JavaScript, and the bundlers receive it as such.
+ * It prints its results as one line of JSON.
  */
 import * as config from "@quorate/config";
 import * as core from "@quorate/core";
@@ -38,7 +38,7 @@ async function main() {
       schedule: new schedule.Schedule(client, "/schedule", { cron: "0 3 * * *" }).next().length,
       config: watchers.map((each) => (each.status === "fulfilled" ? each.value.value : String(each.reason))),
       error: [missing instanceof core.NoNodeError, String(missing)],
-      // Minified classes have other names, and their errors must not.
+      // Minification renames classes, but must not change the names of errors.
       renamed: [core, config, lock, registry, schedule, sync].flatMap((exported) =>
         Object.entries(exported).filter(([name, value]) => name.endsWith("Error") && value.name !== name),
       ),

@@ -1,4 +1,5 @@
-// Calls a service by its name as often as there are ways, and prints the answers. With the argument `undici`, its fetch is the global one.
+// Calls a service by name in every supported way, and prints the responses. With the argument `undici`, it uses
+// undici's fetch as the global fetch.
 import { createServer } from "node:http";
 import { connect } from "@quorate/core";
 import { ServiceRegistry } from "@quorate/registry";

@@ -1,4 +1,4 @@
-// Holds a lock once, on the servers that its argument names.
+// Acquires and releases a lock on the servers in the first argument.
 import { connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 

@@ -1,5 +1,5 @@
-// Uses each package on an embedded server in this process, and prints whether it works here ("yes") or refuses to ("no"). Anything else that goes
-// wrong ends the program with an error, and so does whatever is left behind and keeps the process alive.
+// Uses each package on an embedded server, and prints whether it works on this runtime ("yes") or throws UNSUPPORTED
+// ("no"). Any other error fails the program, as does a leaked handle that keeps the process alive.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import {

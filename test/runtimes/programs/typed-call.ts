@@ -2,7 +2,10 @@ import type { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Agent, fetch, interceptors, request, setGlobalDispatcher } from "undici";
 
-/** Compiled with the types of each undici, and never run: the dispatcher fits wherever undici takes one. */
+/**
+ * Compiled against the types of each undici version, and never run: the dispatcher must be accepted wherever undici
+ * takes one.
+ */
 export async function call(registry: ServiceRegistry): Promise<number> {
   await using dispatcher = createDispatcher(registry, { dispatcher: new Agent(), keyOf: ({ path }) => path });
   setGlobalDispatcher(dispatcher);

@@ -9,8 +9,8 @@ const zookeeper = "node_modules/zookeeper";
 const client = `${zookeeper}/deps/zookeeper-client-c`;
 
 /**
- * The package `zookeeper` compiled for another Node.js than the one that it was installed with: its own file alone, as the C client that was made
- * then serves all. `ZOOKEEPER_PREBUILD` names the folder to the package.
+ * The binding of the package `zookeeper`, compiled for another Node.js version. Only the addon is recompiled; the C
+ * client from the installation is reused. The package finds the addon through `ZOOKEEPER_PREBUILD`.
  */
 export class NativeBinding implements AsyncDisposable {
   readonly folder: string;
@@ -19,7 +19,7 @@ export class NativeBinding implements AsyncDisposable {
     this.folder = folder;
   }
 
-  /** Leaves the folder empty where it does not compile, and says why. */
+  /** If the binding does not compile, logs the reason and leaves the folder empty. */
   static async compile(runtime: Runtime): Promise<NativeBinding> {
     const folder = await mkdtemp(join(tmpdir(), "quorate-binding-"));
     await mkdir(join(folder, "build/Release"), { recursive: true });

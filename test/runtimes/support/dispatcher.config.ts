@@ -3,7 +3,10 @@ import { defineConfig } from "vitest/config";
 
 const conditions = ["@quorate/source", "node", "import", "module", "default"];
 
-/** For a vitest of its own, started by another Node.js: the dispatcher's tests with the undici that the environment names. */
+/**
+ * The configuration of a nested vitest run on another Node.js version: the dispatcher's tests, with the undici version
+ * that the environment selects.
+ */
 export default defineConfig({
   root: join(import.meta.dirname, "../../.."),
   resolve: { conditions, alias: [{ find: /^undici$/, replacement: process.env["UNDICI"] ?? "undici" }] },

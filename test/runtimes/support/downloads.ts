@@ -9,7 +9,7 @@ import type { TestProject } from "vitest/node";
 
 declare module "vitest" {
   interface ProvidedContext {
-    /** Where `packages` are installed, each in a folder of its name, or why they are not. */
+    /** The directory with a subdirectory for each of `packages`, or the reason why they could not be installed. */
     downloads: { readonly directory: string } | { readonly problem: string };
   }
 }
@@ -17,7 +17,10 @@ declare module "vitest" {
 const { platform, arch } = process;
 const libc = platform === "linux" ? "-glibc" : "";
 
-/** The npm packages that hold the binaries themselves: the usual ones fetch them from elsewhere when they are installed. */
+/**
+ * The npm packages that contain the binaries. The usual wrapper packages download them from other hosts during
+ * installation.
+ */
 const packages = {
   "node-20": `npm:node-${platform}-${arch}@20.20.2`,
   "node-22": `npm:node-${platform}-${arch}@22.24.0`,
@@ -33,16 +36,18 @@ export type Download = keyof typeof packages;
 
 const manifest = JSON.stringify({ private: true, dependencies: packages });
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate");
-/** Named by what is in it, so that another version is downloaded anew. */
+/** The name includes a hash of the versions, so that a changed version is downloaded again. */
 const installed = join(cache, `runtimes-${createHash("sha256").update(manifest).digest("hex").slice(0, 8)}`);
 
-/** Vitest's global setup, as that is over before any test begins: no test's time runs while something is downloaded and unpacked. */
+/**
+ * Vitest's global setup. It finishes before any test starts, so the downloads do not count towards a test's timeout.
+ */
 export default async function setup(project: TestProject): Promise<void> {
   try {
     if (!existsSync(installed)) await download();
     project.provide("downloads", { directory: join(installed, "node_modules") });
   } catch (error) {
-    // Thrown, it would end the tests of every other project too.
+    // Throwing would also abort the tests of every other project.
     project.provide("downloads", { problem: `The runtimes could not be installed: ${String(error)}` });
   }
 }
@@ -52,11 +57,11 @@ async function download(): Promise<void> {
   const work = await mkdtemp(join(cache, "new-"));
   try {
     await writeFile(join(work, "package.json"), manifest);
-    // By default it takes minutes to find out that there is no network.
+    // With its defaults, npm takes minutes to detect that there is no network.
     const retries = ["--fetch-retry-mintimeout=1000", "--fetch-retry-maxtimeout=5000"];
     const options = ["--ignore-scripts", "--no-engine-strict", "--no-audit", "--no-fund", ...retries];
     await promisify(execFile)("npm", ["install", ...options], { cwd: work, timeout: 600_000 });
-    // Another run may have done the same meanwhile.
+    // A concurrent run may have installed them meanwhile.
     if (!existsSync(installed)) await rename(work, installed);
   } finally {
     await rm(work, { recursive: true, force: true });

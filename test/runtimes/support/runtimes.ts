@@ -3,7 +3,7 @@ import { inject } from "vitest";
 import { RunningProcess } from "../../support/running-process.ts";
 import type { Download } from "./downloads.ts";
 
-/** The beginning of the command line by which each runs a program. */
+/** The command with which each runtime runs a program. */
 const commands = {
   "node-20": ["bin/node"],
   "node-22": ["bin/node"],
@@ -21,7 +21,7 @@ export function folderOf(download: Download): string {
   return join(downloads.directory, download);
 }
 
-/** Resolves with what the program printed; rejects, with all of it, unless it ends by itself and with 0. */
+/** Resolves with the program's stdout. Rejects with its whole output unless it exits by itself with status 0. */
 export async function runOn(
   runtime: Runtime,
   args: readonly string[],

@@ -12,8 +12,8 @@ import { foundWithin } from "./found.ts";
 const path = "/barrier";
 
 /**
- * The leader freezes for so long that the others elect a new one. For a moment it still answers its clients when it thaws, and knows nothing of the
- * barrier that was set meanwhile.
+ * Freezes the leader until the other members elect a new one. After it resumes, it briefly keeps responding to its
+ * clients, without the barrier that was set meanwhile.
  */
 function behindFrozenLeader(wait: (client: Client) => Promise<unknown>) {
   return async (world: World): Promise<void> => {
@@ -31,7 +31,7 @@ function behindFrozenLeader(wait: (client: Client) => Promise<unknown>) {
         await pause(6_000);
         const askedAt = world.now;
         await wait(client);
-        assert.ok(standsSince > askedAt, "passed a barrier that stood");
+        assert.ok(standsSince > askedAt, "wait() resolved while the barrier was set");
       });
     }
     world.at("1s", () => {
@@ -50,13 +50,13 @@ const behindPlainSync = (client: Client): Promise<unknown> =>
     return true;
   });
 
-test("a barrier that is whole shows nothing in so many runs", () =>
+test("the simulation finds no violation in Barrier within 50 runs", () =>
   simulate(
     { runs: 50 },
     behindFrozenLeader((client) => new Barrier(client, path).wait()),
   ));
 
-test("a barrier behind a plain sync is found within 20 runs", async () => {
+test("the simulation finds a barrier that uses a plain sync within 20 runs", async () => {
   const failure = await foundWithin(20, behindFrozenLeader(behindPlainSync));
-  expect(failure?.message).toMatch(/^passed a barrier that stood/);
+  expect(failure?.message).toMatch(/^wait\(\) resolved while the barrier was set/);
 });

@@ -9,7 +9,10 @@ import { Holds } from "../support/holds.ts";
 import { foundWithin } from "./found.ts";
 import { fromTheAnswer } from "./from-the-answer.ts";
 
-/** One process after the other is paused for longer than its session lasts, with an answer under way to it: the servers are far. */
+/**
+ * Pauses each process in turn for longer than its session timeout, while a response to it is in flight on a
+ * high-latency link.
+ */
 function pausedHolders(driver: () => Driver) {
   return async (world: World): Promise<void> => {
     const zookeeper = world.ensemble({ ...quick, members: 1 });
@@ -34,10 +37,10 @@ function pausedHolders(driver: () => Driver) {
   };
 }
 
-test("a lease whose deadline counts from the request shows nothing in so many runs", () =>
+test("the simulation finds no violation if the deadline counts from the request", () =>
   simulate({ runs: 30 }, pausedHolders(wireDriver)));
 
-test("a lease whose deadline counts from the answer is found within 10 runs", async () => {
+test("the simulation finds a deadline that counts from the response within 10 runs", async () => {
   const failure = await foundWithin(10, pausedHolders(fromTheAnswer));
   expect(failure?.message).toMatch(/^held at once/);
 });

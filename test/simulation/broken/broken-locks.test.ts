@@ -14,7 +14,7 @@ import { foundWithin } from "./found.ts";
 
 type Acquire = () => Promise<Lease | undefined>;
 
-/** Three processes that contend for a lock of this make: nothing but exclusion is judged. */
+/** Three processes contend for the given lock. Only mutual exclusion is checked. */
 function contention(lockOf: (client: Client, name: string) => Acquire, options?: ConnectOptions) {
   return async (world: World): Promise<void> => {
     const zookeeper: SimulatedEnsemble = world.ensemble(quick);
@@ -51,7 +51,7 @@ const whole = (client: Client): Acquire => {
   return () => mutex.acquire();
 };
 
-/** Waits for the first in line to go, whoever is between them, and takes that for its own turn. */
+/** A broken lock: it waits only for the first contender, and ignores those in between. */
 const wrongZnode =
   (client: Client): Acquire =>
   async () => {
@@ -64,19 +64,19 @@ const wrongZnode =
     return new SessionLease(session, path, stat.czxid);
   };
 
-test("a lock that is whole shows nothing in so many runs", () => simulate({ runs: 20 }, contention(whole)));
+test("the simulation finds no violation in Mutex within 20 runs", () => simulate({ runs: 20 }, contention(whole)));
 
 test.each([
-  ["that everybody has at once", 1, made("noWaiting", "no-waiting")],
-  ["whose holders are never told", 150, made("neverTold", "never-told")],
-  ["that does not ask who owns its znode", 300, made("noOwnershipCheck", "no-ownership-check")],
-  ["whose waiters look at the wrong znode", 1, wrongZnode],
-] as const)("a lock %s is found within %i runs", async (_, runs, lockOf) => {
+  ["that never waits", 1, made("noWaiting", "no-waiting")],
+  ["that never notifies its holder of a loss", 150, made("neverTold", "never-told")],
+  ["that does not check its znode's owner", 300, made("noOwnershipCheck", "no-ownership-check")],
+  ["whose waiters watch the wrong znode", 1, wrongZnode],
+] as const)("the simulation finds a lock %s within %i runs", async (_, runs, lockOf) => {
   const failure = await foundWithin(runs, contention(lockOf));
   expect(failure?.message).toMatch(/^held at once/);
 });
 
-test("a margin that leaves out members cut off from the leader is found within 50 runs", async () => {
+test("the simulation finds a margin that is too short for a partitioned member within 50 runs", async () => {
   const failure = await foundWithin(50, contention(whole, { sessionTimeoutMs: 1_000 }));
   expect(failure?.message).toMatch(/^held at once/);
 });

@@ -1,6 +1,6 @@
 import { SimulationError, simulate, type World } from "@quorate/testing/simulation";
 
-/** @returns the error of the first run that fails; undefined if none of so many does */
+/** @returns the error of the first failing run, or undefined if all runs pass */
 export async function foundWithin(runs: number, body: (world: World) => unknown): Promise<SimulationError | undefined> {
   try {
     await simulate({ runs }, body);

@@ -1,7 +1,10 @@
 import { type Driver, wireDriver } from "@quorate/core";
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
 
-/** A driver by which a session lives from the moment of the last answer, and not from that of its request: what took long lasts too long. */
+/**
+ * A broken driver that counts the session deadline from the last response instead of its request, so a slow response
+ * extends a lease too far.
+ */
 export function fromTheAnswer(): Driver {
   const transport = defaultTransport();
   let answeredAt: number | undefined;

@@ -3,7 +3,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { connected, quick } from "../support/connected.ts";
 
-test("an ack that no server took before the session ended finds the item lost", async () => {
+test("ack() rejects with LEASE_LOST if the session ends before a server receives it", async () => {
   await simulate({ seed: 1 }, async (world) => {
     const zookeeper = world.ensemble(quick);
     let code: string | undefined;

@@ -2,7 +2,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { connected, quick } from "../support/connected.ts";
 
-test("a process that thaws does not believe in its session because a server still answers over the old connection", async () => {
+test("a resumed process does not trust an expired session although a server still responds on the old connection", async () => {
   await simulate({ runs: 5 }, async (world) => {
     const zookeeper = world.ensemble(quick);
     for (const member of zookeeper.members) member.keepsExpired = true;

@@ -3,7 +3,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { connected, quick } from "../support/connected.ts";
 
-test("a member whose session is over when it hears that it has joined joins again in the next one", async () => {
+test("a shard member rejoins in the next session if its deadline passes before the join response arrives", async () => {
   await simulate({ runs: 3 }, async (world) => {
     const zookeeper = world.ensemble({ ...quick, members: 1 });
     const started: string[] = [];
@@ -17,7 +17,7 @@ test("a member whose session is over when it hears that it has joined joins agai
     await world.run("3s");
     const late = start("b", 300);
     await world.run("200ms");
-    // It wakes up when its own deadline is past, and that of the server is not.
+    // It resumes after its local deadline, but before the server expires the session.
     late.pause();
     await world.run("1500ms");
     late.resume();

@@ -7,7 +7,10 @@ import { beforeNextDelete } from "../../support/before-next-delete.ts";
 
 const connected = (): Promise<Client> => connect("zk1:2181", { sessionTimeoutMs: 10_000 });
 
-/** The client's next request hangs in the network until the client has given its session up, though the servers have not. */
+/**
+ * Delays the client's next request in the network until after the client's deadline, while the session is still alive
+ * on the servers.
+ */
 function holdBack(world: World, zookeeper: SimulatedEnsemble, client: Client): void {
   const { network, current } = world as SimulatedWorld;
   const link = network.link(current, zookeeper.member(1).host);
@@ -28,11 +31,11 @@ async function behindSilence(world: World, isSet: boolean) {
   return { client, barrier, stands: () => zookeeper.leader?.state.tree.get("/barrier") !== undefined };
 }
 
-// The search found it at seed 21010036, with a storm of 6 s.
+// Regression test for seed 21010036 with SIMULATION_STORM_MS=6000.
 test.each([
   ["remove", "set"],
   ["set", "remove"],
-] as const)("a late request of a barrier's %s() does not undo the %s() after it", (first, second) =>
+] as const)("a delayed request of a barrier's %s() does not undo a later %s()", (first, second) =>
   simulate({ runs: 5 }, async (world) => {
     const { barrier, stands } = await behindSilence(world, first === "remove");
     await barrier[first]();
@@ -42,7 +45,7 @@ test.each([
   }),
 );
 
-test("the wait for the end of the old session keeps to the bounds, and writes nothing afterwards", () =>
+test("remove() honours timeoutMs while it waits for the old session to end, and writes nothing afterwards", () =>
   simulate({ runs: 1 }, async (world) => {
     const { barrier, stands } = await behindSilence(world, true);
     await expect(barrier.remove({ timeoutMs: 12_000 })).rejects.toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
@@ -51,7 +54,7 @@ test("the wait for the end of the old session keeps to the bounds, and writes no
     expect(stands()).toBe(true);
   }));
 
-test("the wait for the end of the old session ends with the client", () =>
+test("remove() rejects with CLOSED if the client closes while it waits for the old session to end", () =>
   simulate({ runs: 1 }, async (world) => {
     const { client, barrier } = await behindSilence(world, true);
     world.at("15s", () => client.close());
@@ -59,14 +62,14 @@ test("the wait for the end of the old session ends with the client", () =>
     expect(world.now).toBeLessThan(16_000);
   }));
 
-test("a late request of a count-down does not count again after a reset", () =>
+test("a delayed countDown() request does not count again after a reset", () =>
   simulate({ runs: 5 }, async (world) => {
     const zookeeper = world.ensemble();
     const client = await connected();
     const latch = new CountDownLatch(client, "/latch", { count: 1 });
     await latch.count();
     const counting = latch.countDown();
-    // It reads the latch first, and that request has left.
+    // countDown() reads the latch first. This lets that request be sent.
     await world.run(0);
     holdBack(world, zookeeper, client);
     expect(await counting).toEqual({ count: 0, repeated: false });

@@ -7,7 +7,7 @@ import { slowTransport } from "../support/slow-transport.ts";
 
 const count = 2_000;
 
-test("a session outlives that more is registered at once than a busy server takes within its timeout, after a long pause too", async () => {
+test("a session survives more concurrent registrations than a slow server can process within the session timeout", async () => {
   await simulate({ seed: 1 }, async (world) => {
     const zookeeper = world.ensemble({ ...quick, members: 1 });
     const there = (): number =>

@@ -12,7 +12,8 @@ const value = (client: Client) => new SharedValue(client, "/value", { initial: 0
 const barrier = (client: Client) => new Barrier(client, "/barrier");
 const latch = (client: Client) => new CountDownLatch(client, "/latch", { count: 2 });
 
-// The search found it at seed 27002148, with a storm of 6 s. A leader that wakes up answers a plain sync before it learns of its successor.
+// Regression test for seed 27002148 with SIMULATION_STORM_MS=6000. A resumed leader responds to a plain sync before it
+// learns that it was replaced.
 test.each<[string, Call, Call, unknown]>([
   ["a counter's get()", (client) => counter(client).increment(), (client) => counter(client).get(), 1n],
   [
@@ -30,7 +31,7 @@ test.each<[string, Call, Call, unknown]>([
     async (client) => (await readSchedule(client, "/cron/report"))?.history.length,
     1,
   ],
-])("%s at a deposed leader sees a change that the new leader has confirmed", (_, change, read, expected) =>
+])("%s on a deposed leader returns a change that the new leader has acknowledged", (_, change, read, expected) =>
   simulate({ runs: 10 }, async (world) => {
     const zookeeper = world.ensemble(quick);
     await world.run("3s");

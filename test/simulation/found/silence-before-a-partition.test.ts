@@ -5,7 +5,7 @@ import type { SimulatedWorld } from "../../../packages/testing/src/simulation/wo
 
 type Silence = "pause" | "suspend" | "network";
 
-/** A follower hears nothing of its client for a while. Resolves at the moment when that ends. */
+/** Keeps a client silent towards its follower for `silentMs`. Resolves when the silence ends. */
 async function afterSilence(world: World, options: ConnectOptions, silence: Silence, silentMs: number) {
   const zookeeper = world.ensemble({ tickTimeMs: 2_000 });
   await world.run("5s");
@@ -31,15 +31,16 @@ async function afterSilence(world: World, options: ConnectOptions, silence: Sile
   return { zookeeper, follower, seen };
 }
 
-// The search found it at seed 25004612, with a storm of 6 s: a writer woke up and held the lock beside three readers.
+// Regression test for seed 25004612 with SIMULATION_STORM_MS=6000: a resumed writer held the lock together with three
+// readers.
 describe.each([
   ["pause", 7_000],
   ["suspend", 7_000],
   ["network", 3_600],
-] as const)("after a silence by %s", (silence, silentMs) => {
+] as const)("after a silence caused by %s", (silence, silentMs) => {
   const usual = { sessionTimeoutMs: 10_000 };
 
-  test("the session is not believed for too long if the follower dies before it tells the leader", () =>
+  test("the client's deadline precedes the expiry if the follower crashes before it reports to the leader", () =>
     simulate({ runs: 10 }, async (world) => {
       const { follower, seen } = await afterSilence(world, usual, silence, silentMs);
       await world.run(200);
@@ -48,7 +49,7 @@ describe.each([
       expect(seen).toEqual({ isBelieved: false, wrongBeliefs: 0 });
     }));
 
-  test("the session goes on if the follower does", () =>
+  test("the session continues if the follower stays up", () =>
     simulate({ runs: 3 }, async (world) => {
       const { seen } = await afterSilence(world, usual, silence, silentMs);
       await world.run("15s");
@@ -57,7 +58,7 @@ describe.each([
 });
 
 test.each(["pause", "suspend"] as const)(
-  "the long margin covers a %s that ends at a follower without a leader",
+  "a long margin covers a %s that ends while the follower is partitioned from the leader",
   (silence) =>
     simulate({ runs: 3 }, async (world) => {
       const options = { sessionTimeoutMs: 40_000, sessionMarginMs: 20_000 };

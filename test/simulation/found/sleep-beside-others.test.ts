@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { connected, quick } from "../support/connected.ts";
 import { pause } from "../support/pause.ts";
 
-test("who sleeps past its session knows it on waking, whatever others have seen of their clocks meanwhile", () =>
+test("a process that sleeps past its deadline detects the lost lease on waking, independently of other processes' clocks", () =>
   simulate({ runs: 5 }, async (world) => {
     const zookeeper = world.ensemble(quick);
     const held: boolean[] = [];
@@ -23,7 +23,7 @@ test("who sleeps past its session knows it on waking, whatever others have seen 
     await world.run("3s");
     expect(held.at(-1)).toBe(true);
     sleeper.suspend();
-    // Nobody is left to tell it: its clocks alone do.
+    // With all servers down, only the process's own clocks can reveal the loss.
     for (const { id } of zookeeper.members) zookeeper.kill(id);
     await world.run("7s");
     held.length = 0;

@@ -3,7 +3,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { connected, quick } from "../support/connected.ts";
 
-test("by one-shot watches, who waits at a latch that is there watches its list alone: `wchp` does not tell, and it is woken", async () => {
+test("CountDownLatch.wait() uses only a child watch on ZooKeeper 3.4, which wchp does not list, and still resolves", async () => {
   await simulate({ runs: 5 }, async (world) => {
     const zookeeper = world.ensemble({ ...quick, members: 1, version: "3.4.13" });
     const latchOf = async (): Promise<CountDownLatch> =>

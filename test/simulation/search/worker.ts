@@ -2,21 +2,21 @@ import { inspect } from "node:util";
 import { SimulationError, simulate } from "@quorate/testing/simulation";
 import { loadScenarios } from "./scenarios.ts";
 
-/** Some runs of one scenario, from a seed on. */
+/** A number of runs of one scenario, with consecutive seeds. */
 export interface Task {
   readonly title: string;
   readonly seed: number;
   readonly runs: number;
 }
 
-/** What failed, with the seed and the timeline; undefined if nothing did. */
+/** The violation, with its seed and timeline, if a run failed. */
 export interface Result {
   readonly violation: string | undefined;
 }
 
-// Ctrl-C reaches the whole group: the search ends its workers when they have answered.
+// Ctrl-C reaches the whole process group. The parent stops its workers after they have reported.
 process.on("SIGINT", () => {});
-/** Such as of listeners that nobody removes: the recipe's fault as well. That a class is retired is none. */
+/** A process warning, such as one about leaked listeners, also counts as a violation. Deprecation warnings do not. */
 let warning: Error | undefined;
 process.on("warning", (one) => {
   if (one.name !== "DeprecationWarning") warning ??= one;

@@ -1,16 +1,16 @@
 import { type Client, type ConnectOptions, connect } from "@quorate/core";
 import type { SimulatedEnsemble } from "@quorate/testing/simulation";
 
-/** Of the servers, for sessions that the faults outlast. */
+/** Server settings with a short tick, so that faults can outlast a session. */
 export const quick = { tickTimeMs: 250 } as const;
 
 /**
- * For leases that never overlap: the margin is a quarter of the timeout, and the time for which a member answers its clients that has lost the
- * leader, five ticks (docs/operating/production.md).
+ * Options under which leases never overlap. The margin is a quarter of the timeout plus the five ticks for which a
+ * partitioned member keeps responding (docs/operating/production.md).
  */
 export const exclusive: ConnectOptions = { sessionTimeoutMs: 3_000, sessionMarginMs: 2_000 };
 
-/** A client of the simulated servers, however long none of them can be reached. */
+/** Connects to the simulated servers, and waits for as long as they are unreachable. */
 export function connected(ensemble: SimulatedEnsemble, options: ConnectOptions = exclusive): Promise<Client> {
   return connect(ensemble.connectString, { connectTimeoutMs: 120_000, operationTimeoutMs: 120_000, ...options });
 }

@@ -9,11 +9,11 @@ export interface DataLoss {
   readonly restoredTo: number | undefined;
 }
 
-/** The fate of the ephemeral znodes with one owner and czxid. One transaction may create several. */
+/** The removal of the ephemeral znodes with one owner and czxid. One transaction can create several. */
 export interface Removal {
   /** When an operator or a restore removed the first of them. */
   readonly firstAt: number;
-  /** When the last of them went, for whatever reason. */
+  /** When the last of them was deleted, for any reason. */
   lastAt: number;
 }
 

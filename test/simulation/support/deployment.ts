@@ -14,7 +14,7 @@ import { calmMs } from "./storm.ts";
 /** Directories disappear without any data being lost. */
 export const reaping: readonly FaultKind[] = ["quiet-periods", "eager-reaping"];
 
-/** The faults that destroy data, each with the words for a title. */
+/** The faults that destroy data, each with its phrase for a scenario's title. */
 export const destructive: readonly (readonly [title: string, kinds: readonly FaultKind[]])[] = [
   ["deletes", ["deletes", "deletes", "deletes", "eager-reaping"]],
   ["restores", ["restores"]],
@@ -29,7 +29,7 @@ interface StormOptions {
   readonly withOutages?: boolean;
 }
 
-/** An ensemble and its clients under the faults of operation. */
+/** An ensemble and its clients under operational faults: deletes, restores, wrong clocks and crash loops. */
 export class Deployment {
   readonly world: World;
   readonly zookeeper: SimulatedEnsemble;
@@ -58,7 +58,7 @@ export class Deployment {
     return process;
   }
 
-  /** Lets the faults happen, and resolves when they are over. */
+  /** Injects the faults, and resolves when they have ended. */
   storm(kinds: readonly FaultKind[], options: StormOptions = {}): Promise<void> {
     const { paths = ["/"], count = kinds.includes("restores") ? 2 : 8, withOutages = Math.random() < 0.5 } = options;
     this.world.faults({ kinds, paths, every: calmMs / count, until: calmMs });
@@ -79,7 +79,7 @@ export class Deployment {
   }
 }
 
-/** A scenario under the faults of operation. `--only operations:` selects all of them. */
+/** Declares a scenario with operational faults. `--only operations:` selects all of them. */
 export function operationsScenario(
   title: string,
   play: (deployment: Deployment) => Promise<void>,

@@ -3,7 +3,10 @@ import { type Lease, QuorateError } from "@quorate/core";
 import type { World } from "@quorate/testing/simulation";
 import { calmMs } from "./storm.ts";
 
-/** A lease from its first deed to its last: in between it was held, whatever became of its process. */
+/**
+ * The interval from the first to the last action under a lease. The lease counts as held throughout, even if its
+ * process was paused.
+ */
 export interface Hold {
   readonly name: string;
   readonly token: bigint;
@@ -20,7 +23,7 @@ interface ActOptions {
   readonly sessionId?: bigint | undefined;
 }
 
-/** What holders did while their leases told them that they might. */
+/** Records the actions that holders took while their leases were valid. */
 export class Holds {
   readonly all: Hold[] = [];
   readonly #world: World;
@@ -29,7 +32,7 @@ export class Holds {
     this.#world = world;
   }
 
-  /** Acts again and again, and only while the lease says so. */
+  /** Acts repeatedly, as long as the lease is valid. */
   async act(
     name: string,
     lease: Pick<Lease, "assertHeld" | "fencingToken">,
@@ -55,7 +58,7 @@ export class Holds {
     }
   }
 
-  /** Those that held at once and must not have. */
+  /** The holds that overlapped although they exclude each other. */
   clashes(mayShare: (hold: Hold, others: readonly Hold[]) => boolean = () => false): readonly string[] {
     return this.all.flatMap((hold) => {
       const others = this.all.filter((other) => other !== hold && other.from <= hold.from && hold.from < other.to);
@@ -64,24 +67,27 @@ export class Holds {
     });
   }
 
-  /** Throws unless the tokens grew from each hold to the next. */
+  /** Throws unless the fencing token increased with each hold. */
   assertOrder(): void {
     const smaller = this.all.filter(({ token }, index) => token <= (this.all[index - 1]?.token ?? -1n));
-    assert.deepEqual(smaller, [], "tokens that are no greater than the one before");
+    assert.deepEqual(smaller, [], "fencing tokens did not increase");
   }
 
-  /** Throws unless each of these held once more after the faults. */
+  /** Throws unless each of these processes held the lock again after the faults. */
   assertTurnOf(names: readonly string[]): void {
     const served = new Set(this.all.filter(({ from }) => from > calmMs).map(({ name }) => name));
     assert.deepEqual(
       names.filter((name) => !served.has(name)),
       [],
-      "had no turn after the faults",
+      "did not acquire after the faults",
     );
   }
 }
 
-/** Most holds are short; some outlast a session. After the faults everybody has a turn soon. */
+/**
+ * Most holds are short, but some outlast a session. After the faults all are short, so that every process acquires
+ * soon.
+ */
 function drawnMs({ now }: World): number {
   return now < calmMs ? 6_000 * Math.random() ** 4 : 300 * Math.random();
 }

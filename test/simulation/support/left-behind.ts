@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import type { SimulatedEnsemble, World } from "@quorate/testing/simulation";
 import { eventually } from "./storm.ts";
 
-/** Paths of znodes that nobody removes but a client: what containers the servers reap is none of them. The same at each member. */
+/**
+ * The paths of the znodes that only a client would remove, which excludes containers. They must be the same on every
+ * member.
+ */
 export function leftBehind({ members }: SimulatedEnsemble): readonly string[] {
   const [first = [], ...others] = members.map(({ state: { tree } }) =>
     [...tree.nodes]
@@ -14,7 +17,7 @@ export function leftBehind({ members }: SimulatedEnsemble): readonly string[] {
   return first;
 }
 
-/** Waits until the members agree that these znodes are left, and no others. */
+/** Waits until exactly these znodes remain on every member. */
 export function leavesBehind(world: World, ensemble: SimulatedEnsemble, paths: readonly string[] = []): Promise<void> {
   return eventually(world, () => assert.deepEqual(leftBehind(ensemble), paths));
 }

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/core";
 
-/** Does something of which a lost session may leave open whether it was done. */
+/** Runs an action, and ignores an error whose outcome is unknown. */
 export async function unlessUnknown(action: () => Promise<void>): Promise<void> {
   try {
     await action();
@@ -10,7 +10,7 @@ export async function unlessUnknown(action: () => Promise<void>): Promise<void> 
   }
 }
 
-/** Repeats a write that is safe to repeat until it is confirmed: over lost connections and lost sessions. */
+/** Retries an idempotent write across lost connections and sessions until it is acknowledged. */
 export async function untilConfirmed(write: () => Promise<unknown>): Promise<void> {
   for (let isConfirmed = false; !isConfirmed; ) {
     await unlessUnknown(async () => {

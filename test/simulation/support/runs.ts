@@ -1,6 +1,6 @@
 /**
- * So many runs. Whoever looks for what the usual ones do not show takes others: `SIMULATION_SEED=1001 SIMULATION_RUNS=10` are ten times as many,
- * from that seed on.
+ * The number of runs and the first seed. For a longer search, `SIMULATION_SEED=1001 SIMULATION_RUNS=10` runs ten times
+ * as many, starting at that seed.
  */
 export function runs(usual: number): { readonly runs: number; readonly seed: number } {
   const { SIMULATION_RUNS: times = 1, SIMULATION_SEED: seed = 1 } = process.env;

@@ -1,7 +1,7 @@
 import type { Transport } from "@quorate/core";
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
 
-/** Carries so many bytes a millisecond to the servers, as a busy server takes them. */
+/** A transport that delivers `bytesPerMs` to the servers, like a busy server that reads slowly. */
 export function slowTransport(bytesPerMs: number): Transport {
   const transport = defaultTransport();
   return {
@@ -12,7 +12,7 @@ export function slowTransport(bytesPerMs: number): Transport {
       return {
         queuedBytes: 0,
         write: (bytes) => {
-          // In parts, so that the server takes one request after the other.
+          // Delivers the bytes in chunks, so that the server processes the requests one by one.
           for (let at = 0; at < bytes.length; at += bytesPerMs * 10) {
             const part = bytes.slice(at, at + bytesPerMs * 10);
             freeAt = Math.max(freeAt, performance.now()) + part.length / bytesPerMs;

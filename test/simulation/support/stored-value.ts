@@ -2,7 +2,10 @@ import { readNewest } from "@quorate/core/recipe";
 import type { SimulatedEnsemble } from "@quorate/testing/simulation";
 import { connected } from "./connected.ts";
 
-/** The JSON that the servers hold. A writer cannot tell: a request of its killed predecessor may arrive after its own last one. */
+/**
+ * The JSON value on the servers. A writer cannot know it, because a request of its killed predecessor can arrive after
+ * its own last one.
+ */
 export async function storedValue(zookeeper: SimulatedEnsemble, path: string): Promise<unknown> {
   await using client = await connected(zookeeper);
   const node = await readNewest(client, path, {});

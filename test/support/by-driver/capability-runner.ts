@@ -3,27 +3,30 @@ import { relative } from "node:path";
 import { type RunnerTask, type RunnerTestCase, type RunnerTestFile, TestRunner } from "vitest";
 import { type Need, needs } from "./needs.ts";
 
-/** As vitest hands on what was thrown: without its prototype. */
+/** A thrown value as vitest reports it, without its prototype. */
 interface Thrown {
   readonly code?: unknown;
   readonly capability?: unknown;
   readonly cause?: unknown;
-  /** What an assertion found. */
+  /** The actual value of a failed assertion. */
   readonly actual?: unknown;
 }
 
-/** Of what a listed test waits for in vain; it would be the whole bound each time. */
+/** The polling timeout for listed tests, which are expected to fail and would otherwise wait for the full timeout. */
 const listedBoundMs = "5000";
 
 /**
- * For suites that were written for a driver and servers that can do everything, where one of them cannot. A failed test counts as skipped,
- * with a note that names what it needs, only if
+ * Runs suites on a driver or servers that lack some capabilities. A failed test counts as skipped, with a note that
+ * names the capability, only if:
  *
- * - each of its failures is a refusal for want of a capability, leads to one by its causes, or is an assertion about one; or
- * - it is listed in `needs.ts`. A listed test that passes fails for it, and so does a suite with an entry for a test it does not have.
+ * - each of its failures is an UnsupportedError, is caused by one, or is an assertion about one; or
+ * - it is listed in `needs.ts`. A listed test fails if it passes, and a suite fails if its list names a test that does
+ *   not exist.
  */
 export default class CapabilityRunner extends TestRunner {
-  /** What was refused while the present test ran: an assertion about a refusal does not always tell. */
+  /**
+   * The capabilities that were reported missing during the current test. A failed assertion does not always name them.
+   */
   readonly #refused = new Set<string>();
 
   constructor(...options: ConstructorParameters<typeof TestRunner>) {
@@ -39,7 +42,7 @@ export default class CapabilityRunner extends TestRunner {
       const there = new Set(titlesBelow(file));
       const stale = Object.keys(needs[projectOf(file)]?.[suiteOf(file)] ?? {}).filter((title) => !there.has(title));
       if (stale.length === 0 || file.result?.state === "fail") continue;
-      file.result = { state: "fail", errors: stale.map((title) => staleEntry(title, "is no test of this suite")) };
+      file.result = { state: "fail", errors: stale.map((title) => staleEntry(title, "is not a test of this suite")) };
     }
   }
 
@@ -65,11 +68,11 @@ export default class CapabilityRunner extends TestRunner {
     if (missing === undefined) return;
     // For the report of scripts/driver-table.mjs.
     Object.assign(test.meta, { needs: missing });
-    // As `context.skip()` does it.
+    // Has the same effect as `context.skip()`.
     Object.assign(result, { state: "skip", pending: true, note: `needs ${missing.join(", ")}` });
   }
 
-  /** Undefined unless every one of them is a refusal. */
+  /** The missing capabilities, or undefined if any failure has another cause. */
   #lacksIn(failures: readonly Thrown[]): readonly string[] | undefined {
     const missing = new Set<string>();
     for (const failure of failures) {
@@ -82,7 +85,7 @@ export default class CapabilityRunner extends TestRunner {
   }
 }
 
-/** The capability for want of which this was refused, by its own word or a cause's. */
+/** The missing capability that this error, or one of its causes, names. */
 function lackIn(error: unknown): string | undefined {
   for (let each = error; typeof each === "object" && each !== null; each = (each as Thrown).cause) {
     const { code, capability } = each as Thrown;
@@ -91,7 +94,7 @@ function lackIn(error: unknown): string | undefined {
   return undefined;
 }
 
-/** Of an object compared in part, vitest keeps what was printed of that part. */
+/** For a partial match, vitest keeps only the printed form of the compared part. */
 function isAboutRefusal({ actual }: Thrown): boolean {
   return typeof actual === "string" && actual.startsWith('UnsupportedError {\n  "code": "UNSUPPORTED"');
 }
@@ -104,7 +107,7 @@ function listedNeed(test: RunnerTestCase): Need | undefined {
   return needs[projectOf(test.file)]?.[suiteOf(test.file)]?.[titleOf(test)];
 }
 
-/** With the groups it is in. */
+/** The test's title, prefixed with those of its `describe` blocks. */
 function titleOf(test: RunnerTestCase): string {
   const names = [test.name];
   for (let above = test.suite; above !== undefined; above = above.suite) names.unshift(above.name);

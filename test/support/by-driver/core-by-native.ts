@@ -1,6 +1,6 @@
 /**
- * Stands in for `@quorate/core` where suites run by the native driver (see vitest.config.ts): the same, but for the driver that `connect()`
- * takes by default.
+ * Replaces `@quorate/core` in the `native` project (see vitest.config.ts). It differs only in the default driver of
+ * `connect()`.
  */
 import { tracingChannel } from "node:diagnostics_channel";
 import { type Client, type ConnectOptions, connect as connectByDefault } from "../../../packages/core/src/index.ts";
@@ -12,7 +12,7 @@ export async function connect(servers: string, options: ConnectOptions = {}): Pr
   try {
     return await connectByDefault(servers, { driver: native(), ...options });
   } catch (error) {
-    // For the runner, as the refusal of an operation is.
+    // Reports the error to the runner, like that of a failed operation.
     tracingChannel("quorate:operation").error.publish({ error });
     throw error;
   }

@@ -7,12 +7,12 @@ import { native } from "../../../packages/native/src/index.ts";
 
 declare module "vitest" {
   interface ProvidedContext {
-    /** What the suites run by: set by the project in vitest.config.ts. Default the wire driver. */
+    /** The suites' driver, set by the project in vitest.config.ts. Default: the wire driver. */
     readonly driver?: "native";
   }
 }
 
-/** The driver that this project runs by, with byte streams of the test's own. */
+/** This project's driver, on a transport that the test provides. */
 export function driverOver(transport: Transport): Driver {
   if (inject("driver") !== "native") return wireDriver({ transport });
   const binding = loadBinding();

@@ -1,19 +1,19 @@
 import type { Capability } from "@quorate/core";
 
-/** What a test needs. Without it, it fails: always, or where the order of events is against it. */
+/** A capability without which a test fails: always, or depending on the order of events. */
 export type Need = Capability | { readonly sometimes: Capability };
 
-/** What tests need, by suite and name (with the groups it is in). */
+/** The needs by suite and by test title, including the titles of the `describe` blocks. */
 type Needs = Readonly<Record<string, Readonly<Record<string, Need>>>>;
 
 /**
- * Tests that a project's driver or servers cannot pass: what they cannot do there they do not refuse, they do something else or leave it undone,
- * and are known to. The other tests show by themselves what they need (capability-runner.ts).
+ * The tests that a project's driver or servers cannot pass although no UnsupportedError is thrown, because the driver
+ * behaves differently. capability-runner.ts detects the needs of all other tests.
  */
 export const needs: Readonly<Record<string, Needs>> = {
   native: {
     "faults/replies": {
-      // The answer that is to be lost is to a request that is never made.
+      // The request whose response should be lost is never sent.
       "the servers apply it, the answer is lost > transaction: unknown, applied once": "transactions",
       "the servers apply it, the answer is lost > arming a watch, mode node: armed, and each change is told once":
         "persistent-watches",
@@ -22,7 +22,7 @@ export const needs: Readonly<Record<string, Needs>> = {
       "a mutex, the answer lost > to a fenced write: unknown, applied once, the lock still held": "transactions",
     },
     "integration/caches": {
-      // One-shot watches tell changes in quick succession as one, and read once more for each.
+      // One-shot watches merge rapid changes into one event, and cause one more read for each.
       "a cache > of thousands of znodes opens in a few round trips with one watch, and compares without reading data again":
         "persistent-watches",
     },
@@ -30,12 +30,12 @@ export const needs: Readonly<Record<string, Needs>> = {
       "a watcher > leaves no watch behind": "remove-watches",
     },
     "integration/sync-barrier": {
-      // On a slow machine the wait is given up before there is a watch.
+      // On a slow machine, the wait is aborted before the watch is set.
       "a barrier > given up: no watch at the servers": { sometimes: "remove-watches" },
       "a double barrier > given up while it waits: no znode, no watch": "transactions",
     },
     "integration/transactions": {
-      // By the server's word one of two is applied; here both are refused.
+      // The test expects one of the two to be applied, but this driver rejects both.
       "of two transactions on one version, one is applied": "transactions",
     },
     "integration/watches-modes": {
@@ -60,7 +60,7 @@ export const needs: Readonly<Record<string, Needs>> = {
         sometimes: "multi-read",
       },
     },
-    // One request there is another one here, or two.
+    // These servers need different requests, or more of them.
     "integration/lock": {
       "on the wire > acquiring takes one round trip, releasing one more": "create2",
       "on the wire > both requests of an acquisition leave in one write": "create2",

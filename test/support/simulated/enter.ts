@@ -4,7 +4,10 @@ import { eventually } from "../eventually.ts";
 import { settings } from "./settings.ts";
 import { beIn, thisWorld } from "./world.ts";
 
-/** Setup file for suites that know of no simulation: each runs in a world of its own, in virtual time, from its first hook to its last. */
+/**
+ * The setup file that runs an ordinary suite in a simulation: each file gets its own world in virtual time, from its
+ * first hook to its last.
+ */
 let leave: () => void;
 let over: Promise<void>;
 
@@ -16,7 +19,7 @@ beforeAll(async () => {
   beIn(world);
   await new Promise<void>((entered, reject) => {
     over = world.play(async () => {
-      // Those that `inject("zookeeper")` names.
+      // The servers that `inject("zookeeper")` refers to.
       const shared = world.ensemble(settings);
       await eventually(() => shared.members.every(({ isServing }) => isServing));
       entered();
@@ -26,7 +29,7 @@ beforeAll(async () => {
   });
 });
 
-// What vitest does in between may have been somebody else's turn.
+// Re-enters the test's own host, because vitest's code between tests may have run as another.
 beforeEach(() => thisWorld().run(0));
 
 afterAll(async () => {

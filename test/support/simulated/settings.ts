@@ -3,14 +3,14 @@ import type { EnsembleSettings } from "../../../packages/testing/src/simulation/
 
 declare module "vitest" {
   interface ProvidedContext {
-    /** The release that simulated servers are like. Default the newest. */
+    /** The release that the simulated servers imitate. Default: the newest. */
     readonly release?: string;
   }
 }
 
 const version = inject("release");
 
-/** As the real ones of these tests have it. */
+/** The same settings as the real test ensembles have. */
 export const settings: EnsembleSettings = {
   tickTimeMs: 500,
   maxSessionTimeoutMs: 60_000,

@@ -24,7 +24,7 @@ export class SimulatedProxy {
   #isClosed = false;
   delayMs = 0;
 
-  /** @param target the name of the host that it leads to */
+  /** @param target the name of the host to forward to */
   constructor(target: string) {
     this.#target = target;
     this.#machine = thisWorld().host(this.host);
@@ -96,7 +96,7 @@ interface RelayContext {
   over(): void;
 }
 
-/** A client's connection and the one made for it to the server. */
+/** A client connection and its upstream connection to the server. */
 class Relay implements ServerStreamEvents {
   readonly #client: ServerStream;
   readonly #server: ByteStream | undefined;
@@ -148,7 +148,7 @@ class Relay implements ServerStreamEvents {
     this.#context.over();
   }
 
-  /** In order, each when it is due; what is due in a black hole vanishes. */
+  /** Delivers data in order, after the delay. Data that is due in blackhole mode is dropped. */
   #pass(deliver: () => void): void {
     const { host, delayMs, isBlackhole } = this.#context;
     this.#dueAt = Math.max(this.#dueAt, thisWorld().now + delayMs());

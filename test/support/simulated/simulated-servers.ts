@@ -19,7 +19,7 @@ interface SimulatedOptions {
   readonly containerCheckMs?: number | undefined;
 }
 
-/** Simulated servers with the levers of real ones. */
+/** Simulated servers with the fault-injection API of a real ensemble. */
 export class SimulatedServers {
   readonly members: readonly SimulatedMember[];
   readonly #ensemble: SimulatedEnsemble;
@@ -99,7 +99,7 @@ export class SimulatedServers {
     this.#ensemble.heal();
   }
 
-  /** Once those that run all serve, and one of them leads. */
+  /** Resolves when all running members are serving and one of them is the leader. */
   async ready(): Promise<void> {
     await eventually(
       async () => (await this.leader()) !== undefined && this.#running.every(({ isServing }) => isServing),
