@@ -33,6 +33,7 @@ const assignments: Readonly<Record<string, Assignment>> = {
     deferred: [
       // Slow.
       "test/embedded/{every-request,lock-long-queues}.test.ts",
+      "test/released/exports.test.ts",
       // Needs undici and the inspector.
       "test/embedded/cancellation/cancellation.test.ts",
       // Need the native driver.
