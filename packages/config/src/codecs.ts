@@ -16,7 +16,7 @@ import { assertPropertiesWithinLimits } from "./limits/properties.ts";
 import { assertTomlWithinLimits } from "./limits/toml.ts";
 
 export interface ConfigCodec extends LoadedCodec {
-  /** The syntax for changes in place; undefined if documents are only written as a whole. */
+  /** The syntax for in-place edits; undefined if documents can only be written as a whole. */
   readonly syntax?: Syntax | undefined;
 }
 
@@ -31,7 +31,7 @@ export async function loadCodec(
 }
 
 /**
- * The codec that `ConfigWatcher` uses under this name, for programs that handle such texts elsewhere.
+ * Returns the codec that `ConfigWatcher` uses for this name, for programs that handle the same documents elsewhere.
  *
  * @throws MissingPackageError
  */
@@ -47,19 +47,19 @@ function isParsed(codec: CodecName | Codec): codec is ParsedCodecName {
  * - `json`: any JSON value.
  * - `yaml`: one YAML 1.2 document; needs the package `yaml`.
  * - `toml`: needs the package `smol-toml`.
- * - `properties`: Java's `.properties` in UTF-8, a flat object of texts; needs the package `dot-properties`.
+ * - `properties`: Java's `.properties` in UTF-8, a flat object of strings; needs the package `dot-properties`.
  * - `text`: UTF-8.
  * - `bytes`: the bytes themselves.
  */
 export type CodecName = BuiltInCodecName | ParsedCodecName;
 
-/** The codecs that need a package of their own. */
+/** The codecs that require a third-party parser. */
 export type ParsedCodecName = "yaml" | "toml" | "properties";
 
 /** The value type of a codec without a schema. */
 export type CodecValue<C> = C extends "properties" ? Readonly<Record<string, string>> : CoreCodecValue<C>;
 
-/** Each parser is loaded on the first request for its codec, because nobody needs all of them. */
+/** Each parser is loaded on first use, because an application rarely needs all of them. */
 const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec & { readonly syntax: Syntax }>>> = {
   yaml: async () => {
     const yaml = await loadYaml();
@@ -107,30 +107,28 @@ const parsedCodecs: Readonly<Record<ParsedCodecName, () => Promise<LoadedCodec &
   },
 };
 
-/** TOML has no null, and the library leaves such keys out. */
+/** Rejects null: TOML cannot represent it, and the library would silently drop the key. */
 function withoutNull(value: unknown): unknown {
-  if (value === null) throw new TypeError("no TOML value");
+  if (value === null) throw new TypeError("TOML cannot represent null");
   if (typeof value === "object" && value !== null) for (const item of Object.values(value)) withoutNull(item);
   return value;
 }
 
-/** The format has no form for nested objects. */
+/** `.properties` cannot represent nested objects. */
 function pairsOf(value: unknown): string[][] {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw new TypeError("not an object");
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw new TypeError("the value must be an object");
   return Object.entries(value)
     .filter(([, item]) => item !== undefined)
     .map(([key, item]) => {
-      if (item === null || typeof item === "object" || typeof item === "function") throw new TypeError("not a text");
+      if (item === null || typeof item === "object" || typeof item === "function")
+        throw new TypeError("a property must be a string, number or boolean");
       return [key, String(item)];
     });
 }
 
-/**
- * Loads the parsers, which users install if their documents need them. Each `import()` names its package in a `try` block of its own, which
- * tells bundlers that the package may be missing.
- *
- * @module
- */
+// The parsers are optional dependencies. Each `import()` has a literal name and its own `try` block, which signals to bundlers that the
+// package may be missing.
 
 /** @throws MissingPackageError */
 async function loadYaml(): Promise<typeof import("yaml")> {

@@ -1,14 +1,9 @@
-import { isDeepStrictEqual } from "node:util";
 import {
-  type Acl,
   BadVersionError,
-  type CachedNode,
   type Client,
   ClosedError,
   InvalidArgumentError,
-  type NodeCache,
   NoNodeError,
-  type Stat,
   type Znode,
 } from "@quorate/core";
 import {
@@ -16,104 +11,56 @@ import {
   checkClient,
   checkedSchema,
   checkOptions,
-  defineCallOptions,
-  defineOptions,
-  describeValue,
   type EncodedValue,
-  exceededLimit,
+  ErrorCode,
   Format,
-  type OptionNames,
+  quorumRead,
   readBase,
   requireCapability,
   signalOptionNames,
-  validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, TypedValue } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type CodecName, type CodecValue, loadCodec } from "./codecs.ts";
-import { edited } from "./editing/edited.ts";
 import type { Syntax } from "./editing/syntax.ts";
 import { ConfigInvalidError, type ConfigSnapshotError } from "./errors.ts";
+import { type KeptVersion, keptVersions } from "./history/kept-versions.ts";
+import { HistoryStore, type VersionReference } from "./history/store.ts";
+import { type ConfigEvents, type InvalidConfig } from "./live/events.ts";
+import { LiveConfig } from "./live/live-config.ts";
+import { published } from "./live/state.ts";
 import {
-  HistoryStore,
-  historyPathOf,
-  type KeptVersion,
-  keptVersions,
-  recordsIn,
-  type VersionReference,
-} from "./history.ts";
+  checkedHistory,
+  checkOpenOptions,
+  headOf,
+  type WatcherOptions,
+  type WithoutSchema,
+  type WithSchema,
+  watcherOptions,
+} from "./options.ts";
+import { dateOf } from "./values.ts";
 import {
-  type ConfigEvents,
-  type ConfigState,
-  type InvalidConfig,
-  LiveConfig,
-  type Origin,
-  published,
-  wasRead,
-} from "./live-config.ts";
-import type { Snapshot, SnapshotNode } from "./snapshot.ts";
-import { copyOf, dateOf, treeOf } from "./values.ts";
-
-export interface SetOptions extends CallOptions {
-  /**
-   * Writes only if the znode still has this version. Pass `config.version` itself, or an entry of `history()`: it matches only that very write. A
-   * number can also match a recreated znode, unless it is the number that this watcher returned last. Default: writes over any version.
-   */
-  readonly version?: number | ExpectedVersion | undefined;
-  /** @deprecated Use `version`. */
-  readonly ifVersion?: number | undefined;
-}
-
-/** Identifies one write of a znode. The time tells writes apart whose zxids repeat after a restore from a backup. */
-export interface ExpectedVersion {
-  readonly version: number;
-  readonly mzxid: bigint;
-  readonly time?: Date | undefined;
-}
-
-const setOptions: OptionNames<SetOptions> = defineCallOptions({
-  version: true,
-  ifVersion: true,
-  signal: true,
-  timeoutMs: true,
-});
-
-type Expected = Omit<ExpectedVersion, "mzxid"> & { readonly mzxid?: bigint | undefined };
-
-/** @throws InvalidArgumentError */
-function expectedVersion(options: SetOptions, path: string): Expected | undefined {
-  // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
-  const { ifVersion, version = ifVersion } = options;
-  if (version === undefined) return undefined;
-  const context = { op: "set", path };
-  const isObject = typeof (version as Partial<ExpectedVersion> | null)?.mzxid === "bigint";
-  const expected = isObject ? (version as ExpectedVersion) : { version: version as number };
-  if (!Number.isInteger(expected.version) || expected.version < 0) {
-    const name = options.version === undefined ? "ifVersion" : "version";
-    throw new InvalidArgumentError(
-      `${name} must be a non-negative integer, got ${describeValue(expected.version)}`,
-      context,
-    );
-  }
-  if (ifVersion !== undefined && ifVersion !== expected.version) {
-    throw new InvalidArgumentError(
-      `version ${expected.version} conflicts with ifVersion ${describeValue(ifVersion)}`,
-      context,
-    );
-  }
-  return expected;
-}
-
-function hasVersion(stat: Stat, { version, mzxid = stat.mzxid, time }: Expected): boolean {
-  return (
-    stat.version === version && stat.mzxid === mzxid && (time === undefined || Number(time) === Number(stat.mtime))
-  );
-}
+  type ExpectedVersion,
+  expectedVersion,
+  hasVersion,
+  type SetOptions,
+  setOptions,
+} from "./watcher/expected-version.ts";
+import {
+  type ConfigVersion,
+  missingOrigin,
+  type NodeOrigin,
+  nodesIn,
+  originOf,
+  stateInSnapshot,
+  stateOf,
+} from "./watcher/node-state.ts";
+import { type Changed, planUpdate } from "./watcher/plan-update.ts";
 
 interface Parts<Value> {
   readonly client: Client;
   readonly typed: TypedValue<Value, ConfigInvalidError>;
-  /** The syntax for changes in place, if the codec has one. */
+  /** The syntax for in-place edits, if the codec has one. */
   readonly syntax: Syntax | undefined;
   readonly live: LiveConfig<Value, NodeOrigin>;
   readonly author: string | undefined;
@@ -121,8 +68,18 @@ interface Parts<Value> {
 }
 
 /**
- * One znode as a typed, validated value that is always there and follows the server. A change that cannot be decoded or does not fit the schema
- * never reaches the application: the last good value stays, and `invalid` describes the bad one.
+ * Watches one znode as a typed, validated value that is always available. A change that cannot be decoded or fails validation never
+ * reaches the application: the last valid value is kept, and `invalid` describes the problem.
+ *
+ * @example
+ * ```ts
+ * const schema = z.object({ rate: z.number() });
+ * await using config = await ConfigWatcher.open(client, "/config/api", { schema, default: { rate: 100 } });
+ * config.on("change", ({ value }) => console.log(value.rate));
+ * await config.update((draft) => {
+ *   draft.rate += 50;
+ * });
+ * ```
  */
 export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDisposable {
   readonly path: string;
@@ -138,12 +95,12 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   }
 
   /**
-   * Resolves with the first value. It comes from the znode; from the default if the znode is missing or empty; or from the snapshot file if
-   * ZooKeeper is away. Without a default, opening waits for a missing znode.
+   * Resolves once there is a first value: from the znode, from `default` if the znode is missing or empty, or from the
+   * snapshot file if ZooKeeper is unreachable. Without a default, it waits for a missing znode to be created.
    *
-   * @throws InvalidArgumentError; MissingPackageError if the codec's package is not installed; ConfigInvalidError if the znode, or the default,
-   *   is invalid and there is no snapshot to fall back to; NoAuthError; TimeoutError, AbortedError; ClosedError; UnsupportedError for `history`
-   *   if the driver has no transactions
+   * @throws InvalidArgumentError; MissingPackageError if the codec's package is not installed; ConfigInvalidError if
+   *   the znode or the default is invalid and there is no snapshot to fall back to; NoAuthError; TimeoutError,
+   *   AbortedError; ClosedError; UnsupportedError for `history` if the driver does not support transactions
    */
   static open<Schema extends StandardSchemaV1>(
     client: Client,
@@ -163,16 +120,16 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     const context = { op: "open", path };
     checkClient(client, context);
     checkOptions(options, watcherOptions, context);
-    const { snapshotFile, snapshotAfterMs } = checkedOpening(path, options);
+    const { snapshotFile, snapshotAfterMs } = checkOpenOptions(path, options);
     const history = checkedHistory(path, options.history);
     if (history !== undefined) requireCapability(client, "transactions", { op: "open with history", path });
     const schema = checkedSchema(options.schema, context);
     const codec = await loadCodec(options.codec ?? "json", context);
-    const { author, acl, default: standIn } = options;
+    const { author, acl, default: fallback } = options;
     const format = new Format<unknown>(codec, schema);
     const typed = new TypedValue(client, path, {
       format,
-      standIn,
+      fallback,
       acl,
       parents: true,
       InvalidError: ConfigInvalidError,
@@ -190,14 +147,14 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
             client.cache(at, { mode: "node", unreadable: true, signal }),
           ),
         ),
-      // One transaction writes the znode and its history, so a view must show both as of one moment.
+      // One transaction writes the znode and its history, so the two caches must be consistent with each other.
       needsSettled: head !== undefined,
       state: () => {
         const [node, headNode] = nodesIn(live.caches);
         return stateOf(format, node, headNode);
       },
       fromSnapshot: (snapshot, ageMs) => stateInSnapshot(format, snapshot, ageMs),
-      standIn: initial.kind === "value" ? { value: initial.value, from: missingOrigin } : undefined,
+      fallback: initial.kind === "value" ? { value: initial.value, from: missingOrigin } : undefined,
     });
     const { signal, timeoutMs } = options;
     await live.open({ signal, timeoutMs }, snapshotAfterMs);
@@ -211,53 +168,56 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     });
   }
 
-  /** The newest good value. It remains after `close()`. */
+  /** The latest valid value. It stays available after `close()`. */
   get value(): Value {
     return this.#parts.live.version.value;
   }
 
-  /** The newest good value and its origin. */
+  /** The latest valid value and its origin. */
   get version(): ConfigVersion<Value> {
     return this.#returned(this.#parts.live.version);
   }
 
-  /** The server's state, while that is invalid. */
+  /** Describes the stored value while it is invalid. */
   get invalid(): InvalidConfig | undefined {
     const { invalid } = this.#parts.live;
     return invalid && this.#returned(invalid);
   }
 
-  /** Whether the znode is missing or empty, as far as is known. */
+  /** Whether the znode was missing or empty when it was last read. */
   get missing(): boolean {
     return this.#parts.live.isMissing;
   }
 
-  /** The path, while the znode exists but may not be read. The last good value stays then, and is stale. */
+  /**
+   * Contains the path while the client has no read permission on the znode. The last valid value is kept, and is stale.
+   */
   get unreadable(): readonly string[] {
     return this.#parts.live.unreadable;
   }
 
   /**
-   * Whether the value may be out of date by more than the changes that are on their way just now. This is so if it is from the snapshot file, if
-   * no server is connected, while changes missed meanwhile are still being read, or if the znode may not be read any more.
+   * Whether the value may be out of date by more than the changes in flight. True if it comes from the snapshot file,
+   * while the client is disconnected or still catching up after a reconnect, and while it has no read permission on the
+   * znode.
    */
   get stale(): boolean {
     return this.#parts.live.isStale;
   }
 
-  /** The time since the value was last known to be the newest, milliseconds; 0 while it is not stale. */
+  /** Milliseconds since the value was last known to be current; 0 unless it is stale. */
   get ageMs(): number {
     return this.#parts.live.ageMs;
   }
 
-  /** The reason of the last failure to use or write the snapshot file. */
+  /** The most recent failure to read or write the snapshot file. */
   get snapshotError(): ConfigSnapshotError | undefined {
     return this.#parts.live.snapshotError;
   }
 
   /**
-   * Gives the version now and each newer one. A slow reader misses versions that newer ones have replaced, and always gets the newest. Finishes
-   * when `signal` aborts, at `close()` and when the client is closed; throws if the servers refused to go on.
+   * Yields the current version and each later one. A slow consumer skips intermediate versions and always gets the
+   * latest. Ends when `signal` aborts or the watcher or the client is closed. Throws after a permanent server error.
    */
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -282,28 +242,29 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   }
 
   /**
-   * Changes the value. `change` gets a copy of the newest value and changes it, or returns another one in its place. It must have no other
-   * effects: it runs again with a newer value after each write by somebody else in between. Unchanged parts of the document stay as they are,
-   * comments and order included. When this resolves, `value` is the written value or a newer one.
+   * Updates the value atomically. `change` receives a copy of the latest value, and either mutates it or returns a
+   * replacement. It must have no side effects, because it runs again after each version conflict. The rest of the
+   * document is preserved, including comments and key order. When this resolves, `value` is the written value or a
+   * later one.
    *
-   * @throws ConfigInvalidError if the new value does not fit, or cannot be written without a change elsewhere, before anything is written, or if
-   *   the stored value does not fit: `set()` replaces that; NoNodeError if there is no znode and no default; errors of `change`; TimeoutError,
-   *   AbortedError; ConnectionLossError with `outcome: "unknown"` if the answer was lost and nothing shows whether the write was applied;
-   *   NoAuthError, TooLargeError; ClosedError
+   * @throws ConfigInvalidError, before anything is written, if the new value is invalid or cannot be written as an
+   *   in-place edit, or if the stored value is invalid (replace it with `set()`); NoNodeError if there is no znode and
+   *   no default; errors of `change`; TimeoutError, AbortedError; ConnectionLossError with `outcome: "unknown"` if the
+   *   response was lost and the outcome cannot be determined; NoAuthError, TooLargeError; ClosedError
    */
   async update(
     change: (draft: Value) => Input | void | Promise<Input | void>,
-    callOptions: CallOptions = {},
+    options: CallOptions = {},
   ): Promise<ConfigVersion<Value>> {
     const { typed, syntax } = this.#parts;
-    return this.#change("update", callOptions, async (node, write) => {
+    return this.#change("update", options, async (node, write) => {
       const planned = await planUpdate(typed, syntax, node, change);
       return planned.kind === "keep" ? planned : write(planned.written);
     });
   }
 
   /**
-   * Replaces the value. Makes the znode and its parents if they are missing.
+   * Replaces the value. Creates the znode and its parents if they are missing.
    *
    * @throws as `update()`; BadVersionError, NoNodeError if `version` is not the znode's version
    */
@@ -319,7 +280,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
       // Only once: a caller that reads the number from the server after a conflict must be able to succeed.
       this.#lastReturned = undefined;
     }
-    const written = await typed.written(value, "set");
+    const written = await typed.encode(value, "set");
     return this.#change("set", { signal, timeoutMs }, async (node, write, inner) => {
       if (expected === undefined) return write(written, true);
       if (node !== undefined && hasVersion(node.stat, expected)) {
@@ -328,45 +289,46 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
         return write(written, false);
       }
       // The cache and the connected server may be older than the version that the caller knows.
-      await client.sync(this.path, { ...inner, quorum: true });
-      const stat = await client.exists(this.path, inner);
-      if (stat === undefined) throw new NoNodeError(noNodeCode, context);
-      if (!hasVersion(stat, expected)) throw new BadVersionError(badVersionCode, context);
+      const stat = await quorumRead(client, this.path, inner, () => client.exists(this.path, inner));
+      if (stat === undefined) throw new NoNodeError(ErrorCode.NO_NODE, context);
+      if (!hasVersion(stat, expected)) throw new BadVersionError(ErrorCode.BAD_VERSION, context);
       return undefined;
     });
   }
 
-  /** The kept versions, newest first, the present one included. Needs the option `history`. */
-  async history(callOptions: CallOptions = {}): Promise<KeptVersion<Value>[]> {
-    return keptVersions(this.#history("history"), this.#parts.typed.format, this.path, callOptions);
+  /** Lists the versions in the history, newest first, including the current one. Requires the `history` option. */
+  async history(options: CallOptions = {}): Promise<KeptVersion<Value>[]> {
+    return keptVersions(this.#history("history"), this.#parts.typed.format, this.path, options);
   }
 
   /**
-   * Writes the bytes of an earlier version again, as a new version. Needs the option `history`.
+   * Writes the bytes of an earlier version as a new version. Requires the `history` option.
    *
-   * @param version a znode version (the newest kept one with this number), a mzxid, or an entry of `history()`
-   * @throws VersionNotKeptError; ConfigInvalidError if it does not fit the schema any more; as `update()`
+   * @param version a znode version (the newest in the history with this number), an mzxid, or an entry of `history()`
+   * @throws VersionNotKeptError; ConfigInvalidError if that version fails validation now; as `update()`
    */
-  async rollback(version: VersionReference, callOptions: CallOptions = {}): Promise<ConfigVersion<Value>> {
+  async rollback(version: VersionReference, options: CallOptions = {}): Promise<ConfigVersion<Value>> {
     const history = this.#history("rollback");
     this.#assertOpen("rollback");
     const { typed } = this.#parts;
-    const changed = await typed.change<Changed<Value>>("rollback", callOptions, async (write, inner) => {
+    const changed = await typed.change<Changed<Value>>("rollback", options, async (write, inner) => {
       const base = await history.load(inner);
       const { data, mzxid, isNewest } = await history.find(base, version, inner);
-      const reading = await typed.format.read(data);
-      if (reading.kind === "missing") throw history.notKept(version);
-      if (reading.kind === "invalid") throw typed.refusal("the version is refused", reading, "rollback");
-      const { value } = reading;
+      const result = await typed.format.read(data);
+      if (result.kind === "missing") throw history.notKept(version);
+      if (result.kind === "invalid") throw typed.invalidError("the requested version is invalid", result, "rollback");
+      const { value } = result;
       if (isNewest && base.node !== undefined) return { value, stat: base.node.stat };
       if (await history.isOutdated(base, inner)) return undefined;
       const stat = await write(base.node, data, { transaction: history.transactionOver(base, inner, mzxid) });
       return stat && { value, stat };
     });
-    return this.#finished(changed, callOptions);
+    return this.#finished(changed, options);
   }
 
-  /** Stops following. Writes that are under way go on, and the snapshot is written to the end. Idempotent; never rejects. */
+  /**
+   * Stops watching. Writes in flight continue, and a pending snapshot write is completed. Idempotent; never rejects.
+   */
   close(): Promise<void> {
     return this.#parts.live.close();
   }
@@ -375,7 +337,9 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     return this.close();
   }
 
-  /** Compares and sets until nobody else wrote in between. `attempt` gets the znode and writes over it. */
+  /**
+   * Runs a compare-and-set loop. `attempt` receives the current znode and a function that writes conditionally on it.
+   */
   async #change(
     op: string,
     callOptions: CallOptions,
@@ -389,8 +353,8 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     const { typed, history } = this.#parts;
     // The cache does not have the writes of concurrent calls yet.
     const isAlone = this.#writers++ === 0;
-    const changing = typed.change<Changed<Value>>(op, callOptions, async (write, inner, overtaken) => {
-      const mayBeCached = overtaken === 0 && isAlone;
+    const changing = typed.change<Changed<Value>>(op, callOptions, async (write, inner, conflicts) => {
+      const mayBeCached = conflicts === 0 && isAlone;
       const base = await history?.load(inner);
       const node = base === undefined ? await this.#znode(mayBeCached, inner) : base.node;
       return attempt(
@@ -415,7 +379,7 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
     }
   }
 
-  /** The cache's znode saves reading the data. If it is out of date, the write over it is a conflict. */
+  /** Uses the cached znode to save a read. If it is out of date, the write fails with a version conflict. */
   async #znode(mayBeCached: boolean, callOptions: CallOptions): Promise<Znode | undefined> {
     const { client, live } = this.#parts;
     if (mayBeCached && !live.isStale) return nodesIn(live.caches)[0];
@@ -437,236 +401,20 @@ export class ConfigWatcher<Value = unknown, Input = Value> implements AsyncDispo
   #assertOpen(op: string): void {
     const { client, live } = this.#parts;
     if (live.isEnded || client.state === "closed") {
-      throw new ClosedError(`${op} ${this.path}: closed`, { op, path: this.path, outcome: "not-applied" });
+      throw new ClosedError(`${op} ${this.path}: the config watcher is closed`, {
+        op,
+        path: this.path,
+        outcome: "not-applied",
+      });
     }
   }
 
   #history(op: string): HistoryStore {
     const { history } = this.#parts;
     if (history !== undefined) return history;
-    throw new InvalidArgumentError(`${op} ${this.path}: opened without history`, { op, path: this.path });
+    throw new InvalidArgumentError(`${op} ${this.path}: the watcher must be opened with the "history" option`, {
+      op,
+      path: this.path,
+    });
   }
-}
-
-const noNodeCode = -101;
-const badVersionCode = -103;
-
-/** A value that was written, or that was stored already. */
-interface Changed<Value> {
-  readonly value: Value;
-  readonly stat: Pick<Stat, "version" | "mzxid" | "mtime">;
-}
-
-/**
- * Applies an `update()` to one znode. With a syntax it changes the document in place, and leaves the rest of it as people wrote it.
- *
- * @throws ConfigInvalidError, NoNodeError; errors of `change`
- */
-export async function planUpdate<Value>(
-  typed: TypedValue<Value, ConfigInvalidError>,
-  syntax: Syntax | undefined,
-  node: Znode | undefined,
-  change: (draft: Value) => unknown,
-): Promise<
-  { readonly kind: "write"; readonly written: EncodedValue<Value> } | ({ readonly kind: "keep" } & Changed<Value>)
-> {
-  const { value, isStored } = await typed.valueIn(node, "update");
-  // Parts of a schema's output may belong to the schema, such as its defaults.
-  const draft = syntax === undefined ? copyOf(value) : treeOf(value);
-  const returned = await change(draft);
-  const next = returned === undefined ? draft : returned;
-  // Comparing and editing recurse, so the limits come first.
-  const exceeded = exceededLimit(next);
-  if (exceeded !== undefined) throw typed.refusal("the value is refused", exceeded, "update");
-  const isKnown = isStored && node !== undefined;
-  // Copies are equal even if the originals are from different realms. Editing in place makes its own comparison.
-  const isSame = (): boolean =>
-    syntax === undefined ? isDeepStrictEqual(copyOf(next), copyOf(value)) : isDeepStrictEqual(next, value);
-  if (isKnown && isSame()) return { kind: "keep", value, stat: node.stat };
-  if (!isKnown || syntax === undefined) return { kind: "write", written: await typed.written(next, "update") };
-  const written = await edited(typed.format, syntax, node.data ?? new Uint8Array(), value, next);
-  if (written.kind === "same") return { kind: "keep", value, stat: node.stat };
-  if (written.kind === "written") return { kind: "write", written };
-  const isTooHard = written.reason === "unencodable";
-  // If set() would fail too, its error names the cause.
-  if (isTooHard && typed.format.codec.findIssue?.(next) !== undefined) await typed.written(next, "update");
-  const why = isTooHard ? "only set() can make this change, with a new document" : "the value is refused";
-  throw typed.refusal(why, written, "update");
-}
-
-function headOf(path: string, { path: place = historyPathOf(path) }: HistorySettings): string {
-  validatePath(place, "open");
-  return place;
-}
-
-/** The options for opening both kinds of configuration. The bounds are for the opening alone. */
-export interface OpenOptions<Codecs extends CodecName | Codec> extends CallOptions {
-  /** Default `"json"`. */
-  readonly codec?: Codecs | undefined;
-  /**
-   * The file that keeps the last good state and serves a start while ZooKeeper is away. It holds the data in plain form, so its mode is 0600.
-   * Its directory is made with 0700 if it is missing.
-   */
-  readonly snapshotFile?: string | undefined;
-  /** How long opening waits for ZooKeeper before the snapshot serves, milliseconds; at most `timeoutMs`. Default 2 000. */
-  readonly snapshotAfterMs?: number | undefined;
-}
-
-const openNames = { codec: true, snapshotFile: true, snapshotAfterMs: true, signal: true, timeoutMs: true } as const;
-const valueNames = { schema: true, default: true } as const;
-
-export interface HistorySettings {
-  /** The number of kept versions, the newest included: 1 to 1 000. */
-  readonly keep: number;
-  /** The path of the history. Default `/config/.history/app` for `/config/app`. */
-  readonly path?: string | undefined;
-}
-
-const historyNames: OptionNames<HistorySettings> = defineOptions({ keep: true, path: true });
-
-export interface WatcherOptions<Codecs extends CodecName | Codec = CodecName | Codec> extends OpenOptions<Codecs> {
-  /** Keeps this many last versions beside the znode, or as the settings say. Default: none. */
-  readonly history?: number | HistorySettings | undefined;
-  /** The author of the change, for the history. */
-  readonly author?: string | undefined;
-  /** The ACL of a znode that this watcher creates. Default the client's. Its history has the znode's own ACL. */
-  readonly acl?: readonly Acl[] | undefined;
-}
-
-/** Options with a schema, which makes the value. */
-export interface WithSchema<Schema extends StandardSchemaV1> {
-  /** Any Standard Schema, such as those of zod, valibot and arktype. */
-  readonly schema: Schema;
-  /** The value while the znode is missing or empty. It is checked like any other. Default: opening waits for a value. */
-  readonly default?: StandardSchemaV1.InferInput<Schema> | undefined;
-}
-
-/** Options without a schema: the codec makes the value. */
-export interface WithoutSchema<Value> {
-  readonly schema?: undefined;
-  /** The value while the znode is missing or empty. Default: opening waits for a value. */
-  readonly default?: Value | undefined;
-}
-
-type ValueOptions = { readonly schema?: unknown; readonly default?: unknown };
-
-const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = defineCallOptions({
-  ...openNames,
-  ...valueNames,
-  history: true,
-  author: true,
-  acl: true,
-});
-
-export const treeOptions: OptionNames<OpenOptions<CodecName | Codec> & ValueOptions> = defineCallOptions({
-  ...openNames,
-  ...valueNames,
-});
-
-const defaultSnapshotAfterMs = 2_000;
-const maxKept = 1_000;
-/** With a longer delay, the timers of Node.js fire at once. */
-const maxDelayMs = 2 ** 31 - 1;
-
-/** @throws InvalidArgumentError */
-export function checkedOpening(
-  path: string,
-  { snapshotFile, snapshotAfterMs = defaultSnapshotAfterMs }: OpenOptions<CodecName | Codec>,
-): { readonly snapshotFile: string | undefined; readonly snapshotAfterMs: number } {
-  validatePath(path, "open");
-  if (snapshotFile !== undefined && (typeof snapshotFile !== "string" || snapshotFile === "")) {
-    throw refused(path, "snapshotFile is no path");
-  }
-  if (!(typeof snapshotAfterMs === "number" && snapshotAfterMs >= 0)) {
-    throw refused(path, `snapshotAfterMs ${String(snapshotAfterMs)} is not a number of milliseconds from 0 up`);
-  }
-  return { snapshotFile, snapshotAfterMs: Math.min(snapshotAfterMs, maxDelayMs) };
-}
-
-/** @throws InvalidArgumentError */
-function checkedHistory(path: string, history: WatcherOptions["history"]): HistorySettings | undefined {
-  if (history === undefined) return undefined;
-  const kept = typeof history === "number" ? { keep: history } : history;
-  checkOptions(kept, historyNames, { op: "open: history", path });
-  const { keep, path: place } = kept;
-  if (!Number.isInteger(keep) || keep < 1 || keep > maxKept) {
-    throw refused(path, `history: ${String(keep)} is not a number of versions within 1..${maxKept}`);
-  }
-  if (place !== undefined) validatePath(place, "open");
-  if (path === "/" && place === undefined) throw refused(path, "the history of / needs a path of its own");
-  return kept;
-}
-
-function refused(path: string, why: string): InvalidArgumentError {
-  return new InvalidArgumentError(why, { op: "open", path });
-}
-
-/** The origin of a version of one znode's configuration. */
-export interface NodeOrigin extends Origin {
-  /** The znode's version. It starts again at 0 when the znode is deleted and created anew, but `mzxid` does not. -1 for a default. */
-  readonly version: number;
-  /** The author, if the history records one. */
-  readonly author: string | undefined;
-}
-
-/**
- * One version of a configuration. `value` cannot be changed: objects in it are frozen, and each reader gets a copy of parts that cannot be
- * frozen.
- */
-export interface ConfigVersion<Value> extends NodeOrigin {
-  readonly value: Value;
-}
-
-const missingOrigin: NodeOrigin = {
-  source: "default",
-  mzxid: 0n,
-  version: -1,
-  time: undefined,
-  author: undefined,
-  stale: false,
-  ageMs: 0,
-};
-
-/** The state of the server's znode now. */
-function stateOf<Value>(
-  format: Format<Value>,
-  node: CachedNode | undefined,
-  head: CachedNode | undefined,
-): ConfigState<Value, NodeOrigin> {
-  if (node === undefined) return { read: () => ({ kind: "missing" }), from: missingOrigin, key: "", nodes: [] };
-  const { czxid, mzxid, mtime } = node.stat;
-  const from = originOf(node.stat, authorIn(head, mzxid));
-  const state = { read: () => format.read(node.data), from, key: `${czxid}/${mzxid}/${mtime}`, nodes: [node] };
-  if (node.unreadable !== true) return state;
-  return { ...state, unreadable: [node.path], standing: wasRead(node) ? "outdated" : "unknown" };
-}
-
-function stateInSnapshot<Value>(
-  format: Format<Value>,
-  { nodes: [node] }: Snapshot,
-  ageMs: number,
-): ConfigState<Value, NodeOrigin> {
-  const stale = { stale: true, ageMs, source: "snapshot" } as const;
-  if (node === undefined) {
-    return { read: () => ({ kind: "missing" }), from: { ...missingOrigin, ...stale }, key: "", nodes: [] };
-  }
-  const from = { ...originOf(node.stat, undefined), ...stale };
-  return { read: () => format.read(node.data), from, key: "", nodes: [node] };
-}
-
-function originOf(
-  { mzxid, version, mtime }: Pick<SnapshotNode["stat"], "mzxid" | "version" | "mtime">,
-  author: string | undefined,
-): NodeOrigin {
-  return { source: "server", mzxid, version, time: dateOf(mtime), author, stale: false, ageMs: 0 };
-}
-
-/** The history knows the author if one transaction wrote both the value and the history. */
-function authorIn(head: CachedNode | undefined, mzxid: bigint): string | undefined {
-  return head?.stat.mzxid === mzxid ? recordsIn(head.data)?.at(-1)?.author : undefined;
-}
-
-/** The znode, and the head of its history if one is kept. */
-function nodesIn(caches: readonly unknown[]): readonly (CachedNode | undefined)[] {
-  return (caches as readonly NodeCache[]).map((cache) => cache.get());
 }

@@ -2,7 +2,7 @@ import { QuorateError, type QuorateErrorDetails } from "@quorate/core";
 import { type InvalidValueDetails } from "@quorate/core/internal";
 import { InvalidValueError } from "@quorate/core/recipe";
 
-/** A value does not fit: either the server's stored value, or a new one that was refused before anything was sent. */
+/** The stored value is invalid, or a new value was rejected before it was sent. */
 export class ConfigInvalidError extends InvalidValueError {
   static override readonly name: string = "ConfigInvalidError";
   readonly code = "CONFIG_INVALID";
@@ -17,11 +17,11 @@ export class ConfigInvalidError extends InvalidValueError {
   }
 }
 
-/** The package behind a codec is not installed, or cannot be loaded. */
+/** The package that a codec requires is not installed, or cannot be loaded. */
 export class MissingPackageError extends QuorateError {
   static override readonly name: string = "MissingPackageError";
   readonly code = "MISSING_PACKAGE";
-  /** The name to give to `npm install`. */
+  /** The name to pass to `npm install`. */
   readonly packageName: string;
 
   constructor(codec: string, packageName: string, cause: unknown) {
@@ -35,11 +35,11 @@ function isNotFound(cause: unknown): boolean {
   return ["ERR_MODULE_NOT_FOUND", "MODULE_NOT_FOUND"].includes((cause as { readonly code?: string }).code ?? "");
 }
 
-/** The snapshot file could not be used or written. Never fatal: the watcher goes on without it. */
+/** The snapshot file could not be read, used or written. This is never fatal: the watcher continues without it. */
 export class ConfigSnapshotError extends QuorateError {
   static override readonly name: string = "ConfigSnapshotError";
   readonly code = "CONFIG_SNAPSHOT";
-  /** The file as given. */
+  /** The value of the `snapshotFile` option. */
   readonly file: string;
 
   constructor(message: string, { file, ...details }: QuorateErrorDetails & { readonly file: string }) {

@@ -2,22 +2,22 @@ import { types } from "node:util";
 import { isPlainObject } from "@quorate/core/internal";
 
 /**
- * An independent copy: it copies plain objects, arrays, maps, sets, dates and bytes at any depth. Other objects, such as instances of classes,
- * are shared. `frozen` also freezes the copied objects and arrays.
+ * Deep-copies plain objects, arrays, maps, sets, dates and bytes. Other objects, such as class instances, are shared.
+ * `frozen` also freezes the copied objects and arrays.
  */
 export function copyOf<T>(value: T, { frozen = false }: { readonly frozen?: boolean } = {}): T {
   return copied(value, frozen ? Object.freeze : same, new Map()) as T;
 }
 
 /**
- * A copy in which no object is in two places, even if it was before: a change of one then leaves the other. An object that contains itself has
- * no such copy, and is copied as it is.
+ * A deep copy in which no object is referenced twice, so that mutating one part cannot affect another. A circular value
+ * has no such copy, and is copied with its references intact.
  */
 export function treeOf<T>(value: T): T {
   const around = new Set<unknown>();
   const unfolded = (item: unknown): unknown => {
     if (typeof item !== "object" || item === null || !(Array.isArray(item) || isPlainObject(item))) return copyOf(item);
-    if (around.has(item)) throw new RangeError("contains itself");
+    if (around.has(item)) throw new RangeError("the value is circular");
     around.add(item);
     const copy: object = Array.isArray(item) ? [] : emptyLike(item);
     for (const [key, inner] of Object.entries(item)) {
@@ -83,23 +83,25 @@ function emptyLike(value: object): object {
   return Object.getPrototypeOf(value) === null ? (Object.create(null) as object) : {};
 }
 
-/** Whether freezing cannot protect it: dates, maps, sets and bytes stay changeable. */
-export function isChangeable(value: unknown, seen: Set<object> = new Set()): boolean {
+/** Whether the value stays mutable when it is frozen, as dates, maps, sets and bytes do. */
+export function isMutable(value: unknown, seen: Set<object> = new Set()): boolean {
   if (typeof value !== "object" || value === null || seen.has(value)) return false;
   seen.add(value);
   if (types.isUint8Array(value) || types.isDate(value) || types.isMap(value) || types.isSet(value)) return true;
-  return Object.values(value).some((item) => isChangeable(item, seen));
+  return Object.values(value).some((item) => isMutable(item, seen));
 }
 
-/** A property `value` that gives one value to all readers, so that no reader can change the value of another. */
+/**
+ * A property descriptor that exposes the value to many readers without letting one of them mutate what the others see.
+ */
 export function sharedValue(value: unknown): PropertyDescriptor {
-  // The copy comes first, because parts of the value may belong to the schema, such as its defaults.
+  // Copy before freezing, because parts of the value may belong to the schema, such as its defaults.
   const own = copyOf(value, { frozen: true });
-  if (!isChangeable(own)) return { value: own, enumerable: true };
+  if (!isMutable(own)) return { value: own, enumerable: true };
   return { get: () => copyOf(own, { frozen: true }), enumerable: true };
 }
 
 export function dateOf(epochMs: number | bigint): Date {
-  // oxlint-disable-next-line no-restricted-globals -- what people read
+  // oxlint-disable-next-line no-restricted-globals -- a date for display
   return new Date(Number(epochMs));
 }

@@ -3,18 +3,25 @@ import {
   callOptionNames,
   catchNoAuth,
   checkClient,
+  quorumRead,
   readOnOneConnection,
   validatePath,
   waitForDeletion,
   withCallerSignal,
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryOnConnectionLoss, withDeadline } from "@quorate/core/recipe";
-import { outlast } from "./outlast.ts";
+import { awaitSessionExpiry } from "./session-expiry.ts";
 import { SharedWait } from "./shared-wait.ts";
 
 /**
- * Holds up all clients that wait for it, from `set()` to `remove()`. The layout is that of Curator's `DistributedBarrier` and kazoo's `Barrier`:
- * a persistent znode exists while the barrier is set. It stands until somebody removes it, even if the process that set it is gone.
+ * Blocks all waiting clients between `set()` and `remove()`. It uses the layout of Curator's `DistributedBarrier` and kazoo's `Barrier`:
+ * a persistent znode exists while the barrier is set. The barrier stays set until it is removed, even if the process that set it exits.
+ *
+ * @example
+ * ```ts
+ * const maintenance = new Barrier(client, "/barriers/maintenance");
+ * await maintenance.wait({ timeoutMs: 60_000 });
+ * ```
  */
 export class Barrier {
   readonly path: string;
@@ -30,13 +37,13 @@ export class Barrier {
   }
 
   /**
-   * Makes others wait from now on. Idempotent; goes on over connection loss and lost sessions. Makes missing parents, as containers if the
-   * servers support containers. If it rejects by its bounds, the barrier may still be set.
+   * Sets the barrier. Idempotent, and retried across connection loss and session expiry. Creates missing parents, as
+   * containers if the servers support them. After a timeout or an abort, the barrier may still have been set.
    *
-   * @throws TimeoutError, AbortedError by the bounds; ServerError such as NoAuthError; ClosedError
+   * @throws TimeoutError, AbortedError; ServerError such as NoAuthError; ClosedError
    */
-  async set(callOptions: CallOptions = {}): Promise<void> {
-    await this.#write("set", callOptions, async (session, inner) => {
+  async set(options: CallOptions = {}): Promise<void> {
+    await this.#write("set", options, async (session, inner) => {
       try {
         await session.create(this.path, undefined, { ...inner, parents: "container" });
       } catch (error) {
@@ -46,14 +53,15 @@ export class Barrier {
   }
 
   /**
-   * Lets all clients through. Idempotent; goes on over connection loss and lost sessions. It leaves parents to the servers, which remove empty
-   * containers. A retry after a lost response does not remove a barrier that was set again in the meantime.
+   * Removes the barrier and releases all waiters. Idempotent, and retried across connection loss and session expiry.
+   * Parents are left to the servers, which delete empty containers. A retry after a lost response does not remove a
+   * barrier that was set again in the meantime.
    *
    * @throws as `set()`
    */
-  async remove(callOptions: CallOptions = {}): Promise<void> {
+  async remove(options: CallOptions = {}): Promise<void> {
     let czxid: bigint | undefined;
-    await this.#write("remove", callOptions, async (session, inner) => {
+    await this.#write("remove", options, async (session, inner) => {
       const [, stat] = await readOnOneConnection(session, () =>
         Promise.all([
           session.sync(this.path, { ...inner, quorum: true }),
@@ -73,24 +81,26 @@ export class Barrier {
     });
   }
 
-  /** Whether the barrier is set, by the newest state that the servers know. */
-  isSet(callOptions: CallOptions = {}): Promise<boolean> {
-    return withDeadline(callOptions, { op: "isSet", path: this.path, options: callOptionNames }, async (inner) => {
-      await this.#client.sync(this.path, { ...inner, quorum: true });
-      return (await catchNoAuth(this.#client.exists(this.path, inner))) !== undefined;
+  /** Whether the barrier is set, read after a quorum sync. */
+  isSet(options: CallOptions = {}): Promise<boolean> {
+    return withDeadline(options, { op: "isSet", path: this.path, options: callOptionNames }, async (inner) => {
+      const stat = await quorumRead(this.#client, this.path, inner, () =>
+        catchNoAuth(this.#client.exists(this.path, inner)),
+      );
+      return stat !== undefined;
     });
   }
 
   /**
-   * Resolves when the barrier is seen not to be set: at once if it is not set now, by the newest state that the servers know. Goes on over
-   * connection loss and lost sessions. Leaves no watch at the servers, however it ends. If the barrier is removed and set again while the client
-   * has no session, this keeps waiting.
+   * Waits until the barrier is not set, and resolves immediately if a quorum read shows that it is not. Keeps waiting
+   * across connection loss and session expiry, and always removes its watch. If the barrier is removed and set again
+   * while the client has no session, it keeps waiting.
    *
-   * @throws TimeoutError, AbortedError by the bounds; ServerError; ClosedError
+   * @throws TimeoutError, AbortedError; ServerError; ClosedError
    */
-  async wait(callOptions: CallOptions = {}): Promise<void> {
+  async wait(options: CallOptions = {}): Promise<void> {
     const context = { op: "wait", path: this.path, options: callOptionNames };
-    await withCallerSignal(callOptions, context, ({ signal }) => this.#removal.join(signal));
+    await withCallerSignal(options, context, ({ signal }) => this.#removal.join(signal));
   }
 
   #untilRemoved(inner: CallOptions): Promise<boolean> {
@@ -114,7 +124,7 @@ export class Barrier {
           await retryOnConnectionLoss(() => write(session, inner));
           return true;
         } catch (error) {
-          await outlast(this.#client, session, inner.signal);
+          await awaitSessionExpiry(this.#client, session, inner.signal);
           throw error;
         }
       }),

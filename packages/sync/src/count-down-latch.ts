@@ -4,7 +4,6 @@ import {
   type Client,
   ClosedError,
   ConnectionLossError,
-  InvalidArgumentError,
   NodeExistsError,
   NoNodeError,
   type Stat,
@@ -16,25 +15,31 @@ import {
   callOptionNames,
   catchNoAuth,
   checkClient,
+  checkInteger,
   checkOptions,
   defineCallOptions,
   defineOptions,
+  invalidArgument,
   isConnectionOrSessionLoss,
   joinPath,
   type OptionNames,
+  quorumRead,
   requireCapability,
   validatePath,
   withCallerSignal,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
-import { CountMismatchError, checkCount } from "./counts.ts";
-import { outlast } from "./outlast.ts";
+import { CountMismatchError } from "./count-mismatch.ts";
+import { awaitSessionExpiry } from "./session-expiry.ts";
 import { SharedWait } from "./shared-wait.ts";
 
 export interface CountDownLatchOptions {
-  /** The number of count-downs that open the latch, 1 to 10 000. All parties must give the same number. */
+  /** The number of count-downs that open the latch, 1 to 10,000. All clients must pass the same number. */
   readonly count: number;
-  /** The ACL of the latch's znode, and of missing parents. All parties must be allowed to read the latch. Default the client's. */
+  /**
+   * The ACL for the latch's znode and its missing parents. All clients need read permission on the latch. Default: the
+   * client's ACL.
+   */
   readonly acl?: readonly Acl[] | undefined;
 }
 
@@ -42,8 +47,8 @@ const latchOptions: OptionNames<CountDownLatchOptions> = defineOptions({ count: 
 
 export interface CountDownOptions extends CallOptions {
   /**
-   * The name of the counted thing, such as a task: one component of a path. The same id counts only once until the latch is reset, whichever
-   * party repeats it and whenever. Default a new one each time.
+   * An idempotency key, such as a task's name. It must be a single path segment. Each id counts only once until the
+   * latch is reset, whichever client sends it. Default: a new id for each call.
    */
   readonly id?: string;
 }
@@ -51,15 +56,15 @@ export interface CountDownOptions extends CallOptions {
 const countDownOptions: OptionNames<CountDownOptions> = defineCallOptions({ id: true, signal: true, timeoutMs: true });
 
 export interface CountDown {
-  /** The number of missing count-downs, right after this one. 0: the latch is open. */
+  /** The remaining count just after this call. 0 means that the latch is open. */
   readonly count: number;
-  /** Whether this id had been counted before. If so, this call changed nothing. */
+  /** Whether this id had already been counted, in which case this call changed nothing. */
   readonly repeated: boolean;
 }
 
-/** The latch's state at the servers. */
+/** The latch's state in ZooKeeper. */
 interface LatchState {
-  /** The number of missing count-downs. */
+  /** The remaining count. */
   readonly count: number;
   /** Changes with every reset. */
   readonly version: number;
@@ -73,8 +78,15 @@ interface ResetAttempt {
 }
 
 /**
- * Opens after a number of count-downs, and stays open. The znode holds the count as decimal digits; each count-down is a persistent child, named
- * by its id. The first party makes the znode.
+ * Opens after a given number of count-downs, and stays open. The znode holds the count as decimal digits, and each count-down is a
+ * persistent child named by its id. The first client to use the latch creates the znode.
+ *
+ * @example
+ * ```ts
+ * const imports = new CountDownLatch(client, "/latches/imports", { count: 3 });
+ * await imports.countDown({ id: "customers" });
+ * await imports.wait();
+ * ```
  */
 export class CountDownLatch {
   /** The path of the latch. Its parents become containers if the servers support containers. */
@@ -90,7 +102,7 @@ export class CountDownLatch {
     validatePath(path, "latch");
     checkOptions(options, latchOptions, { op: "new CountDownLatch", path });
     const { count, acl } = options;
-    checkCount(count, "count", path, 10_000);
+    checkInteger("count", count, { min: 1, max: 10_000 }, { op: "sync", path });
     this.#client = client;
     this.path = path;
     this.#initial = count;
@@ -98,75 +110,78 @@ export class CountDownLatch {
   }
 
   /**
-   * The number of missing count-downs, by the newest state that the servers know. Makes the latch if there is none.
+   * The remaining count, read after a quorum sync. Creates the latch if it does not exist.
    *
-   * @throws CountMismatchError; TimeoutError, AbortedError by the bounds; ConnectionLossError; ServerError; ClosedError
+   * @throws CountMismatchError; TimeoutError, AbortedError; ConnectionLossError; ServerError; ClosedError
    */
-  count(callOptions: CallOptions = {}): Promise<number> {
-    return withDeadline(callOptions, { op: "count", path: this.path, options: callOptionNames }, async (inner) => {
+  count(options: CallOptions = {}): Promise<number> {
+    return withDeadline(options, { op: "count", path: this.path, options: callOptionNames }, async (inner) => {
       return (await this.#newestState(inner)).count;
     });
   }
 
   /**
-   * Counts down by one, exactly once even if answers are lost: it repeats over connection loss and lost sessions until a server confirms it.
-   * More count-downs than the count change nothing. If it rejects by its bounds, it may have been counted; with an `id` it can be repeated.
+   * Counts down exactly once, even if responses are lost: it retries across connection loss and session expiry until a
+   * server confirms the write. Counting down an open latch has no effect. After a timeout or an abort the call may
+   * still have counted; pass an `id` to retry safely.
    *
-   * @throws CountMismatchError; InvalidArgumentError; TimeoutError, AbortedError by the bounds; ServerError; ClosedError; ConnectionLossError
-   *   (`outcome: "unknown"`) if the latch was reset while an answer was missing
+   * @throws CountMismatchError; InvalidArgumentError; TimeoutError, AbortedError; ServerError; ClosedError;
+   *   ConnectionLossError with `outcome: "unknown"` if a response was lost and the latch was reset in the meantime
    */
   async countDown(options: CountDownOptions = {}): Promise<CountDown> {
     const context = { op: "countDown", path: this.path };
     checkOptions(options, countDownOptions, context);
     const { id = systemRandom.uuid() } = options;
     if (typeof id !== "string" || id === "" || id.includes("/")) {
-      throw new InvalidArgumentError(`id ${JSON.stringify(id)} is not one component of a path`, context);
+      throw invalidArgument("id", 'a non-empty string without "/"', id, context);
     }
     const child = joinPath(this.path, id);
     validatePath(child, "countDown");
     return withCallerSignal(options, context, async (inner) => {
       const repeated = await this.#countOnce(child, inner);
-      return { count: (await inAnySession(() => this.#state(inner))).count, repeated };
+      return { count: (await retryIdempotent(() => this.#state(inner))).count, repeated };
     });
   }
 
   /**
-   * Resolves when the latch is open, at once if it is open now. Goes on over connection loss and lost sessions, and leaves no watch at the
-   * servers, however it ends. Makes the latch if there is none, and again if somebody deletes it meanwhile.
+   * Waits until the latch is open, and resolves immediately if it already is. Keeps waiting across connection loss and
+   * session expiry, and always removes its watch. Creates the latch if it does not exist, or is deleted during the
+   * wait.
    *
-   * @throws CountMismatchError; TimeoutError, AbortedError by the bounds; ServerError; ClosedError
+   * @throws CountMismatchError; TimeoutError, AbortedError; ServerError; ClosedError
    */
-  async wait(callOptions: CallOptions = {}): Promise<void> {
-    await withCallerSignal(callOptions, { op: "wait", path: this.path, options: callOptionNames }, ({ signal }) =>
+  async wait(options: CallOptions = {}): Promise<void> {
+    await withCallerSignal(options, { op: "wait", path: this.path, options: callOptionNames }, ({ signal }) =>
       this.#opening.join(signal),
     );
   }
 
   /**
-   * Closes the latch again for all parties. One transaction removes all count-downs and sets the count of this object. This also ends a
-   * disagreement about the count. A count-down that is under way counts before or after.
+   * Closes the latch again for all clients. One transaction deletes all count-downs and stores this instance's `count`,
+   * which also resolves a count mismatch. A count-down that is in flight is counted either before or after the reset.
    *
-   * @throws UnsupportedError, before anything is sent, if the driver has no transactions; TooLargeError; as `wait()`
+   * @throws UnsupportedError, before anything is sent, if the driver does not support transactions; TooLargeError; as
+   *   `wait()`
    */
-  async reset(callOptions: CallOptions = {}): Promise<void> {
+  async reset(options: CallOptions = {}): Promise<void> {
     const context = { op: "reset", path: this.path, options: callOptionNames };
     requireCapability(this.#client, "transactions", context);
-    await withDeadline(callOptions, context, (inner) => this.#reset(inner));
+    await withDeadline(options, context, (inner) => this.#reset(inner));
   }
 
   #untilOpen(inner: CallOptions): Promise<boolean> {
-    return untilSeen(this.#client, { path: this.path, mode: "children", signal: inner.signal }, async () => {
+    return watchUntil(this.#client, { path: this.path, mode: "children", signal: inner.signal }, async () => {
       if ((await this.#state(inner)).count > 0) return undefined;
-      // The connected server may not know of a reset.
+      // The connected server may not have seen a reset yet.
       return (await this.#newestState(inner)).count === 0 || undefined;
     });
   }
 
-  /** @returns whether it had been counted before */
+  /** @returns whether this id had already been counted */
   async #countOnce(child: string, inner: CallOptions): Promise<boolean> {
     const client = this.#client;
     const token = systemRandom.uuid();
-    let before = await inAnySession(() => this.#state(inner));
+    let before = await retryIdempotent(() => this.#state(inner));
     let lost: Error | undefined;
     for (;;) {
       const { session } = client;
@@ -177,16 +192,17 @@ export class CountDownLatch {
       } catch (error) {
         if (lost !== undefined && (error instanceof NoNodeError || error instanceof BadVersionError)) throw lost;
         if (error instanceof NoNodeError) {
-          before = await inAnySession(() => this.#state(inner));
+          before = await retryIdempotent(() => this.#state(inner));
         } else if (error instanceof NodeExistsError) {
           if (lost === undefined) return true;
-          return !(await this.#holds(child, token, lost, inner));
+          return !(await this.#hasToken(child, token, lost, inner));
         } else if (isConnectionOrSessionLoss(error)) {
           if (error.outcome === "unknown") lost ??= error;
           await this.#assertSameLatch(before, lost, inner);
-          // No version guards the first attempt. A server has responded now, so it is known whether that attempt's session has ended.
+          // The first attempt has no version check. A server has now responded, so it is known whether that attempt's
+          // session has ended.
           if (lost === error) {
-            await outlast(client, session, inner.signal);
+            await awaitSessionExpiry(client, session, inner.signal);
             await this.#assertSameLatch(before, lost, inner);
           }
         } else throw error;
@@ -196,27 +212,29 @@ export class CountDownLatch {
 
   /** After a reset or a deletion, the lost attempt may or may not have counted. A retry could count once too often. */
   async #assertSameLatch(before: LatchState, lost: Error | undefined, inner: CallOptions): Promise<void> {
-    const now = await inAnySession(() => this.#newestState(inner));
+    const now = await retryIdempotent(() => this.#newestState(inner));
     if (lost !== undefined && (now.version !== before.version || now.czxid !== before.czxid)) throw lost;
   }
 
-  /** The latch may have been reset since the last look. If the driver has transactions, this counts only in the latch as it was. */
+  /**
+   * The latch may have been reset since it was last read. If the driver supports transactions, a version check rules
+   * that out.
+   */
   async #createAgain(child: string, token: string, { version }: LatchState, inner: CallOptions): Promise<void> {
     const client = this.#client;
     if (!client.capabilities.has("transactions")) await client.create(child, token, inner);
     else await client.transaction().check(this.path, version).create(child, token).commit(inner);
   }
 
-  async #newestState(inner: CallOptions): Promise<LatchState> {
-    await this.#client.sync(this.path, { ...inner, quorum: true });
-    return await this.#state(inner);
+  #newestState(inner: CallOptions): Promise<LatchState> {
+    return quorumRead(this.#client, this.path, inner, () => this.#state(inner));
   }
 
-  /** Whether this token made the count-down. */
-  async #holds(child: string, token: string, lost: Error, inner: CallOptions): Promise<boolean> {
+  /** Whether the count-down holds this token, which means that this call created it. */
+  async #hasToken(child: string, token: string, lost: Error, inner: CallOptions): Promise<boolean> {
     try {
-      // A count-down that may not be read is not ours.
-      const znode = await catchNoAuth(inAnySession(() => this.#client.get(child, inner)));
+      // A count-down that this client cannot read was created by another client.
+      const znode = await catchNoAuth(retryIdempotent(() => this.#client.get(child, inner)));
       return znode !== "unreadable" && textIn(znode.data) === token;
     } catch (error) {
       // The latch was reset meanwhile.
@@ -230,8 +248,7 @@ export class CountDownLatch {
     for (;;) {
       let attempt: ResetAttempt | undefined;
       try {
-        await client.sync(this.path, { ...inner, quorum: true });
-        const latch = await this.#read(inner);
+        const latch = await quorumRead(client, this.path, inner, () => this.#read(inner));
         // A second reset would remove the count-downs that followed the first.
         if (lost !== undefined && (await this.#isResetSince(lost, latch, inner))) return;
         const children = await client.children(this.path, inner);
@@ -248,7 +265,10 @@ export class CountDownLatch {
     }
   }
 
-  /** Whether the attempt has had its effect: the latch was reset to this count, and no count-down from before the attempt is left. */
+  /**
+   * Whether the attempt took effect: the latch was reset to this count, and no count-down from before the attempt
+   * remains.
+   */
   async #isResetSince({ stat, children }: ResetAttempt, now: Znode, inner: CallOptions): Promise<boolean> {
     const isUnchanged = now.stat.czxid === stat.czxid && now.stat.version === stat.version;
     if (isUnchanged || textIn(now.data) !== String(this.#initial)) return false;
@@ -263,15 +283,15 @@ export class CountDownLatch {
     const { data, stat } = await this.#read(inner);
     const text = textIn(data);
     if (text !== String(this.#initial)) {
-      const found = /^\d{1,5}$/.test(text) ? `another count, ${text}` : "no count";
-      const message = `the latch ${this.path} has ${found}, not ${this.#initial}`;
+      const found = /^\d{1,5}$/.test(text) ? text : "data that is not a count";
+      const message = `expected the latch ${this.path} to have count ${this.#initial}, got ${found}`;
       throw new CountMismatchError(message, { op: "latch", path: this.path });
     }
     const { version, czxid, numChildren } = stat;
     return { count: Math.max(0, this.#initial - numChildren), version, czxid };
   }
 
-  /** The latch's znode, made if it is missing. */
+  /** Reads the latch's znode, and creates it if it is missing. */
   async #read(inner: CallOptions): Promise<Znode> {
     const client = this.#client;
     for (;;) {
@@ -294,11 +314,11 @@ function textIn(data: Uint8Array | null): string {
   return Buffer.from(data ?? []).toString();
 }
 
-/** Repeats a request that is safe to repeat, in the next session too. */
-async function inAnySession<T>(ask: () => Promise<T>): Promise<T> {
+/** Retries an idempotent request after connection loss or session expiry. */
+async function retryIdempotent<T>(request: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await ask();
+      return await request();
     } catch (error) {
       if (!isConnectionOrSessionLoss(error)) throw error;
     }
@@ -306,23 +326,23 @@ async function inAnySession<T>(ask: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Looks now, and again after every event, until there is a result. Goes on over connection loss and lost sessions. Removes its watch from the
- * servers afterwards.
+ * Runs `check` now and after every watch event, until it returns a result. Continues across connection loss and session
+ * expiry, and removes its watch afterwards.
  *
- * @throws errors of the look; the signal's reason; ClosedError
+ * @throws errors of `check`; the signal's reason; ClosedError
  */
-async function untilSeen<T>(
+async function watchUntil<T>(
   client: Client,
   { path, mode, signal }: { readonly path: string; readonly mode: WatchMode; readonly signal: AbortSignal | undefined },
-  look: () => Promise<T | undefined>,
+  check: () => Promise<T | undefined>,
 ): Promise<T> {
-  // All events that come during a look need only one more look.
+  // One more check covers all events that arrive during a check.
   const watch = client.watch(path, { mode, signal, bufferSize: 1 });
-  const lookOverLoss = async (): Promise<T | undefined> => {
+  const tryCheck = async (): Promise<T | undefined> => {
     try {
-      return await look();
+      return await check();
     } catch (error) {
-      // The watch reports the gap when there is a connection again.
+      // The watch reports a gap after the client has reconnected.
       if (error instanceof ConnectionLossError) return undefined;
       throw error;
     }
@@ -330,10 +350,10 @@ async function untilSeen<T>(
   try {
     // A read before the watch is armed could miss a change.
     await watch.ready;
-    const seen = await lookOverLoss();
+    const seen = await tryCheck();
     if (seen !== undefined) return seen;
     for await (const _ of watch) {
-      const now = await lookOverLoss();
+      const now = await tryCheck();
       if (now !== undefined) return now;
     }
   } finally {

@@ -1,11 +1,4 @@
-export type { CounterChange, CounterLayout } from "./atomic-counter.ts";
-export {
-  AtomicCounter,
-  type CompareAndSetResult,
-  CounterDataError,
-  type CounterOptions,
-  CounterOverflowError,
-} from "./atomic-counter.ts";
+export { AtomicCounter, type CompareAndSetResult, type CounterOptions } from "./atomic-counter.ts";
 export { Barrier } from "./barrier.ts";
 export {
   type CountDown,
@@ -13,7 +6,10 @@ export {
   type CountDownLatchOptions,
   type CountDownOptions,
 } from "./count-down-latch.ts";
-export { CountMismatchError } from "./counts.ts";
+export { CountMismatchError } from "./count-mismatch.ts";
+export type { CounterChange } from "./counter/change-batcher.ts";
+export type { CounterLayout } from "./counter/number-layout.ts";
+export { CounterDataError, CounterOverflowError } from "./counter/number-layout.ts";
 export * from "./deprecated.ts";
 export {
   type BarrierRound,

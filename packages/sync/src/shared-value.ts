@@ -1,12 +1,4 @@
-import {
-  type Acl,
-  BadVersionError,
-  type Client,
-  InvalidArgumentError,
-  NotReadOnlyError,
-  type Stat,
-  type Znode,
-} from "@quorate/core";
+import { type Acl, BadVersionError, type Client, InvalidArgumentError, type Stat, type Znode } from "@quorate/core";
 import {
   asNotApplied,
   type BuiltInCodecName,
@@ -14,39 +6,39 @@ import {
   callOptionNames,
   checkClient,
   checkedSchema,
+  checkInteger,
   checkOptions,
   codecOf,
   defineCallOptions,
   defineOptions,
+  ErrorCode,
   Format,
-  isConnectionOrSessionLoss,
   isStoredIn,
   type OptionNames,
   readBase,
   stoppable,
   validatePath,
 } from "@quorate/core/internal";
-import {
-  type CallOptions,
-  InvalidValueError,
-  ignoreNoNode,
-  readNewest,
-  TypedValue,
-  withDeadline,
-} from "@quorate/core/recipe";
+import { type CallOptions, InvalidValueError, readNewest, TypedValue, withDeadline } from "@quorate/core/recipe";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-
-const badVersionCode = -103;
+import { watchNode } from "./watch-node.ts";
 
 /** The outcome of calls that only read. */
 const notApplied = (): "not-applied" => "not-applied";
 
 /**
- * One value that several processes read, change and follow. The znode's data is only the encoded value, as with Curator's `SharedValue`.
+ * A value that several processes read, update and watch. The znode holds only the encoded value, as with Curator's `SharedValue`.
  *
- * Each change is written only over the version that was read. If the answer to a write was lost and the znode does not show the result, the call
- * rejects with ConnectionLossError or SessionExpiredError and `outcome: "unknown"`. A change that was computed from a deleted znode is not written
- * to its successor, unless the znode is recreated while the write is in flight: the call then rejects with ZnodeReplacedError.
+ * Each write is conditional on the version that was read. If its response is lost and the outcome cannot be determined from the znode, the
+ * call rejects with ConnectionLossError or SessionExpiredError and `outcome: "unknown"`. A change computed from a deleted znode is never
+ * written to its replacement, unless the znode is recreated while the write is in flight: the call then rejects with ZnodeReplacedError.
+ *
+ * @example
+ * ```ts
+ * const limits = new SharedValue(client, "/values/limits", { initial: { rate: 100 } });
+ * await limits.update(({ rate }) => ({ rate: rate * 2 }));
+ * const { value } = await limits.get();
+ * ```
  */
 export class SharedValue<Value = unknown, Input = Value> {
   readonly path: string;
@@ -56,7 +48,7 @@ export class SharedValue<Value = unknown, Input = Value> {
   #returned: SharedStamp | undefined;
 
   /**
-   * Opens nothing.
+   * Sends no requests.
    *
    * @throws InvalidArgumentError on a bad path or option
    */
@@ -71,48 +63,50 @@ export class SharedValue<Value = unknown, Input = Value> {
     this.#client = client;
     this.#typed = new TypedValue(client, path, {
       format,
-      standIn: initial,
+      fallback: initial,
       acl,
       InvalidError: SharedValueInvalidError,
     });
   }
 
   /**
-   * The newest value, whichever server is connected; `initial` if the znode is missing or empty. Two round trips; the servers treat
-   * the first as a write.
+   * Reads the current value, even if the connected server lags. Returns `initial` if the znode is missing or empty.
+   * Takes two round trips; the first is a quorum sync, which costs as much as a write.
    *
-   * @throws SharedValueInvalidError; NoNodeError if nothing is stored and there is no `initial`; NoAuthError; ConnectionLossError, TimeoutError,
-   *   AbortedError, ClosedError
+   * @throws SharedValueInvalidError; NoNodeError if nothing is stored and there is no `initial`; NoAuthError;
+   *   ConnectionLossError, TimeoutError, AbortedError, ClosedError
    */
-  get(callOptions: CallOptions = {}): Promise<SharedVersion<Value>> {
+  get(options: CallOptions = {}): Promise<SharedVersion<Value>> {
     const context = { op: "get", path: this.path, options: callOptionNames, outcome: notApplied };
-    return withDeadline(callOptions, context, async (inner) =>
+    return withDeadline(options, context, async (inner) =>
       this.#returning(await this.#versionIn(await this.#newest(inner), "get")),
     );
   }
 
   /**
-   * Replaces the value, even if the stored one is invalid or missing. Makes the znode and its parents if they are missing. Two round trips.
-   * After a lost answer, it succeeds if it sees the value stored, whoever wrote it; `outcome: "unknown"` means that others have written since.
+   * Replaces the value, even if the stored one is invalid or missing. Creates the znode and its parents if they are
+   * missing. Takes two round trips. After a lost response it succeeds if the znode holds the value, whichever client
+   * wrote it; `outcome: "unknown"` means that other clients have written since.
    *
-   * @returns the value that a reader gets
-   * @throws SharedValueInvalidError before anything is written; with `version` BadVersionError if that is not the newest; InvalidArgumentError;
-   *   TooLargeError, NoAuthError; TimeoutError, AbortedError; ConnectionLossError, SessionExpiredError; ClosedError
+   * @returns the value as readers will decode it
+   * @throws SharedValueInvalidError, before anything is written; BadVersionError if `version` is not the current
+   *   version; InvalidArgumentError; TooLargeError, NoAuthError; TimeoutError, AbortedError; ConnectionLossError,
+   *   SessionExpiredError; ClosedError
    */
   async set(value: Input, options: SharedSetOptions = {}): Promise<SharedVersion<Value>> {
     const context = { op: "set", path: this.path };
     checkOptions(options, setOptions, context);
     const { version, signal, timeoutMs } = options;
-    checkVersion(version, this.path);
+    if (version !== undefined) checkInteger("version", version, { min: -1 }, context);
     let known = this.#returned;
-    const isMeant = (node: Znode | undefined): boolean =>
+    const matches = (node: Znode | undefined): boolean =>
       version === undefined || (stampOf(node).version === version && !isReused(stampOf(node), known));
-    return this.#typed.change("set", { signal, timeoutMs }, async (write, inner, overtaken) => {
-      const { data, value: stored } = await this.#typed.written(value, "set");
-      let base = overtaken === 0 ? await this.#read(inner) : await this.#newest(inner);
+    return this.#typed.change("set", { signal, timeoutMs }, async (write, inner, conflicts) => {
+      const { data, value: stored } = await this.#typed.encode(value, "set");
+      let base = conflicts === 0 ? await this.#read(inner) : await this.#newest(inner);
       // The connected server may lag behind the one that returned the version.
-      if (!isMeant(base)) base = await this.#newest(inner);
-      if (!isMeant(base)) throw new BadVersionError(badVersionCode, context);
+      if (!matches(base)) base = await this.#newest(inner);
+      if (!matches(base)) throw new BadVersionError(ErrorCode.BAD_VERSION, context);
       known = stampOf(base);
       const isUnconditional = version === undefined;
       const stat = await write(base, data, { isIdempotent: isUnconditional, isUnconditional });
@@ -121,19 +115,22 @@ export class SharedValue<Value = unknown, Input = Value> {
   }
 
   /**
-   * Replaces the value that the caller saw, if it is still there. It compares `version` and `mzxid`, which reveals that the same value was
-   * written again in between, or that the znode was recreated.
+   * Replaces the value only if it has not been written since `seen`. It compares both `version` and `mzxid`, so it also
+   * detects that the same value was written again, or that the znode was recreated.
    *
    * @param seen the result of `get()`, `set()`, `update()`, `watch()` or a failed `compareAndSet()`
    * @throws as `set()`
    */
-  compareAndSet(seen: SharedStamp, next: Input, callOptions: CallOptions = {}): Promise<SharedSwap<Value>> {
+  compareAndSet(seen: SharedStamp, next: Input, options: CallOptions = {}): Promise<SharedSwap<Value>> {
     const op = "compareAndSet";
-    return this.#typed.change<SharedSwap<Value>>(op, callOptions, async (write, inner) => {
+    return this.#typed.change<SharedSwap<Value>>(op, options, async (write, inner) => {
       if (typeof seen?.mzxid !== "bigint" || typeof seen.version !== "number") {
-        throw new InvalidArgumentError("what was seen has no version and mzxid", { op, path: this.path });
+        throw new InvalidArgumentError("seen must have a version and an mzxid, like the result of get()", {
+          op,
+          path: this.path,
+        });
       }
-      const { data, value } = await this.#typed.written(next, op);
+      const { data, value } = await this.#typed.encode(next, op);
       const base = await this.#newest(inner);
       const { version, mzxid } = stampOf(base);
       if (mzxid !== seen.mzxid || version !== seen.version)
@@ -144,24 +141,24 @@ export class SharedValue<Value = unknown, Input = Value> {
   }
 
   /**
-   * Changes the value. `change` gets its own copy of the newest value and changes it, or returns another one in its place. It must have no other
-   * effects: if somebody else wrote in between, it runs again with the newer value, after a random time. A value that is stored already is not
-   * written again.
+   * Updates the value atomically. `change` receives a copy of the current value, and either mutates it or returns a
+   * replacement. It must have no side effects, because it runs again, after a random backoff, whenever there is a
+   * version conflict. An unchanged value is not written.
    *
-   * @throws SharedValueInvalidError if the new value does not fit, or the stored one does not: `set()` replaces that; NoNodeError as `get()`;
-   *   errors of `change`; else as `set()`
+   * @throws SharedValueInvalidError if the new value is invalid, or the stored one is (replace it with `set()`);
+   *   NoNodeError as `get()`; errors of `change`; otherwise as `set()`
    */
   update(
     change: (draft: Value) => Input | void | Promise<Input | void>,
-    callOptions: CallOptions = {},
+    options: CallOptions = {},
   ): Promise<SharedUpdate<Value>> {
     const op = "update";
-    return this.#typed.change<SharedUpdate<Value>>(op, callOptions, async (write, inner) => {
+    return this.#typed.change<SharedUpdate<Value>>(op, options, async (write, inner) => {
       const base = await this.#newest(inner);
       const before = await this.#versionIn(base, op);
       const { value: draft } = await this.#versionIn(base, op);
       const returned = await change(draft);
-      const { data, value } = await this.#typed.written(returned === undefined ? draft : returned, op);
+      const { data, value } = await this.#typed.encode(returned === undefined ? draft : returned, op);
       if (isStoredIn(base, this.#typed.format.packedLike(base?.data, data)))
         return { before, after: this.#returning(before) };
       const stat = await write(base, data);
@@ -170,12 +167,13 @@ export class SharedValue<Value = unknown, Input = Value> {
   }
 
   /**
-   * Gives the state now, by the connected server, and then each newer one. A slow reader misses states that newer ones have replaced, and always
-   * gets the newest. No state comes twice, and none is older than one before. `kind` shows whether there is a value: one that does not decode or
-   * fit comes as `invalid` and does not end the iteration. Goes on over connection loss and lost sessions; finishes when `signal` aborts or the
-   * client is closed. Leaves no watch at the servers.
+   * Yields the current state, as the connected server has it, and then each later one. A slow consumer skips
+   * intermediate states and always gets the latest. States never repeat or go backwards. Check `kind`: data that cannot
+   * be decoded or fails validation is yielded as `invalid`, and does not end the iteration. Continues across connection
+   * loss and session expiry. Ends, and removes its watch, when `signal` aborts or the client is closed.
    *
-   * @throws TimeoutError if there is no first state in time; SharedValueInvalidError if `initial` does not fit; a refusal such as NoAuthError
+   * @throws TimeoutError if the first state does not arrive in time; SharedValueInvalidError if `initial` is invalid; a
+   *   permanent error such as NoAuthError
    */
   watch(options: SharedWatchOptions = {}): AsyncIterableIterator<SharedState<Value>, void, undefined> {
     checkOptions(options, callOptionNames, { op: "watch", path: this.path });
@@ -186,7 +184,7 @@ export class SharedValue<Value = unknown, Input = Value> {
     callOptions: CallOptions & { readonly signal: AbortSignal },
   ): AsyncGenerator<SharedState<Value>, void, undefined> {
     const context = { op: "watch", path: this.path, outcome: notApplied };
-    const nodes = newerNodes(this.#client, this.path, callOptions.signal);
+    const nodes = watchNode(this.#client, this.path, callOptions.signal);
     // The signal ends `nodes` by itself.
     const first = await withDeadline({ timeoutMs: callOptions.timeoutMs }, context, () => nodes.next());
     if (first.done === true) return;
@@ -199,11 +197,15 @@ export class SharedValue<Value = unknown, Input = Value> {
   }
 
   async #stateOf(node: Znode | undefined, op: string): Promise<SharedState<Value>> {
-    const reading = await this.#typed.read(node, op);
+    const result = await this.#typed.read(node, op);
     this.#returned = stampOf(node);
-    if (reading.kind === "value") return versionOf(reading.value, node);
-    if (reading.kind === "missing") return { kind: "missing", ...stampOf(node) };
-    return { kind: "invalid", error: this.#typed.refusal("what is stored is refused", reading, op), ...stampOf(node) };
+    if (result.kind === "value") return versionOf(result.value, node);
+    if (result.kind === "missing") return { kind: "missing", ...stampOf(node) };
+    return {
+      kind: "invalid",
+      error: this.#typed.invalidError("the stored value is invalid", result, op),
+      ...stampOf(node),
+    };
   }
 
   #returning(state: SharedVersion<Value>): SharedVersion<Value> {
@@ -227,31 +229,28 @@ function isReused(current: SharedStamp, known: SharedStamp | undefined): boolean
 }
 
 /** Marks the error of a read as not applied, because a read changes nothing. */
-async function asRead<T>(reading: Promise<T>): Promise<T> {
+async function asRead<T>(result: Promise<T>): Promise<T> {
   try {
-    return await reading;
+    return await result;
   } catch (error) {
     throw asNotApplied(error);
   }
-}
-
-/** @throws InvalidArgumentError */
-function checkVersion(version: number | undefined, path: string): void {
-  if (version === undefined || (Number.isInteger(version) && version >= -1)) return;
-  throw new InvalidArgumentError(`version ${String(version)} is not a whole number from -1 up`, { op: "set", path });
 }
 
 export interface SharedValueOptions<Value = unknown, Input = Value> {
   /** Converts the value to the znode's bytes. Default `"json"`. */
   readonly codec?: BuiltInCodecName | Codec<Value> | undefined;
   /**
-   * A Standard Schema, such as one of zod, valibot or arktype. The value must fit it when it is written and when it is read. Default: any value
-   * that the codec can write.
+   * A Standard Schema, such as one from zod, valibot or arktype. Values are validated on every write and read. Default:
+   * any value that the codec can encode.
    */
   readonly schema?: StandardSchemaV1<Input, Value> | undefined;
-  /** The value while the znode is missing or empty. It is not written by itself. Default: none, the value is missing then. */
+  /**
+   * The value while the znode is missing or empty. It is never written automatically. Default: none, so the value is
+   * missing.
+   */
   readonly initial?: Input | undefined;
-  /** The ACL of a znode that must be made. Default the client's. */
+  /** The ACL for the znode if it has to be created. Default: the client's ACL. */
   readonly acl?: readonly Acl[] | undefined;
 }
 
@@ -264,8 +263,9 @@ const valueOptions: OptionNames<SharedValueOptions> = defineOptions({
 
 export interface SharedSetOptions extends CallOptions {
   /**
-   * Writes only over this version; -1: only if there is no znode. Default: writes over any state. A recreated znode uses the same numbers again: the
-   * call rejects a number that may refer to the old znode until this object has returned a state of the new one. `compareAndSet()` is exact.
+   * Writes only if the znode has this version, or with -1, only if it does not exist. Default: any version. A recreated
+   * znode reuses version numbers, so a number that may refer to the old znode is rejected until this instance has
+   * returned a state of the new one. `compareAndSet()` has no such ambiguity.
    */
   readonly version?: number | undefined;
 }
@@ -273,9 +273,9 @@ export interface SharedSetOptions extends CallOptions {
 const setOptions: OptionNames<SharedSetOptions> = defineCallOptions({ version: true, signal: true, timeoutMs: true });
 
 export interface SharedWatchOptions extends CallOptions {
-  /** Finishes the iteration. */
+  /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
-  /** The longest wait for the first state, milliseconds. Default: none. */
+  /** How long to wait for the first state, in milliseconds. Default: no timeout. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -287,12 +287,15 @@ export interface SharedUpdate<Value> {
 
 export type SharedSwap<Value> =
   | { readonly swapped: true; readonly current: SharedVersion<Value> }
-  /** Another value is there. Nothing was written. */
+  /** The value has changed since it was read. Nothing was written. */
   | { readonly swapped: false; readonly current: SharedState<Value> };
 
-/** Identifies the write that made a value. */
+/** Identifies the write that produced a value. */
 export interface SharedStamp {
-  /** The znode's version; -1 while there is no znode. It starts again at 0 when the znode is deleted and made anew, but `mzxid` does not. */
+  /**
+   * The znode's version; -1 if there is no znode. Unlike `mzxid`, it restarts at 0 when the znode is deleted and
+   * recreated.
+   */
   readonly version: number;
   /** The zxid of the write; 0n while there is no znode. */
   readonly mzxid: bigint;
@@ -310,7 +313,7 @@ export interface SharedAbsence extends SharedStamp {
   readonly value?: undefined;
 }
 
-/** The znode holds data that does not decode, or does not fit the schema. */
+/** The znode holds data that cannot be decoded or fails validation. */
 export interface SharedInvalid extends SharedStamp {
   readonly kind: "invalid";
   readonly value?: undefined;
@@ -327,66 +330,7 @@ function versionOf<Value>(value: Value, node: { readonly stat: Stat } | undefine
   return { kind: "value", value, ...stampOf(node) };
 }
 
-/**
- * Gives the znode now, undefined if there is none, and then each newer state of it. It leaves out states that newer ones have replaced before
- * the reader came back. No state is older than one before, even if the connected server is behind. The exception is an ensemble that was set up
- * anew, whose zxids begin again. Goes on over connection loss and lost sessions, and finishes when the signal aborts or the client is closed.
- * Leaves no watch at the servers.
- */
-async function* newerNodes(
-  client: Client,
-  path: string,
-  signal: AbortSignal,
-): AsyncGenerator<Znode | undefined, void, undefined> {
-  // One more look shows the result of all events, however many there were.
-  const watch = client.watch(path, { mode: "node", signal, bufferSize: 1 });
-  const events = watch[Symbol.asyncIterator]();
-  let told: { readonly node: Znode | undefined } | undefined;
-  try {
-    // A read before the watch is armed could miss a change.
-    await watch.ready;
-    do {
-      const seen = await look(client, path, { newest: told?.node?.stat.mzxid, signal });
-      if (seen === undefined || (told !== undefined && isSame(seen.node, told.node))) continue;
-      told = seen;
-      yield seen.node;
-    } while ((await events.next()).done !== true);
-  } catch (error) {
-    if (client.state !== "closed") throw error;
-  } finally {
-    void watch.close();
-  }
-}
-
-/** Undefined if the znode cannot be read now. The watch reports the gap when it can be. */
-async function look(
-  client: Client,
-  path: string,
-  { newest = -1n, signal }: { readonly newest: bigint | undefined; readonly signal: AbortSignal },
-): Promise<{ readonly node: Znode | undefined } | undefined> {
-  const callOptions = { signal, timeoutMs: Number.POSITIVE_INFINITY };
-  try {
-    const node = await ignoreNoNode(client.get(path, callOptions));
-    if (node !== undefined && node.stat.mzxid >= newest) return { node };
-    // A server that lags may not have the znode yet. After a sync it shows the newest state, but only in the session that synchronised it.
-    return { node: await readNewest(client.session, path, callOptions) };
-  } catch (error) {
-    if (isPassing(error)) return undefined;
-    throw error;
-  }
-}
-
-/** Two ensembles, one set up in place of the other, may give the same zxids. The time distinguishes them. */
-function isSame(one: Znode | undefined, other: Znode | undefined): boolean {
-  return one?.stat.mzxid === other?.stat.mzxid && one?.stat.mtime === other?.stat.mtime;
-}
-
-/** Whether the error may pass. A server without a quorum only serves reads, and does not know the newest state. */
-function isPassing(error: unknown): boolean {
-  return isConnectionOrSessionLoss(error) || error instanceof NotReadOnlyError;
-}
-
-/** A value does not fit: either the znode's data, or a new value that was refused before anything was sent. */
+/** The stored value is invalid, or a new value was rejected before it was sent. */
 export class SharedValueInvalidError extends InvalidValueError {
   static override readonly name: string = "SharedValueInvalidError";
   readonly code = "SHARED_VALUE_INVALID";

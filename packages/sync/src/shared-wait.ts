@@ -1,7 +1,7 @@
 import { onAbort } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 
-interface Caller {
+interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
   /** Stops listening to its signal. */
@@ -10,12 +10,12 @@ interface Caller {
 
 interface Group {
   readonly controller: AbortController;
-  readonly callers: Set<Caller>;
+  readonly waiters: Set<Waiter>;
 }
 
 /**
- * Lets calls that start together share one wait, with its requests and its watch. A later call starts another wait, because the first one may already
- * have read a state from before that call.
+ * Lets calls that start in the same tick share one wait, including its requests and its watch. A later call starts a
+ * new wait, because the first one may have read a state that predates that call.
  */
 export class SharedWait {
   readonly #wait: (callOptions: CallOptions) => Promise<unknown>;
@@ -33,32 +33,32 @@ export class SharedWait {
    */
   join(signal: AbortSignal | undefined): Promise<void> {
     if (this.#next === undefined || this.#next.controller.signal.aborted) {
-      this.#next = { controller: new AbortController(), callers: new Set() };
-      void this.#serve(this.#next);
+      this.#next = { controller: new AbortController(), waiters: new Set() };
+      void this.#run(this.#next);
     }
-    const { controller, callers } = this.#next;
+    const { controller, waiters } = this.#next;
     return new Promise((resolve, reject) => {
       const off = onAbort(signal, () => {
-        callers.delete(caller);
-        if (callers.size === 0) controller.abort(signal?.reason);
+        waiters.delete(waiter);
+        if (waiters.size === 0) controller.abort(signal?.reason);
         reject(signal?.reason);
       });
-      const caller = { resolve, reject, off };
-      callers.add(caller);
+      const waiter = { resolve, reject, off };
+      waiters.add(waiter);
     });
   }
 
-  async #serve(group: Group): Promise<void> {
+  async #run(group: Group): Promise<void> {
     await Promise.resolve();
     if (this.#next === group) this.#next = undefined;
-    const { controller, callers } = group;
-    if (callers.size === 0) return;
+    const { controller, waiters } = group;
+    if (waiters.size === 0) return;
     try {
       await this.#wait({ signal: controller.signal, timeoutMs: Number.POSITIVE_INFINITY });
-      for (const { resolve } of callers) resolve();
+      for (const { resolve } of waiters) resolve();
     } catch (error) {
-      for (const { reject } of callers) reject(error);
+      for (const { reject } of waiters) reject(error);
     }
-    for (const { off } of callers) off();
+    for (const { off } of waiters) off();
   }
 }

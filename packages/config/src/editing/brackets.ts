@@ -1,18 +1,18 @@
-import { type Child, scalarAt, type TextPlace } from "./syntax.ts";
+import { type Child, type Span, scalarAt } from "./syntax.ts";
 
-/** The notation of values between brackets: that of JSON or of TOML. */
+/** The notation of bracketed values in JSON or TOML. */
 export interface Notation {
   readonly blank: RegExp;
-  /** A value that is no list and no map. */
+  /** Matches a value that is not a list or a map. */
   readonly scalar: RegExp;
   /** The name of an entry. */
   readonly name: RegExp;
   readonly sign: ":" | "=";
-  /** Returns more than one key if the name leads into maps within the map. */
+  /** Returns several keys for a dotted name that refers to nested maps. */
   readonly keysOf: (name: string) => readonly string[];
 }
 
-/** Reads through a text that is known to be valid. All expressions are sticky. */
+/** Scans a document that is known to be valid. All regular expressions must be sticky. */
 export class Reader {
   at = 0;
   readonly text: string;
@@ -26,23 +26,23 @@ export class Reader {
   take(expression: RegExp): string {
     expression.lastIndex = this.at;
     const found = expression.exec(this.text)?.[0];
-    if (found === undefined) throw new SyntaxError("not as expected");
+    if (found === undefined) throw new SyntaxError(`expected ${expression} at offset ${this.at}`);
     this.at += found.length;
     return found;
   }
 
-  /** The next text after any blank one. */
+  /** Skips whitespace and returns the next character. */
   next(): string | undefined {
     this.take(this.#notation.blank);
     return this.text[this.at];
   }
 
   expect(sign: string): void {
-    if (this.next() !== sign) throw new SyntaxError("not as expected");
+    if (this.next() !== sign) throw new SyntaxError(`expected "${sign}" at offset ${this.at}`);
     this.at += 1;
   }
 
-  value(): TextPlace {
+  value(): Span {
     const sign = this.next();
     if (sign === "[") return this.#children("list", "]", () => this.#item());
     if (sign === "{") return this.#children("map", "}", () => this.#entry());
@@ -55,7 +55,7 @@ export class Reader {
     return this.#notation.keysOf(this.take(this.#notation.name));
   }
 
-  #children(kind: "list" | "map", last: string, read: () => Child): TextPlace {
+  #children(kind: "list" | "map", last: string, read: () => Child): Span {
     const start = this.at++;
     const children: Child[] = [];
     while (this.next() !== last) {
@@ -68,15 +68,15 @@ export class Reader {
   }
 
   #item(): Child {
-    const place = this.value();
-    return { start: place.start, end: place.end, place };
+    const span = this.value();
+    return { start: span.start, end: span.end, span };
   }
 
   #entry(): Child {
     const start = this.at;
     const [key, ...further] = this.keys();
     this.expect(this.#notation.sign);
-    const place = this.value();
-    return { key: further.length === 0 ? key : undefined, start, end: place.end, place };
+    const span = this.value();
+    return { key: further.length === 0 ? key : undefined, start, end: span.end, span };
   }
 }

@@ -1,73 +1,74 @@
 import { getHeapStatistics } from "node:v8";
 import { DecodedSize, decompress, type Format, type Invalid, utf8 } from "@quorate/core/internal";
 import { edit, type Path } from "./editor.ts";
-import { EditRefusal, inexactNumbers } from "./exact-numbers.ts";
+import { EditError, inexactNumbers } from "./exact-numbers.ts";
 import { differenceOf, isMap, isSame, type Members, member, partnersOf } from "./same.ts";
 import { type Splice, spliced } from "./splices.ts";
 import type { Syntax } from "./syntax.ts";
 
-/** An edited document and the value that a reader gets from it. */
+/** An edited document and the value that readers will decode from it. */
 export type Edited<Value> =
   | { readonly kind: "written"; readonly data: Uint8Array; readonly value: Value }
-  /** The document has the wanted value already. */
+  /** The document already has the requested value. */
   | { readonly kind: "same" }
   | Invalid;
 
 /**
- * Applies the differences between the shown value and the next one to a document.
+ * Applies the differences between `current`, the value that the caller saw, and `next` to a document.
  *
- * @param data the document, which is valid
+ * @param data a valid document
  */
 export async function edited<Value>(
   format: Format<Value>,
   syntax: Syntax,
   data: Uint8Array,
-  shown: Value,
+  current: Value,
   next: unknown,
 ): Promise<Edited<Value>> {
-  // Editing holds several copies of the value and the position of each part.
+  // Editing keeps several copies of the value in memory, and the position of each part.
   const before = await format.decode(data, new DecodedSize(Math.floor(getHeapStatistics().heap_size_limit / 32)));
   if (before.kind === "invalid") return { ...before, reason: "unencodable" };
-  if (before.kind !== "value") throw new TypeError("not a valid document");
+  if (before.kind !== "value") throw new TypeError("cannot edit an empty document");
   try {
-    const after = await wantedDocument(format, syntax, before.value, shown, next);
+    const after = await wantedDocument(format, syntax, before.value, current, next);
     if (after.kind !== "value") return after;
     if (isSame(before.value, after.value)) return { kind: "same" };
     let difference: Path = [];
     for (const isInheriting of [true, false]) {
       const result = rewritten(syntax, decompress(data), before.value, after.value, isInheriting);
       const reading = await format.decode(result);
-      if (reading.kind === "missing") throw new EditRefusal("would leave nothing, which reads as no value");
+      if (reading.kind === "missing") throw new EditError("would leave the document empty, which counts as missing");
       const found = reading.kind === "value" ? differenceOf(reading.value, after.value) : [];
-      if (reading.kind === "value" && found === undefined) return await fitting(format, reading.value, result);
+      if (reading.kind === "value" && found === undefined) return await validated(format, reading.value, result);
       difference = found ?? [];
     }
-    throw new EditRefusal("would not be read as it has to be after this change", difference);
+    throw new EditError("would decode to a different value after the edit", difference);
   } catch (error) {
-    const { message, path } = error instanceof EditRefusal ? error : new EditRefusal("cannot be changed in its place");
+    const { message, path } = error instanceof EditError ? error : new EditError("cannot be edited in place");
     return { kind: "invalid", reason: "unencodable", issues: [{ message, path }] };
   }
 }
 
-async function fitting<Value>(format: Format<Value>, decoded: unknown, data: Uint8Array): Promise<Edited<Value>> {
+async function validated<Value>(format: Format<Value>, decoded: unknown, data: Uint8Array): Promise<Edited<Value>> {
   const reading = await format.validate(decoded);
   if (reading.kind === "value") return { kind: "written", data, value: reading.value };
   return reading.kind === "invalid" ? reading : { kind: "same" };
 }
 
 /**
- * Finds the document to write. A schema may show another value than the document has. Parts that the caller left as shown keep the document's
- * own value, if that gives the wanted result. Otherwise the next value counts as a whole document.
+ * Determines the document value to write. A schema may transform the document, so the caller may have seen different
+ * values. Parts that the caller did not change keep the document's own value, if that yields the requested result.
+ * Otherwise `next` is taken as the whole document.
  */
 async function wantedDocument<Value>(
   format: Format<Value>,
   syntax: Syntax,
   document: unknown,
-  shown: Value,
+  current: Value,
   next: unknown,
 ): Promise<{ readonly kind: "value"; readonly value: unknown } | Invalid> {
   const whole = merged(syntax, document, document, next);
-  const partial = merged(syntax, document, shown, next);
+  const partial = merged(syntax, document, current, next);
   const ofWhole = await format.validate(whole);
   if (!isSame(whole, partial)) {
     const ofPartial = await format.validate(partial);
@@ -87,7 +88,7 @@ function rewritten(
 ): Uint8Array {
   const original = utf8(data);
   const lineEnd = original.includes("\r\n") ? "\r\n" : "\n";
-  // Lines are easier to add and to remove if all of them have an end.
+  // Lines are easier to add and remove if all of them end with a line break.
   const isOpen = !original.endsWith("\n");
   const text = isOpen ? original + lineEnd : original;
   const step = /^(?: +|\t)(?=\S)/m.exec(text)?.[0] ?? "  ";
@@ -102,7 +103,7 @@ function rewritten(
   return encodedLike(data, document);
 }
 
-/** Encodes the text like the document before, with its byte order mark. */
+/** Encodes the text with the same encoding and byte order mark as the previous document. */
 function encodedLike(before: Uint8Array, text: string): Uint8Array {
   const [first, second] = before;
   if (first === 0xff && second === 0xfe) return Buffer.from(`\uFEFF${text}`, "utf16le");
@@ -111,55 +112,55 @@ function encodedLike(before: Uint8Array, text: string): Uint8Array {
 }
 
 /**
- * The document with the changes between the shown value, which a schema may have made, and the next one. Parts that are equal in both stay as
- * the document has them, because the document may hold more than was shown.
+ * Applies the changes between `current`, which may be a schema's output, and `next` to the document value. Parts that
+ * are equal in both keep the document's value, because the document may contain more than the caller saw.
  *
- * @throws EditRefusal for a value that the format does not have
+ * @throws EditError for a value that the format cannot represent
  */
-function merged(syntax: Syntax, document: unknown, shown: unknown, next: unknown, path: Path = []): unknown {
-  if (isSame(next, shown) || isSame(next, document)) return document;
-  if (isMap(document) && isMap(next)) return mergedMap(syntax, document, shown, next, path);
-  if (!Array.isArray(document) || !Array.isArray(next)) return settled(syntax, next, path);
-  const isInStep = Array.isArray(shown) && shown.length === document.length;
-  const before: readonly unknown[] = isInStep ? shown : document;
+function merged(syntax: Syntax, document: unknown, current: unknown, next: unknown, path: Path = []): unknown {
+  if (isSame(next, current) || isSame(next, document)) return document;
+  if (isMap(document) && isMap(next)) return mergedMap(syntax, document, current, next, path);
+  if (!Array.isArray(document) || !Array.isArray(next)) return normalized(syntax, next, path);
+  const isInStep = Array.isArray(current) && current.length === document.length;
+  const before: readonly unknown[] = isInStep ? current : document;
   const partners = partnersOf(before, next);
   return next.map((item: unknown, i) => {
     const partner = partners[i];
-    if (partner === undefined) return settled(syntax, item, [...path, i]) ?? null;
+    if (partner === undefined) return normalized(syntax, item, [...path, i]) ?? null;
     return merged(syntax, document[partner], before[partner], item, [...path, i]);
   });
 }
 
-function mergedMap(syntax: Syntax, document: Members, shown: unknown, next: Members, path: Path): unknown {
-  const wasShown = (key: string): boolean => isMap(shown) && Object.hasOwn(shown, key);
+function mergedMap(syntax: Syntax, document: Members, current: unknown, next: Members, path: Path): unknown {
+  const wasVisible = (key: string): boolean => isMap(current) && Object.hasOwn(current, key);
   const entries: [string, unknown][] = [];
   for (const [key, value] of Object.entries(document)) {
     const item = member(next, key);
-    const before = wasShown(key) ? member(shown, key) : value;
+    const before = wasVisible(key) ? member(current, key) : value;
     if (item !== undefined) entries.push([key, merged(syntax, value, before, item, [...path, key])]);
-    else if (!wasShown(key)) entries.push([key, value]);
+    else if (!wasVisible(key)) entries.push([key, value]);
   }
   for (const [key, item] of Object.entries(next)) {
-    // An unchanged default of the schema is no part of the document.
-    if (Object.hasOwn(document, key) || (wasShown(key) && isSame(item, member(shown, key)))) continue;
-    entries.push([key, settled(syntax, item, [...path, key])]);
+    // An unchanged schema default is not written to the document.
+    if (Object.hasOwn(document, key) || (wasVisible(key) && isSame(item, member(current, key)))) continue;
+    entries.push([key, normalized(syntax, item, [...path, key])]);
   }
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
-/** The value as a reader gets it. */
-function settled(syntax: Syntax, value: unknown, path: Path): unknown {
-  if (Array.isArray(value)) return value.map((item: unknown, i) => settled(syntax, item, [...path, i]) ?? null);
+/** The value as readers will decode it. */
+function normalized(syntax: Syntax, value: unknown, path: Path): unknown {
+  if (Array.isArray(value)) return value.map((item: unknown, i) => normalized(syntax, item, [...path, i]) ?? null);
   if (isMap(value) && typeof value["toJSON"] !== "function") {
     const entries = Object.entries(value).map(([key, item]): [string, unknown] => [
       key,
-      settled(syntax, item, [...path, key]),
+      normalized(syntax, item, [...path, key]),
     ]);
     return Object.fromEntries(entries.filter(([, item]) => item !== undefined));
   }
   try {
-    return Object.is(value, -0) ? 0 : syntax.settle(value);
+    return Object.is(value, -0) ? 0 : syntax.normalize(value);
   } catch {
-    throw new EditRefusal("cannot be written in this format", path);
+    throw new EditError("cannot be written in this format", path);
   }
 }

@@ -1,68 +1,68 @@
-import { assertExact, EditRefusal, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
+import { assertExact, EditError, type InexactNumbers, numbersIn } from "./exact-numbers.ts";
 import { isMap, isSame, type Members, partnersOf } from "./same.ts";
 import { beginsLine, commentAfter, lineAfter, lineBegin, marginAt, marginOf, type Splice } from "./splices.ts";
-import type { Child, Style, Syntax, TextPlace } from "./syntax.ts";
+import type { Child, Span, Style, Syntax } from "./syntax.ts";
 
-/** Changes only the differences between two values. @throws EditRefusal */
-export function edit(editing: Editing, place: TextPlace, before: unknown, after: unknown, path: Path): void {
-  if (isSame(before, after) || (place.isAlias === true && editing.isInheriting)) return;
+/** Records the splices that turn `before` into `after`, touching only the parts that differ. @throws EditError */
+export function edit(editing: Editing, span: Span, before: unknown, after: unknown, path: Path): void {
+  if (isSame(before, after) || (span.isAlias === true && editing.isInheriting)) return;
   const { text, splices } = editing;
-  const wanted = wantedChildren(editing, place, before, after, path);
+  const wanted = wantedChildren(editing, span, before, after, path);
   if (wanted === undefined) {
-    const { start, end } = place;
+    const { start, end } = span;
     const style = { like: text.slice(start, end), indentation: marginAt(text, start) };
     splices.push({ start, end, text: written(editing, after, path, style) });
-  } else if (place.layout === "flow") editFlow(editing, place, wanted, path);
-  else editBlock(editing, place, wanted, path);
+  } else if (span.layout === "flow") editFlow(editing, span, wanted, path);
+  else editBlock(editing, span, wanted, path);
 }
 
 /** Undefined if the value must be replaced as a whole. */
 function wantedChildren(
   editing: Editing,
-  place: TextPlace,
+  span: Span,
   before: unknown,
   after: unknown,
   path: Path,
 ): Wanted[] | undefined {
-  if (isReplaced(editing, place, before, after)) return undefined;
+  if (isReplaced(editing, span, before, after)) return undefined;
   // A document with only comments reads as null.
-  if (isMap(after)) return entriesOf(editing, place, isMap(before) ? before : {}, after, path);
-  return itemsOf(editing, place, before as unknown[], after as unknown[], path);
+  if (isMap(after)) return entriesOf(editing, span, isMap(before) ? before : {}, after, path);
+  return itemsOf(editing, span, before as unknown[], after as unknown[], path);
 }
 
-function isReplaced({ text, syntax }: Editing, place: TextPlace, before: unknown, after: unknown): boolean {
-  const isMapStill = place.kind === "map" && isMap(after) && (isMap(before) || place.children.length === 0);
-  const isListStill = place.kind === "list" && Array.isArray(before) && Array.isArray(after);
+function isReplaced({ text, syntax }: Editing, span: Span, before: unknown, after: unknown): boolean {
+  const isMapStill = span.kind === "map" && isMap(after) && (isMap(before) || span.children.length === 0);
+  const isListStill = span.kind === "list" && Array.isArray(before) && Array.isArray(after);
   if (!isMapStill && !isListStill) return true;
   // Only tables have headers.
-  if (isListStill && place.children[0]?.isSection === true && !after.some(isMap)) return true;
+  if (isListStill && span.children[0]?.isSection === true && !after.some(isMap)) return true;
   const isEmptied = Object.keys(after as object).length === 0;
-  if (place.layout === "block") {
-    // An empty block vanishes with its lines, unless it has a place of its own.
-    const isToldOf = place.room !== undefined && place.room.opening === undefined && place.children.length > 0;
-    return isEmptied && !isToldOf;
+  if (span.layout === "block") {
+    // An emptied block disappears with its lines, unless it has its own header.
+    const hasHeader = span.insertAt !== undefined && span.insertAt.opening === undefined && span.children.length > 0;
+    return isEmptied && !hasHeader;
   }
-  const hasComments = syntax.hasComments && text.slice(place.start, place.end).includes("#");
-  return (isEmptied || place.children.length === 0) && !hasComments;
+  const hasComments = syntax.hasComments && text.slice(span.start, span.end).includes("#");
+  return (isEmptied || span.children.length === 0) && !hasComments;
 }
 
-function entriesOf(editing: Editing, place: TextPlace, before: Members, after: Members, path: Path): Wanted[] {
+function entriesOf(editing: Editing, span: Span, before: Members, after: Members, path: Path): Wanted[] {
   const wanted: Wanted[] = [];
   // If a key appears twice, the last one counts.
-  const last = new Map(place.children.map((child) => [child.key, child]));
-  for (const child of place.children) {
+  const last = new Map(span.children.map((child) => [child.key, child]));
+  for (const child of span.children) {
     const { key } = child;
-    // A merge key is no part of the value.
+    // A merge key is not part of the value.
     if (key === undefined) wanted.push({ kind: "kept", child });
     else if (Object.hasOwn(after, key)) {
       const isRead = last.get(key) === child;
       wanted.push(
-        isRead ? changed(editing, place, child, before[key], after[key], [...path, key]) : { kind: "kept", child },
+        isRead ? changed(editing, span, child, before[key], after[key], [...path, key]) : { kind: "kept", child },
       );
     }
   }
   for (const [key, value] of Object.entries(after)) {
-    // A key without an entry of its own comes from a merge key.
+    // A key that has no entry in the text comes from a merge key.
     const isInherited = Object.hasOwn(before, key);
     if (last.has(key) || (isInherited && (editing.isInheriting || isSame(before[key], value)))) continue;
     wanted.push({ kind: "new", key, value });
@@ -72,30 +72,30 @@ function entriesOf(editing: Editing, place: TextPlace, before: Members, after: M
 
 function itemsOf(
   editing: Editing,
-  place: TextPlace,
+  span: Span,
   before: readonly unknown[],
   after: readonly unknown[],
   path: Path,
 ): Wanted[] {
-  const { children } = place;
+  const { children } = span;
   const partners = partnersOf(before, after);
   const kept = new Set(partners);
   const removed = before.filter((_, i) => !kept.has(i));
-  if (removed.length > 0) assertUnmistakable(editing, before, removed, path);
+  if (removed.length > 0) assertUnambiguous(editing, before, removed, path);
   return after.map((value, i): Wanted => {
     const partner = partners[i];
     if (partner === undefined) return { kind: "new", key: undefined, value };
-    return changed(editing, place, children[partner] as Child, before[partner], value, [...path, i]);
+    return changed(editing, span, children[partner] as Child, before[partner], value, [...path, i]);
   });
 }
 
-/** If different numbers read the same, nobody can tell which of the items was removed. */
-function assertUnmistakable({ inexact }: Editing, before: Items, removed: Items, path: Path): void {
+/** If different numbers decode to the same value, it is impossible to know which item was removed. */
+function assertUnambiguous({ inexact }: Editing, before: Items, removed: Items, path: Path): void {
   if (inexact.ambiguous.size === 0) return;
   for (const number of numbersIn(removed)) {
     if (!inexact.ambiguous.has(number)) continue;
     if (before.filter((item) => numbersIn(item).has(number)).length > 1) {
-      throw new EditRefusal("has items with numbers that JavaScript cannot tell apart", path);
+      throw new EditError("contains different numbers that are equal in JavaScript", path);
     }
   }
 }
@@ -104,19 +104,19 @@ type Items = readonly unknown[];
 
 function changed(
   editing: Editing,
-  { layout }: TextPlace,
+  { layout }: Span,
   child: Child,
   before: unknown,
   value: unknown,
   path: Path,
 ): Wanted {
-  const { place } = child;
-  if (isSame(before, value) || (place.isAlias === true && editing.isInheriting)) return { kind: "kept", child };
-  if (place.isFixed === true) throw new EditRefusal("cannot be changed in its place", path);
-  // The lines of a block show its type, so its key is replaced with them.
-  const isOfLines = place.layout === "block" || (layout === "block" && typeof value === "object" && value !== null);
-  if (isOfLines && isReplaced(editing, place, before, value)) return { kind: "replaced", child, value };
-  edit(editing, place, before, value, path);
+  const { span } = child;
+  if (isSame(before, value) || (span.isAlias === true && editing.isInheriting)) return { kind: "kept", child };
+  if (span.isFixed === true) throw new EditError("cannot be edited in place", path);
+  // A block's lines determine its type, so the key is replaced along with them.
+  const isBlock = span.layout === "block" || (layout === "block" && typeof value === "object" && value !== null);
+  if (isBlock && isReplaced(editing, span, before, value)) return { kind: "replaced", child, value };
+  edit(editing, span, before, value, path);
   return { kind: "kept", child };
 }
 
@@ -130,23 +130,23 @@ export interface Editing {
   readonly step: string;
   readonly inexact: InexactNumbers;
   /**
-   * Whether to leave values that the document takes from elsewhere, by an alias or a merge key, to change there. Otherwise they get a text of
-   * their own.
+   * If true, values that come from an alias or a merge key are expected to change at their source. If false, they are
+   * written out explicitly.
    */
   readonly isInheriting: boolean;
   /** The changes so far. */
   readonly splices: Splice[];
 }
 
-/** The children that a list or a map will have, in their order. */
+/** One child of a list or a map after the edit. */
 export type Wanted =
-  /** The child stays in its place, possibly changed. */
+  /** The child stays where it is, and may have been edited. */
   | { readonly kind: "kept"; readonly child: Child }
-  /** New text takes the place of the old child. */
+  /** New text replaces the old child. */
   | { readonly kind: "replaced"; readonly child: Child; readonly value: unknown }
   | { readonly kind: "new"; readonly key: string | undefined; readonly value: unknown };
 
-/** The text of a new value. @throws EditRefusal */
+/** The text of a new value. @throws EditError */
 function written(
   { syntax, step, inexact }: Editing,
   value: unknown,
@@ -158,43 +158,46 @@ function written(
   try {
     return write({ ...style, step });
   } catch (error) {
-    throw new EditRefusal(error instanceof EditRefusal ? error.message : "cannot be written in this format", path);
+    throw new EditError(error instanceof EditError ? error.message : "cannot be written in this format", path);
   }
 }
 
-/** Adds new lines beside the present ones, and removes lines that are no longer wanted. */
-function editBlock(editing: Editing, place: TextPlace, wanted: readonly Wanted[], path: Path): void {
+/** Edits a block: inserts new lines next to the existing ones, and deletes the lines of removed children. */
+function editBlock(editing: Editing, span: Span, wanted: readonly Wanted[], path: Path): void {
   const { text, splices } = editing;
-  const items = wanted.map(anewIfScattered);
+  const items = wanted.map(reinsertIfScattered);
   const kept = new Set(items.flatMap((item) => (item.kind === "new" ? [] : [item.child])));
-  for (const [i, child] of place.children.entries()) {
-    if (!kept.has(child)) remove(editing, child, place.children[i + 1], path);
+  for (const [i, child] of span.children.entries()) {
+    if (!kept.has(child)) remove(editing, child, span.children[i + 1], path);
   }
   // Entries cannot follow a section, so they come after the last line. Items keep their position in the list.
-  const isList = place.kind === "list";
-  const besides = place.children.filter(({ isSection }) => isList || isSection !== true);
-  let previous = isList ? undefined : besides.at(-1);
+  const isList = span.kind === "list";
+  const siblings = span.children.filter(({ isSection }) => isList || isSection !== true);
+  let previous = isList ? undefined : siblings.at(-1);
   const first: string[] = [];
   for (const [i, item] of items.entries()) {
     if (item.kind !== "new" && isList) previous = item.child;
     if (item.kind === "kept") continue;
     const key = item.kind === "new" ? item.key : item.child.key;
-    const beside = item.kind === "new" ? (previous ?? besides[0]) : item.child;
-    // Neighbouring entries have nothing in common.
+    const sibling = item.kind === "new" ? (previous ?? siblings[0]) : item.child;
+    // Sibling map entries are unrelated, so their style is not copied.
     const isAlike = item.kind === "replaced" || key === undefined;
-    const lines = linesOf(editing, place, { key, value: item.value, beside, isAlike }, [...path, key ?? i]);
-    if (item.kind === "replaced") splices.push(instead(editing, item.child, lines));
-    else if (beside === undefined) first.push(lines);
-    else splices.push(previous === undefined ? linesBefore(text, beside, lines) : linesAfter(text, previous, lines));
+    const lines = linesOf(editing, span, { key, value: item.value, sibling, isAlike }, [...path, key ?? i]);
+    if (item.kind === "replaced") splices.push(replaceChild(editing, item.child, lines));
+    else if (sibling === undefined) first.push(lines);
+    else splices.push(previous === undefined ? linesBefore(text, sibling, lines) : linesAfter(text, previous, lines));
   }
   if (first.length === 0) return;
-  if (place.room === undefined) throw new EditRefusal("has no place for something new", path);
-  const { at, opening = "", closing = "" } = place.room;
+  if (span.insertAt === undefined) throw new EditError("has no position where a new entry can be inserted", path);
+  const { at, opening = "", closing = "" } = span.insertAt;
   splices.push({ start: at, end: at, text: `${opening}${first.join("\n")}\n${closing}`, isSection: opening !== "" });
 }
 
-/** A child that has a header, or lines in several places, cannot become something else in its place. */
-function anewIfScattered(item: Wanted): Wanted {
+/**
+ * A child that has a header, or whose lines are not contiguous, cannot be replaced in place. It is removed and added
+ * again.
+ */
+function reinsertIfScattered(item: Wanted): Wanted {
   if (item.kind !== "replaced") return item;
   const { child, value } = item;
   const isScattered = child.isSection === true || (child.more ?? []).length > 0;
@@ -204,26 +207,29 @@ function anewIfScattered(item: Wanted): Wanted {
 interface NewLines {
   readonly key: string | undefined;
   readonly value: unknown;
-  readonly beside: Child | undefined;
+  readonly sibling: Child | undefined;
   readonly isAlike: boolean;
 }
 
-function linesOf(editing: Editing, parent: TextPlace, { key, value, beside, isAlike }: NewLines, path: Path): string {
+function linesOf(editing: Editing, parent: Span, { key, value, sibling, isAlike }: NewLines, path: Path): string {
   const { text, syntax } = editing;
   const style = {
-    like: beside && isAlike ? text.slice(beside.place.start, beside.place.end) : undefined,
-    beside: beside && text.slice(beside.start, beside.end),
+    like: sibling && isAlike ? text.slice(sibling.span.start, sibling.span.end) : undefined,
+    sibling: sibling && text.slice(sibling.start, sibling.end),
   };
   const lines = written(editing, value, path, style, (complete) => syntax.lines(key, value, parent, complete));
-  const margin = beside === undefined ? "" : marginOf(text, beside.start);
+  const margin = sibling === undefined ? "" : marginOf(text, sibling.start);
   return lines.replaceAll(/\n(?!\n|$)/g, () => `\n${margin}`);
 }
 
-/** A comment at the end of the old text belongs to a removed line, or to the key. In the second case it stays as part of the first line. */
-function instead({ text, syntax }: Editing, { start, end, place }: Child, lines: string): Splice {
+/**
+ * Replaces a child. A trailing comment belongs either to a removed line or to the key; a key's comment is kept on the
+ * first line.
+ */
+function replaceChild({ text, syntax }: Editing, { start, end, span }: Child, lines: string): Splice {
   const comment = syntax.hasComments ? commentAfter(text, end) : "";
   const [first = "", ...others] = lines.split("\n");
-  const remark = place.kind === "scalar" ? comment.trimEnd() : "";
+  const remark = span.kind === "scalar" ? comment.trimEnd() : "";
   return { start, end: end + comment.length, text: [first + remark, ...others].join("\n") };
 }
 
@@ -249,45 +255,43 @@ function remove({ text, splices }: Editing, child: Child, next: Child | undefine
       const blank = child.isSection === true ? (/^(?:[ \t]*\r?\n)*/.exec(text.slice(last))?.[0].length ?? 0) : 0;
       splices.push({ start: lineBegin(text, start), end: last + blank, text: "" });
     }
-    // The first entry of an item stands beside its dash, so the next one takes its place.
+    // An item's first entry shares a line with the dash, so the next entry moves up.
     else if (next !== undefined) splices.push({ start, end: next.start, text: "" });
-    else
-      throw new EditRefusal("cannot be taken out of its place", child.key === undefined ? path : [...path, child.key]);
+    else throw new EditError("cannot be removed in place", child.key === undefined ? path : [...path, child.key]);
   }
 }
 
-/** Adds new children between brackets, and removes those that are no longer wanted, each with its comma. */
-function editFlow(editing: Editing, place: TextPlace, wanted: readonly Wanted[], path: Path): void {
+/** Edits a bracketed collection: inserts new children, and deletes removed ones with their commas. */
+function editFlow(editing: Editing, span: Span, wanted: readonly Wanted[], path: Path): void {
   const { text, splices } = editing;
   const kept = new Set(wanted.flatMap((item) => (item.kind === "new" ? [] : [item.child])));
-  removeOthers(editing, place, kept);
-  const first = place.children.find((child) => kept.has(child));
+  removeOthers(editing, span, kept);
+  const first = span.children.find((child) => kept.has(child));
   let previous: Child | undefined;
   let leading = "";
   for (const [i, item] of wanted.entries()) {
-    if (item.kind === "replaced")
-      throw new EditRefusal("cannot be changed in its place", [...path, item.child.key ?? i]);
+    if (item.kind === "replaced") throw new EditError("cannot be edited in place", [...path, item.child.key ?? i]);
     if (item.kind === "kept") {
       previous = item.child;
       continue;
     }
-    const sibling = previous ?? first ?? place.children.at(-1);
-    const gap = gapBeside(editing, place, sibling);
-    // Neighbouring entries have nothing in common.
-    const like = sibling && item.key === undefined ? text.slice(sibling.place.start, sibling.place.end) : undefined;
+    const sibling = previous ?? first ?? span.children.at(-1);
+    const gap = gapBeside(editing, span, sibling);
+    // Sibling map entries are unrelated, so their style is not copied.
+    const like = sibling && item.key === undefined ? text.slice(sibling.span.start, sibling.span.end) : undefined;
     const indentation = gap.includes("\n") ? gap.slice(gap.lastIndexOf("\n") + 1) : undefined;
     const name = item.key === undefined ? "" : nameBeside(editing, item.key, sibling);
     const entry = name + written(editing, item.value, [...path, item.key ?? i], { like, indentation });
-    if (previous !== undefined) splices.push(...entryAfter(editing, place, previous, gap, entry));
+    if (previous !== undefined) splices.push(...entryAfter(editing, span, previous, gap, entry));
     else if (first !== undefined) leading += `${entry},${gap}`;
-    else leading += leading === "" ? `${gapBefore(text, place, place.children[0])}${entry}` : `,${gap}${entry}`;
+    else leading += leading === "" ? `${gapBefore(text, span, span.children[0])}${entry}` : `,${gap}${entry}`;
   }
-  const at = first?.start ?? place.start + 1;
+  const at = first?.start ?? span.start + 1;
   if (leading !== "") splices.push({ start: at, end: at, text: leading });
 }
 
-/** Adds an entry after the previous one. A comment beside the previous one stays there. */
-function entryAfter(editing: Editing, { end }: TextPlace, previous: Child, gap: string, entry: string): Splice[] {
+/** Inserts an entry after `previous`, and keeps a trailing comment with `previous`. */
+function entryAfter(editing: Editing, { end }: Span, previous: Child, gap: string, entry: string): Splice[] {
   const { text, syntax } = editing;
   const comma = commaAfter(editing, previous.end, end);
   const from = comma === undefined ? previous.end : comma + 1;
@@ -302,31 +306,31 @@ function entryAfter(editing: Editing, { end }: TextPlace, previous: Child, gap: 
   ];
 }
 
-/** Writes the name as the sibling has it: `"a":1` or `"a": 1`. */
+/** Formats the name with the sibling's spacing: `"a":1` or `"a": 1`. */
 function nameBeside({ text, syntax }: Editing, key: string, sibling: Child | undefined): string {
   const sign = /\s*[:=]\s*$/;
-  const found = sibling && sign.exec(text.slice(sibling.start, sibling.place.start))?.[0];
+  const found = sibling && sign.exec(text.slice(sibling.start, sibling.span.start))?.[0];
   return found === undefined ? syntax.name(key) : syntax.name(key).replace(sign, () => found);
 }
 
-function gapBefore(text: string, { start }: TextPlace, child: Child | undefined): string {
+function gapBefore(text: string, { start }: Span, child: Child | undefined): string {
   const before = text.slice(start + 1, child?.start ?? start + 1);
   return before.slice(before.trimEnd().length);
 }
 
 /** The space between a comma and the child after it. */
-function gapBeside({ text, syntax }: Editing, place: TextPlace, sibling: Child | undefined): string {
+function gapBeside({ text, syntax }: Editing, span: Span, sibling: Child | undefined): string {
   if (sibling === undefined) return "";
-  const { children } = place;
-  // The first child may stand closer to its bracket than the others to their commas.
+  const { children } = span;
+  // The first child may be closer to its bracket than the others are to their commas.
   const measured = sibling === children[0] ? (children[1] ?? sibling) : sibling;
-  const gap = gapBefore(text, place, measured);
+  const gap = gapBefore(text, span, measured);
   if (children.length > 1 || gap !== "") return gap;
-  const isSpacious = sibling.key === undefined ? syntax.hasComments : /\s/.test(text[sibling.place.start - 1] ?? "");
+  const isSpacious = sibling.key === undefined ? syntax.hasComments : /\s/.test(text[sibling.span.start - 1] ?? "");
   return isSpacious ? " " : "";
 }
 
-function removeOthers(editing: Editing, { kind, children, start, end }: TextPlace, kept: ReadonlySet<Child>): void {
+function removeOthers(editing: Editing, { kind, children, start, end }: Span, kept: ReadonlySet<Child>): void {
   const { text, syntax, splices } = editing;
   let survivor: Child | undefined;
   for (let i = 0; i < children.length; i++) {
@@ -346,7 +350,7 @@ function removeOthers(editing: Editing, { kind, children, start, end }: TextPlac
     const comma = commaAfter(editing, last.end, end);
     const to = comma === undefined ? last.end : comma + 1;
     splices.push({ start: from, end: to + (syntax.hasComments ? commentAfter(text, to).length : 0), text: "" });
-    // If the format allows a last comma, one that ends a line stays.
+    // If the format allows a trailing comma, keep one that ends a line.
     const mayStay =
       comma !== undefined || (kind === "list" && syntax.hasComments && text.slice(from, to).includes("\n"));
     const before = survivor && !mayStay ? commaAfter(editing, survivor.end, end) : undefined;

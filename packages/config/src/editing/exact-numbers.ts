@@ -1,11 +1,11 @@
 const literal = /0[xob][\da-f_]+|\d[\d_]*(?:\.\d[\d_]*)?(?:e[+-]?\d+)?/gi;
-/** From this number on, JavaScript writes an exponent, and nobody takes such numbers for exact. */
+/** From this number on, JavaScript prints an exponent, so the number is not mistaken for an exact integer. */
 const firstRounded = 1e21;
 
-/** Numbers of a text that JavaScript holds only approximately. */
+/** The numbers in a document that JavaScript cannot represent exactly. */
 export interface InexactNumbers {
   readonly all: ReadonlySet<number>;
-  /** The numbers that stand for more than one number of the text. */
+  /** The numbers to which several different literals in the document decode. */
   readonly ambiguous: ReadonlySet<number>;
 }
 
@@ -42,25 +42,28 @@ function significant(digits: string): string {
 }
 
 /**
- * Refuses numbers that stand for another one, because writing them would change it unnoticed.
+ * Rejects numbers that may have been rounded, because writing them back would silently change the document.
  *
- * @param inexact the numbers that the document writes differently
- * @throws EditRefusal
+ * @param inexact the numbers whose literals in the document have more precision
+ * @throws EditError
  */
 export function assertExact(value: unknown, inexact: ReadonlySet<number>, path: readonly PropertyKey[]): void {
   if (typeof value === "number") {
     const size = Math.abs(value);
     const isRounded = Number.isInteger(size) && !Number.isSafeInteger(size) && size < firstRounded;
     if (isRounded || inexact.has(size))
-      throw new EditRefusal("is a number that JavaScript does not hold exactly", path);
+      throw new EditError("is a number that JavaScript cannot represent exactly", path);
   } else if (typeof value === "object" && value !== null) {
     const isList = Array.isArray(value);
     for (const [key, item] of Object.entries(value)) assertExact(item, inexact, [...path, isList ? Number(key) : key]);
   }
 }
 
-/** The change needs a change elsewhere, or would lose something. The error shows no value. */
-export class EditRefusal extends Error {
+/**
+ * The edit would require a change elsewhere in the document, or would lose information. The message never includes a
+ * value.
+ */
+export class EditError extends Error {
   readonly path: readonly PropertyKey[];
 
   constructor(message: string, path: readonly PropertyKey[] = []) {

@@ -13,8 +13,9 @@ const notation = {
 export const json: Syntax = {
   hasComments: false,
   locate: (text) => new Reader(text, notation).value(),
-  settle: (value) => {
-    if (typeof value === "number" && !Number.isFinite(value)) throw new TypeError("no JSON value");
+  normalize: (value) => {
+    if (typeof value === "number" && !Number.isFinite(value))
+      throw new TypeError("JSON cannot represent NaN or Infinity");
     const text = JSON.stringify(value) as string | undefined;
     return text === undefined ? undefined : (JSON.parse(text) as unknown);
   },
@@ -25,6 +26,6 @@ export const json: Syntax = {
   },
   name: (key) => `${JSON.stringify(key)}: `,
   lines: () => {
-    throw new TypeError("JSON has no lines");
+    throw new TypeError("JSON has no block layout");
   },
 };

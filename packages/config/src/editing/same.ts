@@ -12,14 +12,17 @@ export function member(value: unknown, key: string): unknown {
   return isMap(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 }
 
-/** Whether a document expresses both in the same way. A copy of a parser's own kind of date is a plain date, and a bigint is read as a number. */
+/**
+ * Whether both values are written the same way in a document. A parser's date subclass equals a plain date, and a
+ * bigint equals its number.
+ */
 export function isSame(a: unknown, b: unknown): boolean {
   return differenceOf(a, b) === undefined;
 }
 
 /** The keys that lead to the first difference; undefined if there is none. */
 export function differenceOf(a: unknown, b: unknown): readonly PropertyKey[] | undefined {
-  // Zero counts as the same with and without a sign.
+  // 0 and -0 are equal.
   if (a === b || Object.is(a, b)) return undefined;
   if (Array.isArray(a) && Array.isArray(b)) {
     for (let i = 0; i < Math.max(a.length, b.length); i++) {
@@ -45,12 +48,15 @@ export function differenceOf(a: unknown, b: unknown): readonly PropertyKey[] | u
 /** With more comparisons than this, a list is compared only from both ends. */
 const maxComparisons = 100_000;
 
-/** For each item of a changed list, the index of the same item before; undefined for a new one. The order is kept, so a moved item is a new one. */
+/**
+ * Maps each item of `after` to its index in `before`, or to undefined if it is new. Order is preserved, so a moved item
+ * counts as new.
+ */
 export function partnersOf(before: readonly unknown[], after: readonly unknown[]): (number | undefined)[] {
   const partners = Array.from({ length: after.length }, (): number | undefined => undefined);
   pair(
     { from: 0, to: before.length, afterFrom: 0, afterTo: after.length },
-    [isSame, isAlike, isKin],
+    [isSame, isAlike, isRelated],
     before,
     after,
     partners,
@@ -76,7 +82,7 @@ function pair(
 ): void {
   if (from === to || afterFrom === afterTo) return;
   if (test === undefined) {
-    // Nothing shows which item became which, unless all were changed in their places.
+    // Without any similarity, items are matched by position, and only if their number is unchanged.
     if (to - from === afterTo - afterFrom) for (let i = from; i < to; i++) partners[afterFrom + i - from] = i;
     return;
   }
@@ -121,7 +127,7 @@ function commonItems(stretch: Stretch, test: (i: number, j: number) => boolean):
   return [...head, ...tail.toReversed()];
 }
 
-/** Whether one value is probably the other one after a change: half of its entries are the same. */
+/** Whether `b` is probably an edited `a`: at least half of the entries are equal. */
 function isAlike(a: unknown, b: unknown): boolean {
   if (!isMap(a) || !isMap(b)) return false;
   const keys = Object.keys(a);
@@ -129,8 +135,8 @@ function isAlike(a: unknown, b: unknown): boolean {
   return same.length > 0 && same.length * 2 >= keys.length;
 }
 
-/** Whether one value may be the other one after a change. */
-function isKin(a: unknown, b: unknown): boolean {
+/** Whether `b` could be an edited `a`: both are lists, or maps with a common key. */
+function isRelated(a: unknown, b: unknown): boolean {
   if (Array.isArray(a)) return Array.isArray(b);
   return isMap(a) && isMap(b) && Object.keys(a).some((key) => Object.hasOwn(b, key));
 }

@@ -3,11 +3,11 @@ import type { Extent } from "./syntax.ts";
 /** Text that replaces other text. */
 export interface Splice extends Extent {
   readonly text: string;
-  /** Whether it begins a section, so that other lines for the same place must come before it. */
+  /** Whether it starts a section. Other insertions at the same offset must come before it. */
   readonly isSection?: boolean | undefined;
 }
 
-/** Applies all splices at once: their places refer to the original text. */
+/** Applies all splices together. Their offsets refer to the original text. */
 export function spliced(text: string, splices: readonly Splice[]): string {
   const parts: string[] = [];
   let at = 0;
@@ -16,7 +16,7 @@ export function spliced(text: string, splices: readonly Splice[]): string {
     (a, b) => a.start - b.start || a.end - b.end || Number(a.isSection ?? false) - Number(b.isSection ?? false),
   );
   for (const splice of inOrder) {
-    if (splice.start < at) throw new RangeError("two changes meet");
+    if (splice.start < at) throw new RangeError("two splices overlap");
     parts.push(text.slice(at, splice.start), splice.text);
     at = splice.end;
   }
@@ -33,23 +33,23 @@ export function lineAfter(text: string, at: number): number {
   return end === -1 ? text.length : end + 1;
 }
 
-/** Whether only space is before it on its line. */
+/** Whether only whitespace precedes this offset on its line. */
 export function beginsLine(text: string, at: number): boolean {
   return text.slice(lineBegin(text, at), at).trim() === "";
 }
 
-/** The space that puts another line under this place. */
+/** The whitespace that aligns a new line with this offset. */
 export function marginOf(text: string, at: number): string {
   return text.slice(lineBegin(text, at), at).replaceAll(/[^\t ]/g, " ");
 }
 
-/** The space at the start of this place's line; undefined for a text of one line. */
+/** The indentation of the line that contains this offset; undefined for a single-line document. */
 export function marginAt(text: string, at: number): string | undefined {
   if (!text.trim().includes("\n")) return undefined;
   return /^[\t ]*/.exec(text.slice(lineBegin(text, at), at))?.[0];
 }
 
-/** The rest of the line, if that is a comment or space. */
+/** The rest of the line, if it is a comment or whitespace. */
 export function commentAfter(text: string, at: number): string {
   return /^[ \t]*(?:#[^\r\n]*)?(?=[\r\n]|$)/.exec(text.slice(at, lineAfter(text, at)))?.[0] ?? "";
 }

@@ -1,41 +1,44 @@
-/** How one format writes values, and where they stand in a text. Any error of its functions means that the format cannot express something. */
+/**
+ * How a format writes values, and how to locate them in a document. A method throws if the format cannot represent
+ * something.
+ */
 export interface Syntax {
-  /** Whether comments may stand between brackets. They begin with `#`. */
+  /** Whether `#` comments are allowed between brackets. */
   readonly hasComments: boolean;
-  locate(text: string): TextPlace;
-  /** The value that a reader gets for one that is no list or plain object; undefined if it is left out. */
-  settle(value: unknown): unknown;
-  /** A value within a line, or between brackets. */
+  locate(text: string): Span;
+  /** The value that readers will decode for a scalar; undefined if the format omits it. */
+  normalize(value: unknown): unknown;
+  /** Formats a value on one line, or between brackets. */
   inline(value: unknown, style: Style): string;
-  /** The name of an entry between brackets, with the sign that separates it from its value. */
+  /** Formats the name of a bracketed entry, including the separator before its value. */
   name(key: string): string;
-  /** The lines of a new entry or item of a block, the last one without its end. `key` is undefined for an item. */
-  lines(key: string | undefined, value: unknown, parent: TextPlace, style: Style): string;
+  /** Formats a new entry or item of a block, without a final line break. `key` is undefined for a list item. */
+  lines(key: string | undefined, value: unknown, parent: Span, style: Style): string;
 }
 
-/** The way in which people wrote the text around a new value. */
+/** The formatting of the text around a new value. */
 export interface Style {
   /** One step of indentation. */
   readonly step: string;
-  /** The text of the replaced value, or of an item beside it. New text keeps its quotes and its kind of number. */
+  /** The text of the replaced value or of a neighbouring item. New text copies its quoting and number format. */
   readonly like?: string | undefined;
-  /** The text of the whole entry beside it. */
-  readonly beside?: string | undefined;
+  /** The text of the whole neighbouring entry. */
+  readonly sibling?: string | undefined;
   /** The indentation of the value's line, if a value may take several lines. */
   readonly indentation?: string | undefined;
 }
 
-/** The place of a value in a text. */
-export interface TextPlace extends Extent {
+/** The location and structure of a value in a document. */
+export interface Span extends Extent {
   readonly kind: "scalar" | "list" | "map";
-  /** `flow`: between brackets, or within a line. `block`: each child has lines of its own. */
+  /** `flow`: between brackets, or within a line. `block`: each child is on its own lines. */
   readonly layout: "flow" | "block";
   readonly children: readonly Child[];
-  /** The place for the first lines of an empty block, and the text that must come before and after them. */
-  readonly room?: { readonly at: number; readonly opening?: string; readonly closing?: string } | undefined;
+  /** Where to insert the first lines of an empty block, and the text that must precede and follow them. */
+  readonly insertAt?: { readonly at: number; readonly opening?: string; readonly closing?: string } | undefined;
   /** The keys that new lines begin with. */
   readonly prefix?: readonly string[] | undefined;
-  /** Whether it only refers to a value that stands elsewhere. */
+  /** Whether it is a reference to a value elsewhere in the document. */
   readonly isAlias?: boolean | undefined;
   /** Whether its form can only be replaced as a whole. */
   readonly isFixed?: boolean | undefined;
@@ -45,11 +48,11 @@ export interface TextPlace extends Extent {
 export interface Child extends Extent {
   /** Undefined for an item. */
   readonly key?: string | undefined;
-  /** Further parts of the text that belong to it. */
+  /** Further, non-contiguous parts of the child's text. */
   readonly more?: readonly Extent[] | undefined;
-  /** Whether it has a header of its own, so that lines of its parent cannot follow. */
+  /** Whether it has its own header, which means that its parent's lines cannot follow it. */
   readonly isSection?: boolean | undefined;
-  readonly place: TextPlace;
+  readonly span: Span;
 }
 
 export interface Extent {
@@ -58,6 +61,6 @@ export interface Extent {
 }
 
 /** A value that is only replaced as a whole. */
-export function scalarAt(start: number, end: number): TextPlace {
+export function scalarAt(start: number, end: number): Span {
   return { start, end, kind: "scalar", layout: "flow", children: [] };
 }

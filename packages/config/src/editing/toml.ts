@@ -1,9 +1,9 @@
 import { types } from "node:util";
 import { Reader } from "./brackets.ts";
-import { EditRefusal } from "./exact-numbers.ts";
+import { EditError } from "./exact-numbers.ts";
 import { isMap } from "./same.ts";
 import { lineAfter, lineBegin } from "./splices.ts";
-import type { Child, Extent, Syntax, TextPlace } from "./syntax.ts";
+import type { Child, Extent, Span, Syntax } from "./syntax.ts";
 
 type SmolToml = typeof import("smol-toml");
 
@@ -32,28 +32,29 @@ export function tomlSyntax({ parse }: SmolToml): Syntax {
   return {
     hasComments: true,
     locate: (document) => new TomlTables(new Reader(document, notation)).read(),
-    settle: (value) => {
+    normalize: (value) => {
       if (value === undefined || typeof value === "function" || typeof value === "symbol") return undefined;
-      if (value === null || (typeof value === "object" && !types.isDate(value))) throw new TypeError("no TOML value");
+      if (value === null || (typeof value === "object" && !types.isDate(value)))
+        throw new TypeError("TOML cannot represent this value");
       return value;
     },
     inline,
     name: (name) => `${keyOf(name)} = `,
-    lines: (name, value, { prefix = [] }, { beside = "", like }) => {
+    lines: (name, value, { prefix = [] }, { sibling = "", like }) => {
       if (name === undefined) return tableOf(prefix, value);
-      const sign = /^[^"'=]*\S=\S/.test(beside) ? "=" : " = ";
+      const sign = /^[^"'=]*\S=\S/.test(sibling) ? "=" : " = ";
       return keysOf([...prefix, name]) + sign + inline(value, { like });
     },
   };
 }
 
 /** A table, or a list of tables, whose parts may be anywhere in the document. */
-class Table implements TextPlace {
+class Table implements Span {
   readonly layout = "block";
   readonly start = 0;
   readonly end = 0;
   readonly children: (Child | Part)[] = [];
-  room: TextPlace["room"];
+  insertAt: Span["insertAt"];
   readonly kind: "map" | "list";
   readonly prefix: readonly string[];
 
@@ -67,12 +68,12 @@ class Table implements TextPlace {
 class Part implements Child {
   readonly extents: Extent[] = [];
   readonly key: string | undefined;
-  readonly place: Table;
+  readonly span: Table;
   readonly isSection: boolean;
 
-  constructor(key: string | undefined, place: Table, isSection: boolean) {
+  constructor(key: string | undefined, span: Table, isSection: boolean) {
     this.key = key;
-    this.place = place;
+    this.span = span;
     this.isSection = isSection;
   }
 
@@ -101,21 +102,21 @@ class TomlTables {
     this.#reader = reader;
   }
 
-  read(): TextPlace {
+  read(): Span {
     const reader = this.#reader;
     const { text } = reader;
     while (reader.next() !== undefined) {
       if (text[reader.at] === "[") this.#header();
       else this.#line();
     }
-    this.#root.room ??= { at: text.length };
+    this.#root.insertAt ??= { at: text.length };
     return this.#root;
   }
 
   #header(): void {
     const reader = this.#reader;
     const { text, at: start } = reader;
-    this.#root.room ??= { at: beforeComments(text, start), closing: "\n" };
+    this.#root.insertAt ??= { at: beforeComments(text, start), closing: "\n" };
     const isItem = text.startsWith("[[", start);
     reader.take(/\[\[?[ \t]*/y);
     const keys = reader.keys();
@@ -128,20 +129,20 @@ class TomlTables {
       let part = partOf(table, key);
       if (part === undefined) {
         part = new Part(key, isLast && isItem ? new Table("list", path) : new Table("map"), true);
-        // This holds unless the table gets a header of its own further on.
-        if (!isLast) part.place.room = { at: text.length, opening: `\n[${keysOf(path)}]\n` };
+        // This applies unless the table gets its own header later.
+        if (!isLast) part.span.insertAt = { at: text.length, opening: `\n[${keysOf(path)}]\n` };
         table.children.push(part);
       }
       owners.push(part);
-      table = part.place;
+      table = part.span;
       if (table.kind === "list") {
         if (isLast) table.children.push(new Part(undefined, new Table("map"), true));
         const item = table.children.at(-1) as Part;
         owners.push(item);
-        table = item.place;
+        table = item.span;
       }
     }
-    table.room = { at: lineAfter(text, reader.at) };
+    table.insertAt = { at: lineAfter(text, reader.at) };
     this.#table = table;
     this.#extent = { start, end: reader.at };
     for (const owner of owners) owner.extents.push(this.#extent);
@@ -152,9 +153,9 @@ class TomlTables {
     const start = reader.at;
     const keys = reader.keys();
     reader.expect("=");
-    const place = reader.value();
-    const extent = { start, end: place.end };
-    this.#extent.end = place.end;
+    const span = reader.value();
+    const extent = { start, end: span.end };
+    this.#extent.end = span.end;
     let table = this.#table;
     for (const [i, key] of keys.slice(0, -1).entries()) {
       let part = partOf(table, key);
@@ -163,9 +164,9 @@ class TomlTables {
         table.children.push(part);
       }
       part.extents.push(extent);
-      table = part.place;
+      table = part.span;
     }
-    table.children.push({ key: keys.at(-1), ...extent, place });
+    table.children.push({ key: keys.at(-1), ...extent, span });
   }
 }
 
@@ -174,7 +175,7 @@ function partOf(table: Table, key: string): Part | undefined {
   return found instanceof Part ? found : undefined;
 }
 
-/** Comments right above a line belong to it. */
+/** Comments directly above a line belong to that line. */
 function beforeComments(text: string, at: number): number {
   let begin = lineBegin(text, at);
   while (begin > 0) {
@@ -185,9 +186,9 @@ function beforeComments(text: string, at: number): number {
   return begin;
 }
 
-/** One of several tables with the same name. */
+/** Formats one item of an array of tables. */
 function tableOf(names: readonly string[], value: unknown): string {
-  if (!isMap(value)) throw new TypeError("not a table");
+  if (!isMap(value)) throw new TypeError("an array of tables can contain only tables");
   const lines = Object.entries(value).map(([name, item]) => `${keyOf(name)} = ${inline(item, {})}`);
   return [`[[${keysOf(names)}]]`, ...lines].join("\n");
 }
@@ -200,7 +201,7 @@ function keyOf(name: string): string {
   return /^[\w-]+$/.test(name) ? name : textOf(name);
 }
 
-/** TOML knows all of JSON's escapes, and needs one more. */
+/** TOML supports all of JSON's escapes, and also requires DEL to be escaped. */
 function textOf(value: string): string {
   return JSON.stringify(value).replaceAll("\x7f", "\\u007f");
 }
@@ -216,7 +217,7 @@ function inline(value: unknown, { like = "" }: { readonly like?: string | undefi
   return entries.length === 0 ? "{}" : `{ ${entries.join(", ")} }`;
 }
 
-/** Programs in other languages take `1` for another type than `1.0`. */
+/** Keeps a float a float, because other languages read `1` and `1.0` as different types. */
 function numberOf(value: number, like: string): string {
   if (!Number.isFinite(value)) return String(value).replace("Infinity", "inf").replace("NaN", "nan");
   const digits = String(value);
@@ -224,18 +225,18 @@ function numberOf(value: number, like: string): string {
   return wasFloat && !/[.e]/.test(digits) ? `${digits}.0` : digits;
 }
 
-/** Writes as much of date, time and offset as the value before had. */
+/** Writes the same components (date, time, offset) that the previous value had. */
 function dateOf(value: Date, like: string): string {
   const whole = value.toISOString().replace(/\.000(?=Z?$|[+-])/, "");
-  // The parser's own kind of date knows how much it has.
+  // The parser's date subclass knows its own components.
   if ("isLocal" in value) return whole;
   const [day = "", time = ""] = whole.split("T");
   if (/^\d{4}-\d\d-\d\d$/.test(like)) {
-    if (time !== "00:00:00Z") throw new EditRefusal("has a time, and was a date alone");
+    if (time !== "00:00:00Z") throw new EditError("has a time, but the stored value is only a date");
     return day;
   }
   if (/^\d\d:/.test(like)) {
-    if (day !== "0000-01-01") throw new EditRefusal("has a date, and was a time alone");
+    if (day !== "0000-01-01") throw new EditError("has a date, but the stored value is only a time");
     return time.slice(0, -1);
   }
   return /^\d{4}/.test(like) && !/(?:z|[+-]\d\d:\d\d)$/i.test(like.slice(10)) ? whole.slice(0, -1) : whole;

@@ -1,11 +1,11 @@
 import type { CST, Document, ParsedNode } from "yaml";
 import { assertExpandable, boundedTokens } from "../limits/yaml.ts";
 import { lineBegin } from "./splices.ts";
-import { type Child, type Style, type Syntax, scalarAt, type TextPlace } from "./syntax.ts";
+import { type Child, type Span, type Style, type Syntax, scalarAt } from "./syntax.ts";
 
 type Yaml = typeof import("yaml");
 
-/** Quotes texts that readers of YAML 1.1 take for something else, such as `no`. */
+/** Quotes strings such as `no`, which YAML 1.1 parsers would read as another type. */
 const writing = { compat: "yaml-1.1", lineWidth: 0 } as const;
 
 export function yamlSyntax(yaml: Yaml): Syntax {
@@ -15,7 +15,7 @@ export function yamlSyntax(yaml: Yaml): Syntax {
       if (like.startsWith('"')) return JSON.stringify(value);
       if (like.startsWith("'") && /^[\x20-\x7e]*$/.test(value)) return `'${value.replaceAll("'", "''")}'`;
     }
-    // Values between brackets need more quotes, and such text is right everywhere.
+    // Flow style has the strictest quoting rules, so its output is valid everywhere.
     return stringify([value], { ...writing, collectionStyle: "flow" })
       .trim()
       .slice(1, -1)
@@ -27,11 +27,11 @@ export function yamlSyntax(yaml: Yaml): Syntax {
     locate: (text) => {
       const { contents } = yamlDocument(yaml, text);
       if (contents !== null && !(yaml.isScalar(contents) && contents.source === ""))
-        return placeOf(yaml, text, contents);
+        return spanOf(yaml, text, contents);
       const { length } = text;
-      return { start: length, end: length, kind: "map", layout: "block", children: [], room: { at: length } };
+      return { start: length, end: length, kind: "map", layout: "block", children: [], insertAt: { at: length } };
     },
-    settle: (value) => {
+    normalize: (value) => {
       // YAML has only these types. A bigint is written in full, though a reader gets an approximation.
       if (["string", "boolean", "number", "bigint"].includes(typeof value)) return value;
       return (yamlValue(yaml, stringify({ value })) as { readonly value?: unknown }).value;
@@ -48,43 +48,43 @@ export function yamlSyntax(yaml: Yaml): Syntax {
   };
 }
 
-function placeOf(yaml: Yaml, text: string, node: ParsedNode): TextPlace {
+function spanOf(yaml: Yaml, text: string, node: ParsedNode): Span {
   const [start, end] = node.range;
   const token = node.srcToken as CST.BlockMap | CST.BlockSequence | CST.FlowCollection | undefined;
   if (yaml.isMap(node)) {
     const children = node.items.map(({ key, value, srcToken }): Child => {
-      const place =
-        value === null ? { ...scalarAt(key.range[1], key.range[1]), isFixed: true } : placeOf(yaml, text, value);
+      const span =
+        value === null ? { ...scalarAt(key.range[1], key.range[1]), isFixed: true } : spanOf(yaml, text, value);
       const name = keyIn(yaml, key);
-      return { key: name, start: startOf(srcToken) ?? key.range[0], end: Math.max(key.range[1], place.end), place };
+      return { key: name, start: startOf(srcToken) ?? key.range[0], end: Math.max(key.range[1], span.end), span };
     });
     return collectionAt(text, node, "map", children);
   }
   if (yaml.isSeq(node)) {
     const sources = (token?.items ?? []).filter((item) => node.flow === true || startOf(item) !== undefined);
     const children = node.items.map((item, i): Child => {
-      const place = placeOf(yaml, text, item as ParsedNode);
-      return { start: startOf(sources[i]) ?? place.start, end: place.end, place };
+      const span = spanOf(yaml, text, item as ParsedNode);
+      return { start: startOf(sources[i]) ?? span.start, end: span.end, span };
     });
     return collectionAt(text, node, "list", children);
   }
   if (yaml.isAlias(node)) return { ...scalarAt(start, end), isAlias: true };
-  // The value is missing, so its line is written anew.
+  // The value is missing, so its whole line is rewritten.
   if (start === end) {
     let at = start;
     while (/\s/.test(text[at - 1] ?? "")) at--;
     return { ...scalarAt(at, at), layout: "block" };
   }
-  // The text has lines of its own. Blank ones at its end may belong to the document.
+  // A block scalar. Its trailing blank lines may belong to the document.
   if (/^[|>]/.test(text.slice(start, start + 1))) {
     return { ...scalarAt(start, start + text.slice(start, end).trimEnd().length), layout: "block" };
   }
-  // The next value may be of another type, so the tag goes too.
+  // The new value may have another type, so the tag is replaced too.
   const tag = /![^\s]*[ \t]+$/.exec(text.slice(lineBegin(text, start), start))?.[0] ?? "";
   return scalarAt(start - tag.length, end);
 }
 
-/** The key as a reader gets it. A change cannot name a merge key, so that has none. */
+/** The key as readers decode it. Undefined for a merge key, which an edit cannot refer to. */
 function keyIn({ isScalar }: Yaml, key: ParsedNode): string | undefined {
   if (!isScalar(key) || typeof key.value === "symbol") return undefined;
   return String((key.value ?? "") as string | number | boolean);
@@ -95,7 +95,7 @@ function startOf(item: CST.CollectionItem | undefined): number | undefined {
   return item?.start.find(({ type }) => !["space", "newline", "comment", "comma"].includes(type))?.offset;
 }
 
-function collectionAt(text: string, node: ParsedNode, kind: "map" | "list", children: readonly Child[]): TextPlace {
+function collectionAt(text: string, node: ParsedNode, kind: "map" | "list", children: readonly Child[]): Span {
   const [start, end] = node.range;
   if (/^[[{]/.test(text.slice(start, start + 1)) && "flow" in node && node.flow) {
     return { start, end, kind, layout: "flow", children };
@@ -110,10 +110,11 @@ function collectionAt(text: string, node: ParsedNode, kind: "map" | "list", chil
  */
 const reading = { logLevel: "error", merge: true, uniqueKeys: false } as const;
 
-/** @throws LimitError; an error with the position of the mistake */
+/** @throws LimitError; a syntax error with its position */
 function yamlDocument(yaml: Yaml, text: string, keepSourceTokens = true): Document.Parsed {
   const lineCounter = new yaml.LineCounter();
-  // A lone CR ends a line in YAML, but the library takes it for text. It would make the rest of the document part of a comment.
+  // A lone CR ends a line in YAML, but the library treats it as text. A comment would then swallow the rest of the
+  // document.
   const lines = text.includes("\r") ? withoutLoneCr(text) : text;
   const composer = new yaml.Composer({ ...reading, keepSourceTokens });
   const [document, second] = withoutStackTraces(() => {
@@ -127,8 +128,8 @@ function yamlDocument(yaml: Yaml, text: string, keepSourceTokens = true): Docume
   };
   const [error] = document.errors;
   if (error !== undefined) throw errorAt(error.message, error.pos[0]);
-  if (second !== undefined) throw errorAt("a second document begins", second.range[0]);
-  assertUniqueKeys(yaml, document, ({ range: [start] }) => errorAt("a key is there twice", start));
+  if (second !== undefined) throw errorAt("unexpected second document", second.range[0]);
+  assertUniqueKeys(yaml, document, ({ range: [start] }) => errorAt("duplicate key", start));
   return document;
 }
 

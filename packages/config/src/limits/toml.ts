@@ -21,7 +21,7 @@ class TomlScanner {
   #expects: "key" | "header" | "value" = "key";
   /** The start of the current dotted key, and its number of dots. */
   #key: { readonly start: number; dots: number } | undefined;
-  /** Each of these changes whenever the same key, or the same header, begins to mean another table. */
+  /** These counters are incremented whenever the same key, or the same header, starts to refer to a different table. */
   #keyScope = 0;
   #headerScope = 0;
 
@@ -110,7 +110,7 @@ class TomlScanner {
       end++;
     }
     this.#at = end + delimiter.length;
-    // A multi-line string may end with one or two quotes of its own.
+    // The content of a multi-line string may end with one or two quotes.
     for (let more = delimiter.length - 1; more > 0 && text[this.#at] === quote; more--) this.#at++;
     return text.slice(start, end);
   }

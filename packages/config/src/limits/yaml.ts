@@ -8,7 +8,7 @@ const maxDepth = 500;
 /** The parser needs about 400 bytes for a token, many times the size of the value. */
 const maxTokens = 300_000;
 
-/** The library's syntax tree, for as long as the text is within the limits. @throws LimitError */
+/** Yields the library's syntax tree, and stops as soon as the text exceeds a limit. @throws LimitError */
 export function* boundedTokens(yaml: Yaml, text: string, lineCounter: LineCounter): Generator<CST.Token, void> {
   const parser = new yaml.Parser(lineCounter.addNewLine);
   lineCounter.addNewLine(0);
@@ -35,10 +35,13 @@ function weightOf(lexeme: string): number {
   return 1 + (lexeme.length - 1) / 12 + lines / 3;
 }
 
-/** A collection as a key is written as YAML again, with indentation. */
+/** The library serializes a collection that is used as a key back to indented YAML. */
 const complexKeyFactor = 64;
 
-/** Measures the value before the library builds it: each merge key makes a copy. Also compacts long strings. @throws LimitError */
+/**
+ * Measures the value before the library builds it, because each merge key makes a copy. Also flattens long strings.
+ * @throws LimitError
+ */
 export function assertExpandable(yaml: Yaml, document: Document.Parsed): void {
   const size = new DecodedSize();
   /** The size is undefined until the end of the anchored node. */
@@ -69,7 +72,7 @@ export function assertExpandable(yaml: Yaml, document: Document.Parsed): void {
     }
     if (yaml.isCollection(node)) measureItems(node.items);
     else size.add(yaml.isScalar(node) && typeof node.value === "string" ? sizes.key + node.value.length : sizes.key);
-    // A string that was built character by character takes 32 bytes for each, until something copies it.
+    // A string built character by character takes 32 bytes per character until it is copied.
     if (yaml.isScalar(node) && node.type !== "PLAIN" && typeof node.value === "string" && node.value.length > 32) {
       node.value = structuredClone(node.value);
     }

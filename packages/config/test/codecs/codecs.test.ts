@@ -13,10 +13,10 @@ async function format(codec: CodecName): Promise<Format<unknown>> {
 
 async function written(codec: CodecName, value: unknown): Promise<Uint8Array> {
   const options = { format: await format(codec), InvalidError: ConfigInvalidError };
-  return (await new TypedValue(undefined as never, "/a", options).written(value, "open")).data;
+  return (await new TypedValue(undefined as never, "/a", options).encode(value, "open")).data;
 }
 
-describe("the named codecs", () => {
+describe("named codecs", () => {
   test.each<[CodecName, unknown]>([
     ["json", { a: [1, "x", null, { b: true }] }],
     ["json", "text alone"],
@@ -26,7 +26,7 @@ describe("the named codecs", () => {
     ["text", "ü"],
     ["text", ""],
     ["bytes", Uint8Array.of(0, 255)],
-  ])("%s reads what it writes: %o", async (codec, value) => {
+  ])("%s round-trips %o", async (codec, value) => {
     const data = await written(codec, value);
     expect(await (await format(codec)).read(data)).toEqual({ kind: "value", value });
   });
@@ -35,7 +35,7 @@ describe("the named codecs", () => {
     ["properties", "# c\na.b : 1\nlong = x\\\n   y\nempty\n", { "a.b": "1", long: "xy", empty: "" }],
     ["yaml", "a: &x {b: 1}\nc: *x\n", { a: { b: 1 }, c: { b: 1 } }],
     ["toml", "[a]\nb = 1\n", { a: { b: 1 } }],
-  ])("%s reads what people write", async (codec, text, value) => {
+  ])("%s decodes a hand-written document", async (codec, text, value) => {
     expect(await (await format(codec)).read(Buffer.from(text))).toEqual({ kind: "value", value });
   });
 
@@ -44,48 +44,42 @@ describe("the named codecs", () => {
     ["yaml", "a: [hunter2\nb: 1"],
     ["toml", "a = hunter2"],
     ["json", "\uFEFF{]"],
-  ])("%s tells where it cannot read on, and shows nothing of it", async (codec, text) => {
-    const reading = await (await format(codec)).read(Buffer.from(text));
-    expect(reading).toMatchObject({ kind: "invalid", reason: "undecodable" });
-    expect(JSON.stringify(reading)).toMatch(/is not valid (JSON|YAML|TOML)/);
-    expect(JSON.stringify(reading)).not.toContain("hunter2");
+  ])("%s reports a syntax error without quoting the document", async (codec, text) => {
+    const result = await (await format(codec)).read(Buffer.from(text));
+    expect(result).toMatchObject({ kind: "invalid", reason: "undecodable" });
+    expect(JSON.stringify(result)).toMatch(/is not valid (JSON|YAML|TOML)/);
+    expect(JSON.stringify(result)).not.toContain("hunter2");
   });
 
   test.each([
     ["a: 1\nb: 2\na: 3\n", "line 3, column 1"],
     ["list:\n  - { one: 1, 'one': 2 }\n", "line 2, column 15"],
     ["1: x\n1.0: y\n", "line 2, column 1"],
-  ])("yaml refuses a key that is there twice: %j", async (text, place) => {
-    const issues = [{ message: `is not valid YAML (${place})`, path: [] }];
+  ])("yaml rejects a duplicate key and reports its position: %j", async (text, location) => {
+    const issues = [{ message: `is not valid YAML (${location})`, path: [] }];
     expect(await (await format("yaml")).read(Buffer.from(text))).toMatchObject({ kind: "invalid", issues });
   });
 
-  test("yaml takes lines that end in CR alone", async () => {
+  test("yaml accepts CR as a line ending", async () => {
     expect(await (await format("yaml")).read(Buffer.from("# all\ra: 1\rb: [x]\r"))).toMatchObject({
       value: { a: 1, b: ["x"] },
     });
   });
 
-  test("yaml takes several merge keys", async () => {
+  test("yaml accepts several merge keys in one map", async () => {
     const text = "a: &a { x: 1 }\nb: &b { y: 2 }\nc:\n  <<: *a\n  <<: *b\n";
     const value = { a: { x: 1 }, b: { y: 2 }, c: { x: 1, y: 2 } };
     expect(await (await format("yaml")).read(Buffer.from(text))).toMatchObject({ value });
   });
 
-  test.each<CodecName>(["json", "yaml", "toml", "properties", "text"])(
-    "%s refuses what is not UTF-8",
-    async (codec) => {
-      expect(await (await format(codec)).read(Uint8Array.of(0x61, 0xff))).toMatchObject({ kind: "invalid" });
-    },
-  );
+  test.each<CodecName>(["json", "yaml", "toml", "properties", "text"])("%s rejects invalid UTF-8", async (codec) => {
+    expect(await (await format(codec)).read(Uint8Array.of(0x61, 0xff))).toMatchObject({ kind: "invalid" });
+  });
 
-  test.each<CodecName>(["json", "yaml", "toml", "properties"])(
-    "for %s a znode without data holds no value",
-    async (codec) => {
-      expect(await (await format(codec)).read(null)).toEqual({ kind: "missing" });
-      expect(await (await format(codec)).read(new Uint8Array())).toEqual({ kind: "missing" });
-    },
-  );
+  test.each<CodecName>(["json", "yaml", "toml", "properties"])("%s treats an empty znode as missing", async (codec) => {
+    expect(await (await format(codec)).read(null)).toEqual({ kind: "missing" });
+    expect(await (await format(codec)).read(new Uint8Array())).toEqual({ kind: "missing" });
+  });
 
   test.each<[CodecName, unknown]>([
     ["json", 1n],
@@ -95,7 +89,7 @@ describe("the named codecs", () => {
     ["properties", { a: { b: 1 } }],
     ["text", 5],
     ["bytes", "text"],
-  ])("%s refuses to write %o", async (codec, value) => {
+  ])("%s cannot encode %o", async (codec, value) => {
     await expect(written(codec, value)).rejects.toMatchObject({
       code: "CONFIG_INVALID",
       reason: "unencodable",
@@ -107,13 +101,13 @@ describe("the named codecs", () => {
     ["json", '{"__proto__": {"polluted": true}}'],
     ["yaml", "__proto__: {polluted: true}"],
     ["properties", "__proto__ = x"],
-  ])("%s keeps a key named __proto__ a key", async (codec, text) => {
-    const reading = (await (await format(codec)).read(Buffer.from(text))) as { readonly value: object };
-    expect(Object.keys(reading.value)).toEqual(["__proto__"]);
+  ])("%s decodes __proto__ as an ordinary key", async (codec, text) => {
+    const result = (await (await format(codec)).read(Buffer.from(text))) as { readonly value: object };
+    expect(Object.keys(result.value)).toEqual(["__proto__"]);
     expect(({} as { polluted?: boolean }).polluted).toBeUndefined();
   });
 
-  test("YAML's warnings stay inside", async () => {
+  test("yaml does not emit process warnings", async () => {
     const warned = vi.spyOn(process, "emitWarning");
     await (await format("yaml")).read(Buffer.from("a: !unknown hunter2"));
     expect(warned).not.toHaveBeenCalled();
@@ -121,25 +115,25 @@ describe("the named codecs", () => {
   });
 });
 
-describe("a package that cannot be loaded", () => {
-  test("is named, with the way to get it", () => {
+describe("MissingPackageError", () => {
+  test("names the package and the install command", () => {
     const cause = Object.assign(new Error("Cannot find package"), { code: "ERR_MODULE_NOT_FOUND" });
     const error = new MissingPackageError("toml", "smol-toml", cause);
     expect(error).toMatchObject({ code: "MISSING_PACKAGE", packageName: "smol-toml", cause });
     expect(error.message).toBe('codec "toml" needs the package smol-toml: npm install smol-toml');
   });
 
-  test("and is installed fails with the reason", () => {
+  test("includes the cause if an installed package fails to load", () => {
     const error = new MissingPackageError("yaml", "yaml", new Error('Dynamic require of "process" is not supported'));
     expect(error.message).toContain('loading it failed: Dynamic require of "process" is not supported');
   });
 });
 
-test.each([["xml"], [{}], [null], [{ decode: () => 1 }]])("refuses codec %o", async (codec) => {
+test.each([["xml"], [{}], [null], [{ decode: () => 1 }]])("loadCodec() rejects the invalid codec %o", async (codec) => {
   await expect(loadCodec(codec as never, context)).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path: "/a" });
 });
 
-test("a codec that is unknown is told of beside all that are known", async () => {
+test("loadCodec() lists all codec names when it rejects an unknown one", async () => {
   const { message } = (await loadCodec("xml" as never, context).catch((error: unknown) => error as Error)) as Error;
   for (const name of ["json", "text", "bytes", "yaml", "toml", "properties"]) expect(message).toContain(name);
 });

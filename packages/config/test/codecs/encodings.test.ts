@@ -23,7 +23,7 @@ test.each<[CodecName, string]>([
   ["toml", 'city = "Zürich"\r\n'],
   ["properties", "city=Zürich\r\n"],
 ])(
-  "%s is followed through every form that Windows saves it in, and where it is not UTF-8 the place is told",
+  "open() reads %s in UTF-16 or with a byte order mark, and reports the position of invalid UTF-8",
   async (codec, text) => {
     const path = `/${codec}`;
     const marked = Buffer.from(`\ufeff${text}`, "utf16le");
@@ -36,10 +36,10 @@ test.each<[CodecName, string]>([
       expect(again.value).toEqual({ city: "Zürich" });
     }
     await client.set(path, Buffer.from(text, "latin1"));
-    const place = `byte ${text.indexOf("ü") + 1}, line ${text.slice(0, text.indexOf("ü")).split("\n").length}`;
+    const location = `byte ${text.indexOf("ü") + 1}, line ${text.slice(0, text.indexOf("ü")).split("\n").length}`;
     await expect(ConfigWatcher.open(client, path, { codec })).rejects.toMatchObject({
       code: "CONFIG_INVALID",
-      issues: [{ message: `is not UTF-8 at ${place}` }],
+      issues: [{ message: `is not UTF-8 at ${location}` }],
     });
   },
 );

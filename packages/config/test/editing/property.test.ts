@@ -5,7 +5,7 @@ import { isSame } from "../../src/editing/same.ts";
 import { type Documents, drawDocument } from "../support/documents.ts";
 import { updated } from "../support/updated.ts";
 
-/** Repeat one with QUORATE_SEED=n. */
+/** Set QUORATE_SEED=n to run a single seed. */
 const seeds =
   process.env["QUORATE_SEED"] === undefined
     ? Array.from({ length: 150 }, (_, seed) => seed + 1)
@@ -13,7 +13,7 @@ const seeds =
 
 type Container = Record<string, unknown> | unknown[];
 
-/** Every map and list of a value, itself included. */
+/** All maps and lists in a value, including the value itself. */
 function containersOf(value: unknown): Container[] {
   if (typeof value !== "object" || value === null || value instanceof Date) return [];
   return [value as Container, ...Object.values(value).flatMap(containersOf)];
@@ -26,7 +26,7 @@ function change(random: Seeded, draft: Container, format: Documents, isNew: stri
   );
   if (Array.isArray(container)) {
     const at = Math.floor(random.between(0, container.length + 1));
-    // A list of tables takes nothing else.
+    // An array of tables accepts only tables.
     const item = format === "toml" && typeof container[0] === "object" ? { x: fresh } : fresh;
     container.splice(at, Math.floor(random.between(0, 3)), ...(random.float() < 0.6 ? [item] : []));
     return;
@@ -36,45 +36,48 @@ function change(random: Seeded, draft: Container, format: Documents, isNew: stri
   else container[key] = fresh;
 }
 
-/** What is said by key, and each item. */
-function said(value: unknown, into = new Map<string, unknown>()): Map<string, unknown> {
+/** Maps each key, and each scalar list item, to its value. */
+function entriesIn(value: unknown, into = new Map<string, unknown>()): Map<string, unknown> {
   if (typeof value !== "object" || value === null || value instanceof Date) return into;
   for (const [key, item] of Object.entries(value)) {
     into.set(Array.isArray(value) && typeof item !== "object" ? String(item) : key, item);
-    said(item, into);
+    entriesIn(item, into);
   }
   return into;
 }
 
-describe.each<Documents>(["json", "yaml", "toml", "properties"])("after any changes to any %s document", (format) => {
-  test("it says what was wanted, and each line that was not meant is as it was", async () => {
-    const { decode } = await loadCodec(format, { op: "open", path: "/a" });
-    for (const seed of seeds) {
-      const random = new Seeded(seed);
-      const { text, lines } = drawDocument(random, format);
-      const before = said(await decode(Buffer.from(text)));
-      let wanted: unknown;
-      const changed = await updated(format, text, (draft: Container) => {
-        for (let i = 0; i < random.between(1, 4); i++) change(random, draft, format, `n${i}`);
-        // Without a line these documents say nothing at all.
-        if (Object.keys(draft).length === 0) Object.assign(draft, { last: "x" });
-        wanted = draft;
-      }).catch((error: unknown) => {
-        throw new Error(`seed ${seed}: ${String(error)}\n${text}\n=> ${JSON.stringify(wanted)}`);
-      });
-      const result = changed ?? text;
-      const about = `seed ${seed}\n${text}\n=>\n${result}`;
-      expect(isSame(await decode(Buffer.from(result)), wanted), about).toBe(true);
-      const after = said(wanted);
-      const isKept = ([name]: [string, string]): boolean =>
-        after.has(name) && isSame(after.get(name), before.get(name));
-      // Whether a comma follows depends on what does.
-      const plain = (line: string): string => line.replace(/^\uFEFF|,?\r?$/g, "");
-      const left = result.split("\n").map(plain);
-      expect(left, about).toEqual(expect.arrayContaining([...lines].filter(isKept).map(([, line]) => plain(line))));
-      expect(result.startsWith("\uFEFF"), about).toBe(text.startsWith("\uFEFF"));
-      if (text.includes("\r\n")) expect(result, about).not.toMatch(/(?<!\r)\n/);
-      else expect(result, about).not.toContain("\r");
-    }
-  });
-});
+describe.each<Documents>(["json", "yaml", "toml", "properties"])(
+  "update() with random changes to a random %s document",
+  (format) => {
+    test("writes the requested value and preserves all other lines", async () => {
+      const { decode } = await loadCodec(format, { op: "open", path: "/a" });
+      for (const seed of seeds) {
+        const random = new Seeded(seed);
+        const { text, lines } = drawDocument(random, format);
+        const before = entriesIn(await decode(Buffer.from(text)));
+        let wanted: unknown;
+        const changed = await updated(format, text, (draft: Container) => {
+          for (let i = 0; i < random.between(1, 4); i++) change(random, draft, format, `n${i}`);
+          // An empty document would count as missing.
+          if (Object.keys(draft).length === 0) Object.assign(draft, { last: "x" });
+          wanted = draft;
+        }).catch((error: unknown) => {
+          throw new Error(`seed ${seed}: ${String(error)}\n${text}\n=> ${JSON.stringify(wanted)}`);
+        });
+        const result = changed ?? text;
+        const about = `seed ${seed}\n${text}\n=>\n${result}`;
+        expect(isSame(await decode(Buffer.from(result)), wanted), about).toBe(true);
+        const after = entriesIn(wanted);
+        const isKept = ([name]: [string, string]): boolean =>
+          after.has(name) && isSame(after.get(name), before.get(name));
+        // A trailing comma depends on the next line.
+        const plain = (line: string): string => line.replace(/^\uFEFF|,?\r?$/g, "");
+        const left = result.split("\n").map(plain);
+        expect(left, about).toEqual(expect.arrayContaining([...lines].filter(isKept).map(([, line]) => plain(line))));
+        expect(result.startsWith("\uFEFF"), about).toBe(text.startsWith("\uFEFF"));
+        if (text.includes("\r\n")) expect(result, about).not.toMatch(/(?<!\r)\n/);
+        else expect(result, about).not.toContain("\r");
+      }
+    });
+  },
+);

@@ -33,7 +33,7 @@ async function entries(): Promise<string[]> {
   );
 }
 
-test("the last versions are kept, with who wrote them and when, by the same transaction", async () => {
+test("set() records the version, author and time in the history, in the same transaction", async () => {
   await using config = await open();
   for (let n = 1; n <= 4; n++) await config.set({ n });
   expect(await entries()).toEqual(['0000000003 {"n":2}', '0000000004 {"n":3}', '0000000005 {"n":4}']);
@@ -50,7 +50,7 @@ test("the last versions are kept, with who wrote them and when, by the same tran
   expect(config.version.author).toBe("ann");
 });
 
-test("a watcher with history is told the author of others' changes, and of none where it is not known", async () => {
+test("version.author names another watcher's author, and is undefined for a write without history", async () => {
   await using writer = await open({ author: "bob" }, other);
   await using config = await open();
   await writer.set({ n: 1 });
@@ -61,7 +61,7 @@ test("a watcher with history is told the author of others' changes, and of none 
   expect(config.version.author).toBeUndefined();
 });
 
-test("what was written past the history is taken in", async () => {
+test("the history includes versions that were written without the history option", async () => {
   await using config = await open({ history: 10 });
   await config.set({ n: 1 });
   const { mzxid } = await other.set(path, '{"n": 2}');
@@ -77,7 +77,7 @@ test("what was written past the history is taken in", async () => {
   expect(kept[1]?.mzxid).toBe(mzxid);
 });
 
-test("rollback() writes an earlier version's bytes again", async () => {
+test("rollback() writes an earlier version's bytes as a new version", async () => {
   await using config = await open({ history: 10 });
   await other.set(path, '{ "n":   1 }');
   await config.set({ n: 2 });
@@ -94,7 +94,7 @@ test("rollback() writes an earlier version's bytes again", async () => {
   expect((await other.exists(path))?.version).toBe(5);
 });
 
-test("rolling back to the newest changes nothing; to one that is not kept, or does not fit, is refused", async () => {
+test("rollback() is a no-op for the current version, and rejects an unknown or invalid one", async () => {
   await using config = await open({ history: 2 });
   await config.set({ n: 1 });
   expect((await config.rollback(1)).version).toBe(1);
@@ -106,7 +106,7 @@ test("rolling back to the newest changes nothing; to one that is not kept, or do
   expect((await other.exists(path))?.version).toBe(3);
 });
 
-test("a znode deleted can be rolled back", async () => {
+test("rollback() recreates a deleted znode", async () => {
   await using config = await open({ history: 5 });
   await config.set({ n: 1 });
   await other.delete(path);
@@ -116,7 +116,7 @@ test("a znode deleted can be rolled back", async () => {
   expect((await config.history()).map(({ version }) => version)).toEqual([0, 1, 0]);
 });
 
-test("a znode deleted right after its first write is not written again", async () => {
+test("set() does not write again if the znode is deleted right after it was created", async () => {
   await other.delete(path);
   await using config = await ConfigWatcher.open(client, path, { schema, default: { n: 0 }, history: 3 });
   const transaction = client.transaction();
@@ -132,7 +132,7 @@ test("a znode deleted right after its first write is not written again", async (
   expect(await other.children(head)).toHaveLength(1);
 });
 
-test("writers that keep different numbers, and meet, never break the transaction", async () => {
+test("concurrent update() calls with different history lengths all succeed", async () => {
   await using config = await open({ history: 2 });
   await using second = await open({ history: 6, author: "bob" }, other);
   const writing = [config, second].flatMap((one) =>
@@ -146,7 +146,7 @@ test("writers that keep different numbers, and meet, never break the transaction
   expect((await other.children(head)).length).toBeLessThanOrEqual(6);
 });
 
-test("survives a damaged or deleted head, and entries deleted by hand", async () => {
+test("set() recovers from a corrupted or deleted index, and from deleted entries", async () => {
   await using config = await open({ history: 3 });
   for (let n = 1; n <= 3; n++) await config.set({ n });
   await other.delete(`${head}/0000000003`);
@@ -161,7 +161,7 @@ test("survives a damaged or deleted head, and entries deleted by hand", async ()
   expect((await config.history()).map(({ value }) => value?.n)).toEqual([6, 5]);
 });
 
-test("the history is no more readable than the znode", async () => {
+test("the history has the same ACL as the znode", async () => {
   const auth = { scheme: "digest", username: "app", password: "secret" } as const;
   const acl: Acl[] = [digestAcl("app", "secret")];
   await client.addAuth(auth);
@@ -178,14 +178,14 @@ test("the history is no more readable than the znode", async () => {
   expect(config.value).toEqual({ n: 1 });
 });
 
-test("can be kept elsewhere", async () => {
+test("history.path stores the history at another path", async () => {
   await using config = await open({ history: { keep: 2, path: "/elsewhere/app" } });
   await config.set({ n: 1 });
   expect(await other.children("/elsewhere/app")).toHaveLength(2);
   expect(await other.exists(head)).toBeUndefined();
 });
 
-test("without the option there is none", async () => {
+test("history() and rollback() reject without the history option", async () => {
   await using config = await ConfigWatcher.open(client, path, { schema });
   await expect(config.history()).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   await expect(config.rollback(0)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });

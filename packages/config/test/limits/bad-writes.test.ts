@@ -6,8 +6,8 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { changesBetween } from "../../src/config-tree.ts";
 import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
+import { changesBetween } from "../../src/tree/changes.ts";
 import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
 import { inputs } from "./inputs.ts";
 import { startReader } from "./reader-process.ts";
@@ -69,7 +69,7 @@ describe("a reader with a heap of 256 MB", { timeout: 240_000 }, () => {
   };
 
   test.each(Object.entries(badWrites))(
-    "rejects %s beyond the limits, and takes the next good value",
+    "rejects %s that exceeds the limits, and accepts the next valid value",
     async (codec, make) => {
       const [good, ...bad] = make();
       const process = await reader("node", codec, good(1));
@@ -86,7 +86,7 @@ describe("a reader with a heap of 256 MB", { timeout: 240_000 }, () => {
     ["json", '{"ok":1}', json["empty objects"], 520_000],
     ["yaml", "ok: 1", yaml["nested sequences"], 22_900],
     ["toml", "ok = 1", toml["dotted keys"], 21_000],
-  ])("takes one %s value at the limit after another", async (codec, first, make, count) => {
+  ])("accepts consecutive %s values that are close to the limit", async (codec, first, make, count) => {
     const process = await reader("tree", codec, first);
     for (const items of [count, count - 1]) {
       await client.set(path, gzipSync(make(items)));
@@ -99,7 +99,9 @@ describe("a reader with a heap of 256 MB", { timeout: 240_000 }, () => {
     await client.set(path, gzipSync(json["empty objects"](500_000)));
     await process.next();
     process.update();
-    expect(await process.next()).toMatch(/^rejected: .*only set\(\) can make this change.*decoded size limit/);
+    expect(await process.next()).toMatch(
+      /^rejected: .*cannot edit the document in place; replace it with set\(\).*decoded size limit/,
+    );
   });
 
   test("rejects a tree whose znodes exceed the limit together", async () => {
@@ -140,7 +142,7 @@ test("set() and update() reject a value beyond the limits before they write", as
 test.each([
   ["ConfigWatcher", ConfigWatcher],
   ["ConfigTree", ConfigTree],
-])("%s keeps the last good value if the schema's result cannot be copied", async (_, Reader) => {
+])("%s keeps the last valid value if the schema's result cannot be copied", async (_, Reader) => {
   await client.create(path, '{"n":1}');
   const throwing = (): never => {
     throw new Error("secret");
@@ -155,7 +157,7 @@ test.each([
   await eventually(() => config.value.n === 3);
 });
 
-test("ConfigTree continues after YAML that contains itself", async () => {
+test("ConfigTree keeps updating after circular YAML", async () => {
   await client.create(path, "&a { n: 1, self: *a }");
   await using tree = await ConfigTree.open(client, path, { codec: "yaml" });
   const seen: unknown[] = [];
@@ -164,7 +166,7 @@ test("ConfigTree continues after YAML that contains itself", async () => {
   await eventually(() => expect(seen).toEqual([2]));
 });
 
-test("changes that would take more memory than the value are reported as one", () => {
+test("changesBetween() reports a single change if the full list would take too much memory", () => {
   const after: unknown = JSON.parse(json["keys at 900 levels"](10_000));
   expect(changesBetween({}, after).map(({ type, path: keys }) => [type, keys])).toEqual([["changed", []]]);
 });

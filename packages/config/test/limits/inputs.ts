@@ -1,4 +1,4 @@
-/** The most costly inputs that are known for each codec. Each takes a count, and is valid up to some count. */
+/** The most expensive known inputs for each codec. Each takes a count, and is valid up to some limit. */
 const repeat = (count: number, item: (index: number) => string, separator = ","): string => {
   const chunks: string[] = [];
   for (let start = 0; start < count; start += 10_000) {

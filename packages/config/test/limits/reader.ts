@@ -1,6 +1,6 @@
 /**
- * A process with a small heap that follows a configuration. Arguments: connect string, `node` or `tree`, codec, path, snapshot file. It prints a
- * line for each version, and updates the value when it reads a line.
+ * A process with a small heap that watches a configuration. Arguments: connect string, `node` or `tree`, codec, path,
+ * snapshot file. It prints a line for each version, and updates the value when it reads a line from stdin.
  */
 import { createInterface } from "node:readline";
 import { connect } from "@quorate/core";

@@ -2,7 +2,7 @@ import { chmod, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promis
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { ConfigSnapshotError } from "../../src/errors.ts";
-import { type Binding, SnapshotFile, type SnapshotNode } from "../../src/snapshot.ts";
+import { type Binding, SnapshotFile, type SnapshotNode } from "../../src/live/snapshot.ts";
 import { temporaryDirectory } from "../support/servers.ts";
 
 const binding: Binding = { kind: "node", paths: ["/a"], codec: "json" };
@@ -33,7 +33,7 @@ async function saved(nodes: readonly SnapshotNode[] = [node("hunter2")]): Promis
   expect(errors).toEqual([]);
 }
 
-test("what was saved is read, by its owner alone, and nothing else is left in the directory", async () => {
+test("save() writes a file that only its owner can read, and leaves no temporary file", async () => {
   const before = Date.now();
   await saved();
   const snapshot = await open().read();
@@ -44,14 +44,14 @@ test("what was saved is read, by its owner alone, and nothing else is left in th
   expect(await readdir(join(directory, "deep"))).toEqual(["app.snapshot"]);
 });
 
-test("a file that others could read is replaced by one they cannot", async () => {
+test("save() replaces a world-readable file with a private one", async () => {
   await saved();
   await chmod(file, 0o644);
   await saved();
   expect((await stat(file)).mode & 0o777).toBe(0o600);
 });
 
-test("a znode without data, and none at all, come back as they are", async () => {
+test("read() restores a znode without data, and an empty list of znodes", async () => {
   const empty = { ...node(""), data: null };
   await saved([empty]);
   expect((await open().read())?.nodes).toEqual([empty]);
@@ -59,7 +59,7 @@ test("a znode without data, and none at all, come back as they are", async () =>
   expect((await open().read())?.nodes).toEqual([]);
 });
 
-test("of states that come faster than the disk the newest is written", async () => {
+test("save() writes the latest state if states arrive faster than they are written", async () => {
   const snapshot = open();
   for (let version = 0; version < 500; version++) snapshot.save([node("x", version)]);
   await snapshot.settled();
@@ -69,14 +69,14 @@ test("of states that come faster than the disk the newest is written", async () 
   expect((await open().read())?.nodes[0]?.stat.version).toBe(499);
 });
 
-describe("is ignored and reported", () => {
+describe("read() ignores and reports a snapshot file", () => {
   test.each<[string, (text: string) => string | Buffer]>([
-    ["cut short", (text) => text.slice(0, -20)],
-    ["empty", () => ""],
-    ["other JSON", () => "{}"],
-    ["no JSON", () => Buffer.from([0xff, 0x00])],
-    ["changed data", (text) => text.replace(/"data": "[^"]+"/, '"data": "aGFja2Vk"')],
-    ["another format", (text) => text.replace("snapshot/1", "snapshot/9")],
+    ["that is truncated", (text) => text.slice(0, -20)],
+    ["that is empty", () => ""],
+    ["that holds other JSON", () => "{}"],
+    ["that is not JSON", () => Buffer.from([0xff, 0x00])],
+    ["whose data was modified", (text) => text.replace(/"data": "[^"]+"/, '"data": "aGFja2Vk"')],
+    ["in another format", (text) => text.replace("snapshot/1", "snapshot/9")],
   ])("%s", async (_, spoil) => {
     await saved();
     await writeFile(file, spoil(await readFile(file, "utf8")));
@@ -87,22 +87,22 @@ describe("is ignored and reported", () => {
   });
 
   test.each<[string, Binding]>([
-    ["of another path", { ...binding, paths: ["/b"] }],
-    ["of another codec", { ...binding, codec: "yaml" }],
-    ["of a tree", { ...binding, kind: "tree" }],
-  ])("one %s", async (_, other) => {
+    ["for another path", { ...binding, paths: ["/b"] }],
+    ["for another codec", { ...binding, codec: "yaml" }],
+    ["for a tree", { ...binding, kind: "tree" }],
+  ])("written %s", async (_, other) => {
     await saved();
     expect(await open(other).read()).toBeUndefined();
     expect(errors[0]?.message).toMatch(/is ignored/);
   });
 });
 
-test("a missing file is no error", async () => {
+test("read() does not report a missing file", async () => {
   expect(await open().read()).toBeUndefined();
   expect(errors).toEqual([]);
 });
 
-test("a file that cannot be read, or written, is reported, and leaves nothing behind", async () => {
+test("read() and save() report I/O errors, and leave no temporary file", async () => {
   await mkdir(file, { recursive: true });
   expect(await open().read()).toBeUndefined();
   const snapshot = open();

@@ -1,16 +1,16 @@
 import type { Seeded } from "../../../../test/faults/support/seeded.ts";
 import type { CodecName } from "../../src/codecs.ts";
 
-/** A document as people write them. Each key is there once, and so is each item. */
+/** A random document in a hand-written style. All keys and list items are unique. */
 export interface Drawn {
   readonly text: string;
-  /** By key, or by item as text: the line that says it. */
+  /** The line that holds each key or list item. */
   readonly lines: ReadonlyMap<string, string>;
 }
 
 export type Documents = Extract<CodecName, "json" | "yaml" | "toml" | "properties">;
 
-/** Values as programs would not write them again. */
+/** Literals that a serializer would write differently. */
 const scalars: Readonly<Record<Documents, readonly string[]>> = {
   json: ["1.10", "9007199254740993", "1e400", '"\\u00fc"', "null", "true", '"a, b"', "-0", "[1,2]", '{"in": {}}'],
   yaml: [
@@ -48,7 +48,7 @@ export function drawDocument(random: Seeded, format: Documents): Drawn {
   const known = new Map<string, string>();
   let count = 0;
 
-  const say = (name: string, line: string): void => {
+  const addLine = (name: string, line: string): void => {
     lines.push(line);
     known.set(name, line);
   };
@@ -63,7 +63,7 @@ export function drawDocument(random: Seeded, format: Documents): Drawn {
         depth === 0 || format === "properties" ? "scalar" : random.pick(["scalar", "scalar", "map", "list"] as const);
       if (format !== "json" && random.float() < 0.2) lines.push(`${indentation}# about ${key}`);
       if (kind === "scalar")
-        say(key, `${indentation}${nameOf(random, format, key)}${random.pick(scalars[format])}${remark()}${comma}`);
+        addLine(key, `${indentation}${nameOf(random, format, key)}${random.pick(scalars[format])}${remark()}${comma}`);
       else if (kind === "list") list(key, indentation, comma);
       else if (format === "json") {
         lines.push(`${indentation}"${key}": {`);
@@ -82,7 +82,7 @@ export function drawDocument(random: Seeded, format: Documents): Drawn {
     for (let i = 0; i < length; i++) {
       const item = String(100 + count++);
       const itemComma = isYaml || (format === "json" && i === length - 1) ? "" : ",";
-      say(item, `${indentation}${step}${isYaml ? "- " : ""}${item}${itemComma}${remark()}`);
+      addLine(item, `${indentation}${step}${isYaml ? "- " : ""}${item}${itemComma}${remark()}`);
     }
     if (!isYaml) lines.push(`${indentation}]${comma}`);
   };

@@ -5,7 +5,7 @@ import { type Client, type ConnectOptions, connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { onTestFinished, vi } from "vitest";
 
-// Conditions are waited for, on a machine that may be busy.
+// These tests poll for conditions, and the machine may be busy.
 vi.setConfig({ testTimeout: 60_000 });
 
 /** A server for one test, which must be left without sessions, watches and ephemeral znodes. */

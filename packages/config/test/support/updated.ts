@@ -2,13 +2,13 @@ import { Format, type Schema } from "@quorate/core/internal";
 import { TypedValue } from "@quorate/core/recipe";
 import type { CodecName } from "../../src/codecs.ts";
 import { loadCodec } from "../../src/codecs.ts";
-import { planUpdate } from "../../src/config-watcher.ts";
 import { ConfigInvalidError } from "../../src/errors.ts";
+import { planUpdate } from "../../src/watcher/plan-update.ts";
 
-// oxlint-disable-next-line typescript/no-explicit-any -- documents of any form are changed as their owners would
+// oxlint-disable-next-line typescript/no-explicit-any -- the tests mutate documents of any shape
 export type Change = (draft: any) => unknown;
 
-/** What `update()` writes over a document; undefined if it writes nothing. */
+/** The document that `update()` would write; undefined if it would write nothing. */
 export async function updated(...given: Parameters<typeof updatedBytes>): Promise<string | undefined> {
   return (await updatedBytes(...given))?.toString();
 }

@@ -34,7 +34,7 @@ function versionsOf<T>(tree: ConfigTree<T>): TreeVersion<T>[] {
   return versions;
 }
 
-test("a subtree is one nested, validated, typed object", async () => {
+test("ConfigTree.open() returns a subtree as one nested, validated, typed object", async () => {
   await put({ "/c/db/host": '"a"', "/c/db/port": "1" });
   await using tree = await ConfigTree.open(client, "/c", { schema });
   expect(tree.value).toEqual({ db: { host: "a", port: 1 }, limits: {} });
@@ -43,11 +43,11 @@ test("a subtree is one nested, validated, typed object", async () => {
   expect(tree.paths).toEqual(["/c"]);
 });
 
-test("changes are told key by key", async () => {
+test("ConfigTree reports changes key by key", async () => {
   await put({ "/c/db/host": '"a"', "/c/db/port": "1", "/c/limits/x": "1" });
   await using tree = await ConfigTree.open(client, "/c", { schema });
-  const heard: string[] = [];
-  tree.on("change", ({ changes }) => heard.push(...changes.map(({ type, path }) => `${type} ${path.join(".")}`)));
+  const received: string[] = [];
+  tree.on("change", ({ changes }) => received.push(...changes.map(({ type, path }) => `${type} ${path.join(".")}`)));
   const versions = versionsOf(tree);
   await other.set("/c/db/port", "2");
   await eventually(() => versions.length === 2);
@@ -56,10 +56,10 @@ test("changes are told key by key", async () => {
   await eventually(() => versions.length === 3);
   await other.delete("/c/limits/x");
   await eventually(() => versions.length === 4);
-  expect(heard).toEqual(["changed db.port", "added limits.y", "removed limits.x"]);
+  expect(received).toEqual(["changed db.port", "added limits.y", "removed limits.x"]);
 });
 
-test("what one transaction changed is seen at once, in all layers", async () => {
+test("ConfigTree applies a transaction atomically across all layers", async () => {
   await put({ "/g/a": "0", "/g/b": "0", "/s/c": "0" });
   await using tree = await ConfigTree.open(client, ["/g", "/s"]);
   const versions = versionsOf(tree);
@@ -76,7 +76,7 @@ test("what one transaction changed is seen at once, in all layers", async () => 
   for (const { value } of versions) expect([value["b"], value["c"]]).toEqual([value["a"], value["a"]]);
 });
 
-test("half of a transaction is not shown even where the other half takes a new connection to be read", async () => {
+test("ConfigTree never shows half of a transaction, even if the connection drops between the reads", async () => {
   await put({ "/g/a": "0", "/s/c": "0" });
   await using tree = await ConfigTree.open(client, ["/g", "/s"]);
   const versions = versionsOf(tree);
@@ -89,7 +89,7 @@ test("half of a transaction is not shown even where the other half takes a new c
   for (const { value } of versions) expect(value["c"]).toBe(value["a"]);
 });
 
-test("layers go over one another, the default lowest, and missing ones add nothing", async () => {
+test("later layers override earlier ones and the default, and missing roots are skipped", async () => {
   await put({ "/global/db": '{"host": "a", "port": 1}', "/service/db/port": "2" });
   await using tree = await ConfigTree.open(client, ["/global", "/service", "/instance"], {
     schema,
@@ -105,7 +105,7 @@ test("layers go over one another, the default lowest, and missing ones add nothi
   expect(versions.every(({ changes }, index) => index === 0 || changes.length > 0)).toBe(true);
 });
 
-test("an invalid state is reported with its keys; the last good one stays as a whole", async () => {
+test("ConfigTree reports the keys of an invalid state and keeps the whole last valid value", async () => {
   await put({ "/c/db/host": '"a"', "/c/db/port": "1" });
   await using tree = await ConfigTree.open(client, "/c", { schema });
   await other.transaction().set("/c/db/port", '"hunter2"').set("/c/db/host", '"b"').commit();
@@ -121,7 +121,7 @@ test("an invalid state is reported with its keys; the last good one stays as a w
   expect([tree.value.db.host, tree.invalid]).toEqual(["b", undefined]);
 });
 
-test("waits for a root, and keeps the last good value when all are gone", async () => {
+test("ConfigTree.open() waits for a root, and the tree keeps its value after all roots are deleted", async () => {
   const opening = ConfigTree.open(client, ["/g", "/s"]);
   await put({ "/s/a": "1" });
   await using tree = await opening;
@@ -131,7 +131,7 @@ test("waits for a root, and keeps the last good value when all are gone", async 
   expect(tree.value).toEqual({ a: 1 });
 });
 
-test("histories are no keys", async () => {
+test("ConfigTree leaves .history out of its value", async () => {
   await put({ "/c/app": '{"n": 1}' });
   await using tree = await ConfigTree.open(client, "/c");
   await using config = await ConfigWatcher.open(client, "/c/app", { history: 3 });
@@ -140,7 +140,7 @@ test("histories are no keys", async () => {
   expect(Object.keys(tree.value)).toEqual(["app"]);
 });
 
-test("follows over lost sessions, a root deleted and made again, and under a chroot", async () => {
+test("ConfigTree under a chroot catches up after session expiry and a recreated root", async () => {
   await put({ "/c/x/a": "1" });
   await using rooted = await connect(`${server.connectString}/c`);
   await using tree = await ConfigTree.open(rooted, "/x");
@@ -153,6 +153,6 @@ test("follows over lost sessions, a root deleted and made again, and under a chr
   await eventually(() => server.stats.watches === 0);
 });
 
-test.each([[[]], ["no-slash"], [["/a", "no-slash"]]])("refuses %o", async (paths) => {
+test.each([[[]], ["no-slash"], [["/a", "no-slash"]]])("ConfigTree.open() rejects the paths %o", async (paths) => {
   await expect(ConfigTree.open(client, paths)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
 });

@@ -1,6 +1,8 @@
 import type { DecodeResult, ValueIssue } from "@quorate/core/internal";
 import { expect, test } from "vitest";
-import { changesBetween, isConfig, layerValue, merged } from "../../src/config-tree.ts";
+import { changesBetween } from "../../src/tree/changes.ts";
+import { layerValue, merged } from "../../src/tree/layers.ts";
+import { isConfig } from "../../src/tree/source.ts";
 
 function layer(root: string, data: Record<string, string | null>): { value: unknown; issues: ValueIssue[] } {
   const issues: ValueIssue[] = [];
@@ -20,12 +22,12 @@ function layer(root: string, data: Record<string, string | null>): { value: unkn
 test.each<[string, string, Record<string, string | null>, unknown]>([
   ["leaves", "/c", { "/c": null, "/c/a": "1", "/c/b": '"x"' }, { a: 1, b: "x" }],
   ["nesting", "/c", { "/c": null, "/c/a": null, "/c/a/b": null, "/c/a/b/d": "[1]" }, { a: { b: { d: [1] } } }],
-  ["data under children", "/c", { "/c": '{"x": 1, "a": 5}', "/c/a": "2" }, { x: 1, a: 2 }],
+  ["a znode with both data and children", "/c", { "/c": '{"x": 1, "a": 5}', "/c/a": "2" }, { x: 1, a: 2 }],
   ["empty directories", "/c", { "/c": null, "/c/a": null, "/c/b": "" }, {}],
-  ["a root of the tree", "/", { "/": null, "/a": "1" }, { a: 1 }],
-  ["nothing", "/c", {}, undefined],
-])("a layer: %s", (_, root, data, value) => {
-  // A root that is there but empty is an empty object once anything is below it.
+  ["/ as the root", "/", { "/": null, "/a": "1" }, { a: 1 }],
+  ["no znodes", "/c", {}, undefined],
+])("layerValue() builds an object from %s", (_, root, data, value) => {
+  // An existing but empty root becomes an empty object once it has a child.
   const result = layer(root, data);
   expect(result.value ?? {}).toEqual(value ?? {});
   expect(result.issues).toEqual([]);
@@ -33,17 +35,17 @@ test.each<[string, string, Record<string, string | null>, unknown]>([
 
 test.each<[string, Record<string, string | null>, ValueIssue]>([
   [
-    "data and children",
+    "scalar data on a znode with children",
     { "/c": null, "/c/a": "5", "/c/a/b": "1" },
-    { path: ["a"], message: "has data that is no object, and children" },
+    { path: ["a"], message: "has children, so its data must be an object or empty" },
   ],
-  ["undecodable", { "/c": null, "/c/a": null, "/c/a/b": "!" }, { path: ["a", "b"], message: "is bad" }],
-  ["no object", { "/c": "[1]" }, { path: [], message: "is no object" }],
-])("an issue of a layer: %s", (_, data, issue) => {
+  ["undecodable data", { "/c": null, "/c/a": null, "/c/a/b": "!" }, { path: ["a", "b"], message: "is bad" }],
+  ["a root that is not an object", { "/c": "[1]" }, { path: [], message: "must be an object" }],
+])("layerValue() reports an issue for %s", (_, data, issue) => {
   expect(layer("/c", data).issues).toEqual([issue]);
 });
 
-test("a znode named __proto__ is a key", () => {
+test("a znode named __proto__ becomes an ordinary key", () => {
   const { value } = layer("/c", { "/c": null, "/c/__proto__": null, "/c/__proto__/polluted": "true" });
   expect(Object.keys(value as object)).toEqual(["__proto__"]);
   const over = merged([{ a: 1 }, value]) as object;
@@ -51,7 +53,7 @@ test("a znode named __proto__ is a key", () => {
   expect(({} as { polluted?: boolean }).polluted).toBeUndefined();
 });
 
-test("layers go over one another key by key; lists and texts as a whole", () => {
+test("merged() overrides objects key by key, and other values as a whole", () => {
   expect(
     merged([undefined, { a: { x: 1, y: 1 }, l: [1, 2], s: { t: 1 } }, undefined, { a: { y: 2 }, l: [3], s: 5 }]),
   ).toEqual({
@@ -61,7 +63,7 @@ test("layers go over one another key by key; lists and texts as a whole", () => 
   });
 });
 
-test("histories and ZooKeeper's own znodes are left out", () => {
+test("isConfig() excludes histories and ZooKeeper's own znodes", () => {
   expect(["/c", "/c/a", "/c/.history/a", "/c/b/.history", "/c/a.history"].map((path) => isConfig("/c", path))).toEqual([
     true,
     true,
@@ -72,7 +74,7 @@ test("histories and ZooKeeper's own znodes are left out", () => {
   expect(["/zookeeper/config", "/a/zookeeper"].map((path) => isConfig("/", path))).toEqual([false, true]);
 });
 
-test("changes are told key by key", () => {
+test("changesBetween() lists added, changed and removed keys", () => {
   const before = { same: 1, changed: { a: 1, b: [1] }, gone: { x: 1, y: 2 }, kind: { z: 1 } };
   const after = { same: 1, changed: { a: 2, b: [1] }, added: { n: { m: 1 }, o: {} }, kind: 5 };
   expect(changesBetween(before, after)).toEqual([

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { copyOf, isChangeable, sharedValue } from "../../src/values.ts";
+import { copyOf, isMutable, sharedValue } from "../../src/values.ts";
 
 const date = new Date(0);
 const value = {
@@ -12,7 +12,7 @@ const value = {
   bare: Object.assign(Object.create(null) as object, { x: 1 }),
 };
 
-test("a copy equals its original and shares nothing", () => {
+test("copyOf() returns an equal value that shares nothing with the original", () => {
   const copy = copyOf(value);
   expect(copy).toEqual(value);
   (copy.a[0] as { b: number }).b = 2;
@@ -24,7 +24,7 @@ test("a copy equals its original and shares nothing", () => {
   expect([value.date.getTime(), value.bytes[0], value.map.size, [...value.set]]).toEqual([0, 1, 1, [{ s: 1 }]]);
 });
 
-test("what refers to itself is copied once", () => {
+test("copyOf() preserves circular references", () => {
   const ring: { self?: unknown; list: unknown[] } = { list: [] };
   ring.self = ring;
   ring.list.push(ring);
@@ -34,24 +34,24 @@ test("what refers to itself is copied once", () => {
   expect(copy).not.toBe(ring);
 });
 
-test("instances of classes are shared and not frozen", () => {
+test("copyOf() neither copies nor freezes class instances", () => {
   const url = new URL("http://a/");
   const copy = copyOf({ url }, { frozen: true });
   expect(copy.url).toBe(url);
   expect(Object.isFrozen(url)).toBe(false);
 });
 
-test("a key named __proto__ stays a key", () => {
+test("copyOf() keeps __proto__ as an ordinary key", () => {
   const copy = copyOf(JSON.parse('{"__proto__": {"x": 1}}') as object);
   expect(Object.keys(copy)).toEqual(["__proto__"]);
   expect((copy as { x?: number }).x).toBeUndefined();
 });
 
-describe("what is shared", () => {
+describe("sharedValue()", () => {
   const share = (of: unknown): { readonly value: unknown } =>
     Object.defineProperty({}, "value", sharedValue(of)) as { readonly value: unknown };
 
-  test("is frozen all the way down, and the original is not", () => {
+  test("returns a deeply frozen copy and leaves the original mutable", () => {
     const original = { a: [{ b: 1 }] };
     const { value: given } = share(original) as { value: { a: { b: number }[] } };
     expect(() => given.a.push({ b: 2 })).toThrow(TypeError);
@@ -63,7 +63,7 @@ describe("what is shared", () => {
     expect(share(original).value).not.toBe(original);
   });
 
-  test("is the same object each time, or a copy where it cannot be frozen", () => {
+  test("returns the same object each time, or a new copy if it cannot be frozen", () => {
     const frozen = share({ a: 1 });
     expect(frozen.value).toBe(frozen.value);
     const bytes = share({ a: Uint8Array.of(1) });
@@ -76,5 +76,5 @@ describe("what is shared", () => {
     [{ a: [1] }, false],
     [[new Map()], true],
     [{ a: { b: date } }, true],
-  ])("%o can be changed though frozen: %s", (of, expected) => expect(isChangeable(of)).toBe(expected));
+  ])("isMutable(%o) is %s", (of, expected) => expect(isMutable(of)).toBe(expected));
 });

@@ -27,12 +27,12 @@ function stored(): Promise<unknown> {
   return other.get(path).then(({ data }) => JSON.parse(Buffer.from(data ?? []).toString()) as unknown);
 }
 
-function unmade(): never {
+function throwError(): never {
   throw new Error("from a callback");
 }
 
-describe("opening", () => {
-  test("gives the validated value with where it is from", async () => {
+describe("ConfigWatcher.open()", () => {
+  test("returns the validated value and its origin", async () => {
     const { stat } = await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(client, path, { schema });
     expect(config.value).toEqual({ port: 1, tags: [] });
@@ -55,7 +55,7 @@ describe("opening", () => {
     ]);
   });
 
-  test("gives the default while there is no znode, and while there is nothing in it", async () => {
+  test("uses the default while the znode is missing or empty", async () => {
     await using config = await ConfigWatcher.open(client, path, { schema, default: { port: 9 } });
     expect(config.version).toMatchObject({ value: { port: 9, tags: [] }, source: "default", version: -1, mzxid: 0n });
     expect(config.missing).toBe(true);
@@ -71,7 +71,7 @@ describe("opening", () => {
     await eventually(() => config.value.port === 9 && config.missing);
   });
 
-  test("waits for a znode that is missing, and for something in it", async () => {
+  test("waits until the znode exists and has data", async () => {
     const opening = ConfigWatcher.open(client, path, { schema });
     let isOpen = false;
     void opening.then(() => {
@@ -90,10 +90,10 @@ describe("opening", () => {
     ["timeoutMs", "TIMEOUT"],
     ["signal", "ABORTED"],
     ["client", "CLOSED"],
-  ])("stops waiting: %s", async (how, code) => {
+  ])("stops waiting and removes its watch when ended by: %s", async (how, code) => {
     const controller = new AbortController();
     const own = await connect(server.connectString);
-    // No time passes before the watch is there.
+    // Freeze time until the watch is set.
     if (how === "timeoutMs") vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const opening = failureOf(
@@ -109,9 +109,9 @@ describe("opening", () => {
   });
 
   test.each([
-    ["no such znode", undefined],
-    ["there is nothing in the znode", ""],
-  ])("says what it waits for, and what was not there in time: %s", async (lack, data) => {
+    ["the znode does not exist", undefined],
+    ["the znode is empty", ""],
+  ])("logs why it is waiting, and gives that reason when it times out: %s", async (reason, data) => {
     const warnings: string[] = [];
     const ignore = (): void => {};
     const warn = (message: string): void => void warnings.push(message);
@@ -120,14 +120,16 @@ describe("opening", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const opening = failureOf(ConfigWatcher.open(own, path, { timeoutMs: 30 }));
-    // A server that answers late is worth a warning too.
+    // A slow server may cause other warnings.
     const ofConfig = (): string[] => warnings.filter((message) => message.startsWith("config "));
-    await expect.poll(ofConfig).toEqual([`config ${path}: ${lack}; waits for it, as there is no default`]);
+    await expect
+      .poll(ofConfig)
+      .toEqual([`config ${path}: ${reason}; waiting for a value, because there is no default`]);
     vi.advanceTimersByTime(30);
-    expect(await opening).toMatchObject({ code: "TIMEOUT", message: expect.stringMatching(`: ${lack}$`), path });
+    expect(await opening).toMatchObject({ code: "TIMEOUT", message: expect.stringMatching(`: ${reason}$`), path });
   });
 
-  test("rejects if what is there is invalid, saying what, and leaves nothing behind", async () => {
+  test("rejects with the issues if the stored value is invalid, and removes its watch", async () => {
     const { stat } = await other.create(path, '{"port": "hunter2"}', { parents: true });
     const error = await failureOf(ConfigWatcher.open(client, path, { schema, default: { port: 1 } }));
     expect(error).toMatchObject({ code: "CONFIG_INVALID", reason: "schema", version: 0, mzxid: stat.mzxid, path });
@@ -136,7 +138,7 @@ describe("opening", () => {
     await eventually(() => server.stats.watches === 0);
   });
 
-  test("rejects if the znode may not be read", async () => {
+  test("rejects with NO_AUTH without read permission", async () => {
     await other.addAuth({ scheme: "digest", username: "owner", password: "secret" });
     await other.create(path, "{}", { parents: true, acl: [{ perms: 31, id: { scheme: "auth", id: "" } }] });
     await expect(ConfigWatcher.open(client, path)).rejects.toMatchObject({ code: "NO_AUTH" });
@@ -153,12 +155,12 @@ describe("opening", () => {
     ["/", { history: 5 }, "INVALID_ARGUMENT"],
     [path, { timeoutMs: -1 }, "INVALID_ARGUMENT"],
     [path, { schema, default: { port: "x" } }, "CONFIG_INVALID"],
-  ])("refuses %s with %o", async (where, options, code) => {
+  ])("rejects the path %s with the options %o", async (where, options, code) => {
     await expect(ConfigWatcher.open(client, where, options as never)).rejects.toMatchObject({ code });
     expect(server.stats.watches).toBe(0);
   });
 
-  test("the value's type is the schema's, or the codec's", async () => {
+  test("infers the value's type from the schema or the codec", async () => {
     await other.create(path, '{"port": 1}', { parents: true });
     await using byZod = await ConfigWatcher.open(client, path, { schema, default: { port: 1 } });
     expectTypeOf(byZod.value).toEqualTypeOf<{ port: number; tags: string[] }>();
@@ -190,8 +192,8 @@ describe("opening", () => {
   });
 });
 
-describe("following", () => {
-  test("watch() gives the version now and each newer one, and finishes with its signal, close() and the client", async () => {
+describe("an open ConfigWatcher", () => {
+  test("watch() yields the current and later versions, and ends on abort or when the watcher or client closes", async () => {
     await other.create(path, '{"port": 0}', { parents: true });
     const config = await ConfigWatcher.open(client, path, { schema });
     const seen: number[] = [];
@@ -221,7 +223,7 @@ describe("following", () => {
     await second.close();
   });
 
-  test("a slow reader gets the newest and nothing that was overtaken", async () => {
+  test("watch() skips intermediate versions for a slow consumer", async () => {
     await other.create(path, '{"port": 0}', { parents: true });
     await using config = await ConfigWatcher.open(client, path, { schema });
     const versions = config.watch();
@@ -232,7 +234,7 @@ describe("following", () => {
     await versions.return?.();
   });
 
-  test("an invalid change is reported and never seen; the next good one is", async () => {
+  test("reports an invalid change without publishing it, and publishes the next valid one", async () => {
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(client, path, { schema });
     const invalid: InvalidConfig[] = [];
@@ -257,7 +259,7 @@ describe("following", () => {
     expect(invalid).toHaveLength(2);
   });
 
-  test("nothing that is logged shows what the znode holds", async () => {
+  test("never logs the znode's data", async () => {
     const lines: string[] = [];
     const log = (message: string, details?: object): void => void lines.push(`${message} ${shown(details)}`);
     const own = await clientOf(server, { logger: { debug: log, info: log, warn: log, error: log } });
@@ -269,7 +271,7 @@ describe("following", () => {
     expect(lines.join("\n")).not.toContain("hunter2");
   });
 
-  test("without a default the last good value outlives its znode, and a new one replaces it", async () => {
+  test("keeps the last valid value without a default until a deleted znode is recreated", async () => {
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(client, path, { schema });
     let isMissing = 0;
@@ -282,7 +284,7 @@ describe("following", () => {
     expect(config.version.mzxid).toBeGreaterThan(0n);
   });
 
-  test("a znode deleted and created again at once is another version though its number is the same", async () => {
+  test("publishes a new version if the znode is recreated with the same version number", async () => {
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(client, path, { schema });
     const before = config.version;
@@ -292,7 +294,7 @@ describe("following", () => {
     expect(config.version.mzxid).toBeGreaterThan(before.mzxid);
   });
 
-  test("the value cannot be changed, nor what the schema uses again and again", async () => {
+  test("freezes the value, but not objects that the schema reuses", async () => {
     const defaults = { limits: { max: 1 } };
     const shared = z.object({ a: z.object({ b: z.number() }) }).transform(({ a }) => ({ a, defaults }));
     await other.create(path, '{"a": {"b": 1}}', { parents: true });
@@ -305,7 +307,7 @@ describe("following", () => {
     expect(config.value.defaults).not.toBe(defaults);
   });
 
-  test("each reader of bytes gets its own", async () => {
+  test("returns a new copy of a bytes value on each read", async () => {
     await other.create(path, Uint8Array.of(1, 2), { parents: true });
     await using config = await ConfigWatcher.open(client, path, { codec: "bytes" });
     config.value[0] = 9;
@@ -313,9 +315,9 @@ describe("following", () => {
   });
 
   test.each([
-    ["throws", (): void => unmade()],
-    ["rejects", async (): Promise<void> => unmade()],
-  ])("a listener that %s is logged, and keeps nobody else from hearing", async (_, listener) => {
+    ["throws", (): void => throwError()],
+    ["rejects", async (): Promise<void> => throwError()],
+  ])("logs a listener that %s, and still calls the other listeners", async (_, listener) => {
     const errors: unknown[] = [];
     const ignore = (): void => {};
     const error = (message: string, details?: object): void => void errors.push({ message, ...details });
@@ -323,23 +325,23 @@ describe("following", () => {
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(own, path, { schema });
     config.on("change", listener);
-    const heard: number[] = [];
-    config.on("change", ({ value }) => heard.push(value.port));
+    const received: number[] = [];
+    config.on("change", ({ value }) => received.push(value.port));
     for (const port of [2, 3]) {
       await other.set(path, JSON.stringify({ port }));
-      await eventually(() => heard.at(-1) === port);
+      await eventually(() => received.at(-1) === port);
     }
     const failed = { message: 'a listener of "change" failed', error: new Error("from a callback") };
     await eventually(() => errors.length === 2);
     expect(errors).toEqual([failed, failed]);
   });
 
-  test("an asynchronous schema is waited for; of the changes meanwhile only the newest is looked at", async () => {
-    const looked: number[] = [];
+  test("waits for an asynchronous schema, and then validates only the latest change", async () => {
+    const validated: number[] = [];
     let release: () => void = () => {};
     const validate = async (value: unknown): Promise<StandardSchemaV1.Result<{ port: number }>> => {
       const { port } = value as { port: number };
-      looked.push(port);
+      validated.push(port);
       if (port > 0) await new Promise<void>((resolve) => (release = resolve));
       return port === 13 ? { issues: [{ message: "unlucky" }] } : { value: { port } };
     };
@@ -347,20 +349,20 @@ describe("following", () => {
     await other.create(path, '{"port": 0}', { parents: true });
     await using config = await ConfigWatcher.open(client, path, { schema: slow });
     await other.set(path, '{"port": 1}');
-    await eventually(() => looked.length === 2);
+    await eventually(() => validated.length === 2);
     for (let port = 2; port <= 13; port++) await other.set(path, JSON.stringify({ port }));
     await client.exists(path);
     await new Promise((resolve) => setImmediate(resolve));
     release();
-    await eventually(() => looked.at(-1) === 13);
+    await eventually(() => validated.at(-1) === 13);
     expect(config.value.port).toBe(1);
     release();
     await eventually(() => config.invalid !== undefined);
-    expect([config.value.port, looked]).toEqual([1, [0, 1, 13]]);
+    expect([config.value.port, validated]).toEqual([1, [0, 1, 13]]);
   });
 });
 
-test("works under a chroot", async () => {
+test("ConfigWatcher reads and writes under a chroot", async () => {
   await other.create(path, '{"port": 1}', { parents: true });
   await using rooted = await connect(`${server.connectString}${path}`);
   await using config = await ConfigWatcher.open(rooted, "/", { schema });

@@ -30,7 +30,7 @@ async function copy(from: string, to: string): Promise<void> {
 }
 
 describe("set()", () => {
-  test.each(["version", "ifVersion"])("writes only over the version that the option %s names", async (name) => {
+  test.each(["version", "ifVersion"])("writes only if the znode has the version in the %s option", async (name) => {
     await using config = await ConfigWatcher.open(client, path);
     await config.set(2, { [name]: 0, timeoutMs: 30_000 });
     await expect(config.set(3, { [name]: 0, timeoutMs: 30_000 })).rejects.toMatchObject({ code: "BAD_VERSION" });
@@ -110,7 +110,7 @@ test("the versions of a copied configuration continue after the highest one in i
   expect(await stored("/copy/app")).toBe("4");
 });
 
-test("rollback() does not take the bytes of a recreated entry with the same name", async () => {
+test("rollback() does not use the bytes of a recreated entry with the same name", async () => {
   await using config = await ConfigWatcher.open(client, path, { history: 5 });
   await config.set(2);
   const entry = `${head}/0000000001`;

@@ -7,7 +7,7 @@ import { ConfigTree, ConfigWatcher } from "../../src/index.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
-/** Repeat one with QUORATE_SEED=n. */
+/** Set QUORATE_SEED=n to run a single seed. */
 const seeds =
   process.env["QUORATE_SEED"] === undefined
     ? Array.from({ length: 20 }, (_, seed) => seed + 1)
@@ -31,7 +31,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** Something that may go wrong for the client; the other one has its own connection. */
+/** Injects a random fault for `client`. `other` has its own connection. */
 async function disturb(random: Seeded): Promise<void> {
   const { id } = client.session;
   const what = random.pick(["drop", "drop", "expire", "delay", "freeze"] as const);
@@ -59,7 +59,7 @@ async function change(random: Seeded, paths: readonly string[]): Promise<void> {
       () => other.transaction().delete(path).create(path, text).commit(),
     ])();
   } catch {
-    // Not possible just now.
+    // The operation is not valid in the current state.
   }
 }
 
@@ -73,8 +73,8 @@ async function storm(seed: number, paths: readonly string[]): Promise<void> {
   server.delay(0);
 }
 
-describe("after any sequence of changes and disconnections", () => {
-  test.each(seeds)("a watcher has what the server has (seed %i)", async (seed) => {
+describe("after random changes and disconnections", () => {
+  test.each(seeds)("ConfigWatcher converges to the server's state (seed %i)", async (seed) => {
     const path = "/config/app";
     const fallback = { n: -1 };
     await using config = await ConfigWatcher.open(client, path, { default: fallback });
@@ -99,13 +99,13 @@ describe("after any sequence of changes and disconnections", () => {
     });
   });
 
-  test.each(seeds)("a tree has what the server has (seed %i)", async (seed) => {
+  test.each(seeds)("ConfigTree converges to the server's state (seed %i)", async (seed) => {
     const paths = ["/t", "/t/a", "/t/a/b", "/t/c", "/t/c/d", "/t/e"];
     await using tree = await ConfigTree.open(client, "/t", { default: {} });
     await storm(seed, paths);
     await eventually(async () => {
       expect(tree.stale).toBe(false);
-      // A tree opened now by another client sees the same, or refuses the same.
+      // A tree that another client opens now must have the same value, or reject the same state.
       const fresh = await ConfigTree.open(other, "/t", { default: {} }).catch((error: { code: string }) => error.code);
       if (typeof fresh === "string") {
         expect([fresh, tree.invalid === undefined]).toEqual(["CONFIG_INVALID", false]);

@@ -27,8 +27,8 @@ function open(client: Client, options: Options = {}): Promise<ConfigWatcher<z.in
   return ConfigWatcher.open(client, path, { schema, snapshotFile: file, snapshotAfterMs: 50, ...options });
 }
 
-/** A process that ran, and saw this. */
-async function ran(data: string): Promise<void> {
+/** Simulates an earlier process that read this data and saved a snapshot. */
+async function seedSnapshot(data: string): Promise<void> {
   await other.create(path, data);
   const client = await clientOf(server);
   const config = await open(client);
@@ -36,8 +36,8 @@ async function ran(data: string): Promise<void> {
   await client.close();
 }
 
-/** A client that was started while no server could be reached. */
-async function startedAlone(): Promise<Client> {
+/** A client that starts while no server is reachable. */
+async function offlineClient(): Promise<Client> {
   server.freeze();
   server.dropConnections();
   const client = await connect(server.connectString, { waitForSession: false });
@@ -46,9 +46,9 @@ async function startedAlone(): Promise<Client> {
   return client;
 }
 
-test("serves a start while ZooKeeper is away, stale with its age, until the truth arrives", async () => {
-  await ran('{"port": 1}');
-  const client = await startedAlone();
+test("open() uses the snapshot, marked stale, until ZooKeeper becomes reachable", async () => {
+  await seedSnapshot('{"port": 1}');
+  const client = await offlineClient();
   await using config = await open(client);
   expect(config.version).toMatchObject({ value: { port: 1 }, source: "snapshot", stale: true, version: 0 });
   expect([config.stale, config.version.ageMs >= 0, config.ageMs > config.version.ageMs]).toEqual([true, true, true]);
@@ -63,32 +63,32 @@ test("serves a start while ZooKeeper is away, stale with its age, until the trut
   await eventually(() => config.value.port === 2);
 });
 
-test("the age counts from when the value was last known to be the newest", async () => {
-  await ran('{"port": 1}');
+test("a snapshot's ageMs counts from when the value was last known to be current", async () => {
+  await seedSnapshot('{"port": 1}');
   const record = JSON.parse(await readFile(file, "utf8")) as { body: { savedAtMs: number } };
   expect(Date.now() - record.body.savedAtMs).toBeLessThan(60_000);
-  const client = await startedAlone();
+  const client = await offlineClient();
   await using config = await open(client);
   expect(config.version.ageMs).toBeLessThan(60_000);
 });
 
-test("while a server answers it is not used", async () => {
-  await ran('{"port": 1}');
+test("open() ignores the snapshot if a server responds", async () => {
+  await seedSnapshot('{"port": 1}');
   await other.set(path, '{"port": 2}');
   const client = await clientOf(server);
   await using config = await open(client, { snapshotAfterMs: 60_000 });
   expect(config.version).toMatchObject({ value: { port: 2 }, source: "server", stale: false });
 });
 
-test("serves at timeoutMs where that is shorter", async () => {
-  await ran('{"port": 1}');
-  const client = await startedAlone();
+test("open() falls back to the snapshot after timeoutMs if that is shorter than snapshotAfterMs", async () => {
+  await seedSnapshot('{"port": 1}');
+  const client = await offlineClient();
   await using config = await open(client, { snapshotAfterMs: 60_000, timeoutMs: 40 });
   expect(config.version.source).toBe("snapshot");
 });
 
-test("stands in for what is invalid at the start, and for a znode that has gone", async () => {
-  await ran('{"port": 1}');
+test("open() falls back to the snapshot if the znode is invalid or missing", async () => {
+  await seedSnapshot('{"port": 1}');
   await other.set(path, "{hunter2");
   const client = await clientOf(server);
   await using config = await open(client, { snapshotAfterMs: 60_000 });
@@ -100,19 +100,19 @@ test("stands in for what is invalid at the start, and for a znode that has gone"
   expect([second.value.port, second.missing]).toEqual([1, true]);
 });
 
-test("with a default, that there was no znode is remembered too", async () => {
+test("open() uses the default if the snapshot records that the znode was missing", async () => {
   const first = await clientOf(server);
   const before = await open(first, { default: { port: 9 } });
   await before.close();
-  const client = await startedAlone();
+  const client = await offlineClient();
   await using config = await open(client, { default: { port: 8 } });
   expect(config.version).toMatchObject({ value: { port: 8 }, source: "default", stale: true });
 });
 
-test("one that is corrupted, or does not fit, is ignored and reported; without ZooKeeper there is no value then", async () => {
-  await ran('{"port": 1}');
+test("open() ignores and reports a corrupted snapshot, and invalid data is never saved", async () => {
+  await seedSnapshot('{"port": 1}');
   await writeFile(file, (await readFile(file, "utf8")).slice(0, -9));
-  const client = await startedAlone();
+  const client = await offlineClient();
   await expect(open(client, { timeoutMs: 100 })).rejects.toMatchObject({ code: "TIMEOUT" });
   server.thaw();
   await using config = await open(client);
@@ -122,16 +122,16 @@ test("one that is corrupted, or does not fit, is ignored and reported; without Z
   expect(await readFile(file, "utf8")).not.toContain(Buffer.from("hunter2").toString("base64"));
 });
 
-test("a schema that has changed since is asked", async () => {
-  await ran('{"port": 1}');
-  const client = await startedAlone();
+test("open() validates the snapshot against the current schema", async () => {
+  await seedSnapshot('{"port": 1}');
+  const client = await offlineClient();
   const stricter = z.object({ port: z.number().min(1024) });
   await expect(
     ConfigWatcher.open(client, path, { schema: stricter, snapshotFile: file, snapshotAfterMs: 10, timeoutMs: 100 }),
   ).rejects.toMatchObject({ code: "TIMEOUT" });
 });
 
-test("a file that cannot be written is reported, and all else goes on", async () => {
+test("the watcher reports an unwritable snapshot file and keeps updating", async () => {
   await other.create(path, '{"port": 1}');
   const client = await clientOf(server);
   await writeFile(file, "a file, no directory");
@@ -143,7 +143,7 @@ test("a file that cannot be written is reported, and all else goes on", async ()
   await eventually(() => config.value.port === 2 && errors.length >= 2);
 });
 
-test("a value in memory is stale while no server is connected, and its age counts from then", async () => {
+test("the value is stale while the client is disconnected, and ageMs counts from the disconnect", async () => {
   await other.create(path, '{"port": 1}');
   const client = await clientOf(server);
   await using config = await open(client);
@@ -156,14 +156,14 @@ test("a value in memory is stale while no server is connected, and its age count
   await eventually(() => !config.stale);
 });
 
-test("a tree has one too", async () => {
+test("ConfigTree.open() uses the snapshot until ZooKeeper becomes reachable", async () => {
   await other.create("/t/a/b", "1", { parents: true });
   await other.create("/u/a/c", "2", { parents: true });
   const options = { snapshotFile: file, snapshotAfterMs: 50 };
   const first = await clientOf(server);
   const before = await ConfigTree.open(first, ["/t", "/u"], options);
   await before.close();
-  const client = await startedAlone();
+  const client = await offlineClient();
   await using tree = await ConfigTree.open(client, ["/t", "/u"], options);
   expect(tree.version).toMatchObject({ value: { a: { b: 1, c: 2 } }, source: "snapshot", stale: true });
   const versions = tree.watch();

@@ -29,10 +29,10 @@ async function stored(): Promise<unknown> {
   return JSON.parse(Buffer.from((await other.get(path)).data ?? []).toString()) as unknown;
 }
 
-describe.each([undefined, 5])("with history %s", (history) => {
+describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
   const openIt = (initial?: string) => open(initial, history);
 
-  test("a draft is changed, or another value returned", async () => {
+  test("update() writes a mutated draft or a returned value", async () => {
     await using config = await openIt();
     const version = await config.update((draft) => {
       draft.n++;
@@ -44,14 +44,14 @@ describe.each([undefined, 5])("with history %s", (history) => {
     expect([config.value, await stored()]).toEqual([{ n: 2 }, { n: 2 }]);
   });
 
-  test("a draft left as it was is not written", async () => {
+  test("update() does not write an unchanged value", async () => {
     await using config = await openIt();
     expect((await config.update((draft) => draft)).version).toBe(0);
     expect((await config.update(() => {})).version).toBe(0);
     expect((await other.exists(path))?.version).toBe(0);
   });
 
-  test("what does not fit is refused before anything is sent", async () => {
+  test("update() and set() reject an invalid value before writing", async () => {
     await using config = await openIt();
     for (const call of [
       () => config.update((draft) => Object.assign(draft, { n: "hunter2" })),
@@ -65,7 +65,7 @@ describe.each([undefined, 5])("with history %s", (history) => {
     expect((await other.exists(path))?.version).toBe(0);
   });
 
-  test("what the function throws reaches the caller, and nothing is written", async () => {
+  test("update() rejects with the callback's error and writes nothing", async () => {
     await using config = await openIt();
     const thrown = new Error("changed my mind");
     await expect(
@@ -76,7 +76,7 @@ describe.each([undefined, 5])("with history %s", (history) => {
     expect((await other.exists(path))?.version).toBe(0);
   });
 
-  test("many writers at once lose no update", async () => {
+  test("concurrent update() calls from several clients lose no change", async () => {
     const configs = [await openIt()];
     for (let i = 0; i < 3; i++) {
       configs.push(await ConfigWatcher.open(await clientOf(server), path, { schema, history }));
@@ -88,7 +88,7 @@ describe.each([undefined, 5])("with history %s", (history) => {
     await Promise.all(configs.map((config) => config.close()));
   });
 
-  test("a missing znode is made over the default, with its parents; without a default that is an error", async () => {
+  test("update() creates a missing znode from the default, and rejects with NO_NODE without one", async () => {
     await using config = await ConfigWatcher.open(client, path, { schema, default: { n: 100 }, history });
     expect((await config.update((draft) => void draft.n++)).version).toBe(0);
     expect(await stored()).toEqual({ n: 101 });
@@ -100,7 +100,7 @@ describe.each([undefined, 5])("with history %s", (history) => {
     expect([await stored(), strict.value]).toEqual([{ n: 5 }, { n: 5 }]);
   });
 
-  test("an update over something invalid is refused; set() replaces it", async () => {
+  test("update() rejects if the stored value is invalid, and set() replaces it", async () => {
     await using config = await openIt();
     const { mzxid } = await other.set(path, "{hunter2");
     const error = await failureOf(config.update(() => ({ n: 1 })));
@@ -109,7 +109,7 @@ describe.each([undefined, 5])("with history %s", (history) => {
     expect([config.value, config.invalid]).toEqual([{ n: 7 }, undefined]);
   });
 
-  test("set() with version writes over that version alone", async () => {
+  test("set() with a version writes only if the znode has that version", async () => {
     await using config = await openIt();
     await other.set(path, '{"n": 1}');
     await expect(config.set({ n: 5 }, { version: 0 })).rejects.toMatchObject({ code: "BAD_VERSION", path });
@@ -119,14 +119,14 @@ describe.each([undefined, 5])("with history %s", (history) => {
     await expect(config.set({ n: 6 }, { version: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT", path });
   });
 
-  test("bounds and closing are kept to", async () => {
+  test("update() and set() honour signal and timeoutMs, and reject after close()", async () => {
     await using config = await openIt();
     await expect(config.update(() => ({ n: 1 }), { signal: AbortSignal.abort() })).rejects.toMatchObject({
       code: "ABORTED",
     });
     await expect(config.set({ n: 1 }, { timeoutMs: -1 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
     server.freeze();
-    // With history it is read first.
+    // With a history, set() reads before it writes.
     const outcome = history === undefined ? "unknown" : "not-applied";
     await expect(config.set({ n: 1 }, { timeoutMs: 30 })).rejects.toMatchObject({ code: "TIMEOUT", outcome });
     server.thaw();
@@ -136,18 +136,21 @@ describe.each([undefined, 5])("with history %s", (history) => {
     }
   });
 
-  test.each(["before", "after"] as const)("a request lost %s it was applied is written once", async (when) => {
-    await using config = await openIt();
-    const drop = server.failNext({ op: history === undefined ? "setData" : "multi", when });
-    const version = await config.set({ n: 1 });
-    expect(await drop.settled).toBe("dropped");
-    expect([version.value, await stored(), version.version]).toEqual([{ n: 1 }, { n: 1 }, 1]);
-    expect((await other.exists(path))?.version).toBe(1);
-    expect(config.value).toEqual({ n: 1 });
-  });
+  test.each(["before", "after"] as const)(
+    "set() writes once if the connection drops %s the write is applied",
+    async (when) => {
+      await using config = await openIt();
+      const drop = server.failNext({ op: history === undefined ? "setData" : "multi", when });
+      const version = await config.set({ n: 1 });
+      expect(await drop.settled).toBe("dropped");
+      expect([version.value, await stored(), version.version]).toEqual([{ n: 1 }, { n: 1 }, 1]);
+      expect((await other.exists(path))?.version).toBe(1);
+      expect(config.value).toEqual({ n: 1 });
+    },
+  );
 });
 
-test("an update whose answer was lost is not made twice, and not claimed: another may have written the same", async () => {
+test("update() rejects with an unknown outcome and does not retry if its response is lost", async () => {
   await using config = await open();
   server.failNext({ op: "setData", when: "after" });
   await expect(config.update((draft) => void draft.n++)).rejects.toMatchObject({
@@ -157,7 +160,7 @@ test("an update whose answer was lost is not made twice, and not claimed: anothe
   expect(await stored()).toEqual({ n: 1 });
 });
 
-test("an answer lost, and another write in between that did not apply it over: nothing is lost", async () => {
+test("update() retries on top of another client's write if its own request was lost", async () => {
   await using config = await open();
   const drop = server.failNext({ op: "setData", when: "before" });
   void drop.settled.then(() => other.set(path, '{"n": 10}'));
@@ -165,7 +168,7 @@ test("an answer lost, and another write in between that did not apply it over: n
   expect(await stored()).toEqual({ n: 11 });
 });
 
-test("where nobody can tell what became of a write the caller is told so", async () => {
+test("set() with a version rejects with an unknown outcome if the response and the session are lost", async () => {
   await using config = await open();
   const drop = server.failNext({ op: "setData", when: "after" });
   void drop.settled.then(async () => {
@@ -175,7 +178,7 @@ test("where nobody can tell what became of a write the caller is told so", async
   await expect(config.set({ n: 5 }, { version: 0 })).rejects.toMatchObject({ outcome: "unknown" });
 });
 
-test("with history the same is found out", async () => {
+test("update() with a history succeeds even if the response and the session are lost", async () => {
   await using config = await open('{"n": 0}', 5);
   const drop = server.failNext({ op: "multi", when: "after" });
   void drop.settled.then(() => server.expireSession(client.session.id));
@@ -183,7 +186,7 @@ test("with history the same is found out", async () => {
   expect((await other.exists(path))?.version).toBe(1);
 });
 
-test.each([undefined, 5])("with history %s a document keeps its comments, and stays compressed", async (history) => {
+test.each([undefined, 5])("update() preserves comments and compression (history: %s)", async (history) => {
   const text = "# owner: team-a\nn: 0x10 # per host\nid: 9007199254740993\n";
   await other.create(path, gzipSync(text), { parents: true });
   await using config = await ConfigWatcher.open<"yaml">(client, path, { codec: "yaml", history });

@@ -8,45 +8,45 @@ function format(codec: BuiltInCodecName): Format<unknown> {
   return new Format(codecOf(codec, context));
 }
 
-describe("the built-in codecs", () => {
+describe("built-in codecs", () => {
   test.each<[BuiltInCodecName, unknown]>([
     ["json", { a: [1, "x", null, { b: true }] }],
     ["json", "text alone"],
     ["text", "ü"],
     ["text", ""],
     ["bytes", Uint8Array.of(0, 255)],
-  ])("%s reads what it writes: %o", async (codec, value) => {
+  ])("%s round-trips %o", async (codec, value) => {
     const written = await format(codec).write(value);
     expect(written).toMatchObject({ kind: "value", value });
     const { data } = written as { readonly data: Uint8Array };
     expect(await format(codec).read(data)).toEqual({ kind: "value", value });
   });
 
-  test("bytes are copies both ways", async () => {
+  test("bytes copies the data when it encodes and decodes", async () => {
     const mine = Uint8Array.of(1);
     const written = await format("bytes").write(mine);
     const stored = Uint8Array.of(2);
-    const reading = await format("bytes").read(stored);
+    const result = await format("bytes").read(stored);
     mine[0] = 9;
     stored[0] = 9;
-    expect([written, reading]).toMatchObject([
+    expect([written, result]).toMatchObject([
       { data: Uint8Array.of(1), value: Uint8Array.of(1) },
       { value: Uint8Array.of(2) },
     ]);
   });
 
-  test("json refuses what it cannot read, and shows nothing of it", async () => {
-    const reading = await format("json").read(Buffer.from('{"a": hunter2}'));
-    expect(reading).toMatchObject({ kind: "invalid", reason: "undecodable" });
-    expect(JSON.stringify(reading)).toContain("is not valid JSON");
-    expect(JSON.stringify(reading)).not.toContain("hunter2");
+  test("json reports a syntax error without quoting the data", async () => {
+    const result = await format("json").read(Buffer.from('{"a": hunter2}'));
+    expect(result).toMatchObject({ kind: "invalid", reason: "undecodable" });
+    expect(JSON.stringify(result)).toContain("is not valid JSON");
+    expect(JSON.stringify(result)).not.toContain("hunter2");
   });
 
-  test.each<BuiltInCodecName>(["json", "text"])("%s refuses what is not UTF-8", async (codec) => {
+  test.each<BuiltInCodecName>(["json", "text"])("%s rejects invalid UTF-8", async (codec) => {
     expect(await format(codec).read(Uint8Array.of(0x61, 0xff))).toMatchObject({ kind: "invalid" });
   });
 
-  test("for json a znode without data holds no value; for the others it does", async () => {
+  test("json treats empty data as missing, while text and bytes decode it", async () => {
     expect(await format("json").read(null)).toEqual({ kind: "missing" });
     expect(await format("json").read(new Uint8Array())).toEqual({ kind: "missing" });
     expect(await format("text").read(null)).toEqual({ kind: "value", value: "" });
@@ -58,24 +58,27 @@ describe("the built-in codecs", () => {
     ["json", undefined],
     ["text", 5],
     ["bytes", "text"],
-  ])("%s refuses to write %o", async (codec, value) => {
+  ])("%s cannot encode %o", async (codec, value) => {
     expect(await format(codec).write(value)).toMatchObject({ kind: "invalid", reason: "unencodable" });
   });
 
-  test("json keeps a key named __proto__ a key", async () => {
-    const reading = await format("json").read(Buffer.from('{"__proto__": {"polluted": true}}'));
-    expect(Object.keys((reading as { readonly value: object }).value)).toEqual(["__proto__"]);
+  test("json decodes __proto__ as an ordinary key", async () => {
+    const result = await format("json").read(Buffer.from('{"__proto__": {"polluted": true}}'));
+    expect(Object.keys((result as { readonly value: object }).value)).toEqual(["__proto__"]);
     expect(({} as { polluted?: boolean }).polluted).toBeUndefined();
   });
 });
 
-test.each([["xml"], ["toString"], [{}], [null], [{ decode: () => 1 }]])("refuses codec %o", (codec) => {
-  expect(() => codecOf(codec as never, context, ["yaml"])).toThrow(
-    expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/a" }),
-  );
-});
+test.each([["xml"], ["toString"], [{}], [null], [{ decode: () => 1 }]])(
+  "codecOf() rejects the invalid codec %o",
+  (codec) => {
+    expect(() => codecOf(codec as never, context, ["yaml"])).toThrow(
+      expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/a" }),
+    );
+  },
+);
 
-test("an own codec may be asynchronous, and what it throws is not shown", async () => {
+test("a custom codec may be asynchronous, and its errors are not exposed", async () => {
   const codec = codecOf(
     {
       decode: async (data) => {
@@ -90,8 +93,8 @@ test("an own codec may be asynchronous, and what it throws is not shown", async 
   const own = new Format<unknown>(codec);
   const written = await own.write("x");
   expect(written).toEqual({ kind: "value", data: Buffer.from("x"), value: "x" });
-  const reading = await own.read(Buffer.from("hunter2"));
-  expect(reading).toEqual({
+  const result = await own.read(Buffer.from("hunter2"));
+  expect(result).toEqual({
     kind: "invalid",
     reason: "undecodable",
     issues: [{ message: "is not valid custom", path: [] }],

@@ -8,14 +8,14 @@ const context = { op: "test", path: "/" };
 const json = new Format(codecOf("json", context));
 const zipped = (text: string | Uint8Array): Uint8Array => gzipSync(text);
 
-describe("compressed text", () => {
-  it("is read like any other", () => {
+describe("Format with gzip data", () => {
+  it("read() decompresses it", () => {
     expect(json.read(zipped('{"a":1}'))).toEqual({ kind: "value", value: { a: 1 } });
     expect(new Format(codecOf("text", context)).read(zipped("Zoë"))).toEqual({ kind: "value", value: "Zoë" });
     expect(json.read(zipped(""))).toEqual({ kind: "missing" });
   });
 
-  it("that is broken, or far larger than it looks, is invalid and says why", () => {
+  it("read() reports corrupted data and decompression bombs as invalid", () => {
     const reasonOf = (data: Uint8Array): unknown => json.read(data);
     const invalid = (message: string) => ({ kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] });
     expect(reasonOf(zipped('{"a":1}').subarray(0, 12))).toEqual(invalid("is not valid gzip"));
@@ -26,7 +26,7 @@ describe("compressed text", () => {
     expect(reasonOf(zipped("{"))).toEqual(invalid("is not valid JSON"));
   });
 
-  it("is written over in the same form, and not at all if it says the same", () => {
+  it("packedLike() compresses new data, and returns the old bytes if the content is unchanged", () => {
     const before = gzipSync("1", { level: 1 });
     expect(json.packedLike(before, Buffer.from("1"))).toBe(before);
     const after = json.packedLike(before, Buffer.from("2"));
@@ -35,7 +35,7 @@ describe("compressed text", () => {
     for (const other of [null, undefined, Buffer.from("1")]) expect(json.packedLike(other, plain)).toBe(plain);
   });
 
-  it("is left to codecs that are not for text", () => {
+  it("passes it unchanged to the bytes codec and to custom codecs", () => {
     const data = zipped("x");
     expect(new Format(codecOf("bytes", context)).read(data)).toEqual({ kind: "value", value: Uint8Array.from(data) });
     const own = new Format(codecOf({ decode: (bytes) => bytes[0], encode: () => "" }, context));

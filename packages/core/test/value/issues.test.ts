@@ -14,21 +14,21 @@ const schemas = {
   arktype: type({ port: "number", mode: "'fast'|'safe'", pin: "number<=10" }),
 };
 
-describe.each(Object.entries(schemas))("issues of %s", (_, schema) => {
+describe.each(Object.entries(schemas))("validation issues from %s", (_, schema) => {
   async function issuesOf(value: unknown): Promise<readonly ValueIssue[]> {
-    const reading = await new Format<unknown>(json, schema).read(Buffer.from(JSON.stringify(value)));
-    expect(reading.kind).toBe("invalid");
-    return reading.kind === "invalid" ? reading.issues : [];
+    const result = await new Format<unknown>(json, schema).read(Buffer.from(JSON.stringify(value)));
+    expect(result.kind).toBe("invalid");
+    return result.kind === "invalid" ? result.issues : [];
   }
 
-  test("tell where, and never what", async () => {
+  test("include the path but never the value", async () => {
     const issues = await issuesOf({ port: 'hunter2"x', mode: "s3cr3t", pin: 734 });
     expect(issues.map(({ path }) => path.join(".")).sort()).toEqual(["mode", "pin", "port"]);
     const shown = `${JSON.stringify(issues)} ${issues.map(formatIssue).join("; ")}`;
     for (const secret of ["hunter2", "s3cr3t", "734"]) expect(shown).not.toContain(secret);
   });
 
-  test("say why where that shows nothing", async () => {
+  test("keep the schema's message if it does not quote the value", async () => {
     const [issue] = await issuesOf({ mode: "fast", pin: 1 });
     expect(issue?.path).toEqual(["port"]);
     expect(issue?.message).not.toContain("withheld");
@@ -44,18 +44,18 @@ test.each([
   ["negative", "is -4.5", { a: -4.5 }],
   ["nested", "is hunter2", { a: [{ b: new Map([["c", "hunter2"]]) }] }],
   ["a date", "is 2026-01-02T03:04:05.000Z", { a: new Date("2026-01-02T03:04:05Z") }],
-])("a message that quotes a value is withheld: %s", (_, message, value) => {
+])("safeIssues() withholds a message that quotes a value: %s", (_, message, value) => {
   const [issue] = safeIssues([{ message, path: ["a", { key: "b" }] }], value);
   expect(issue).toEqual({ message: expect.stringContaining("withheld"), path: ["a", "b"] });
 });
 
-test("a value that refers to itself is looked at once", () => {
+test("safeIssues() handles a circular value", () => {
   const value: Record<string, unknown> = { a: "hunter2" };
   value["self"] = value;
   expect(safeIssues([{ message: "is missing" }], value)).toEqual([{ message: "is missing", path: [] }]);
 });
 
-test("a schema that throws is an invalid value, not an error", async () => {
+test("read() reports the value as invalid if the schema throws", async () => {
   const validate = (): never => {
     throw new Error("hunter2");
   };

@@ -26,8 +26,8 @@ describe("bytes that are to be text", () => {
     ["behind the replacement character", Buffer.concat([Buffer.from("\ufffdü"), Buffer.of(0xff)]), "byte 6, line 1"],
     ["in a character that is cut off", Buffer.from("1\n✓").subarray(0, 4), "byte 3, line 2"],
     ["in the mark of UTF-32", Buffer.from("\ufeff\u0000a\u0000", "utf16le"), "byte 1, line 1"],
-  ])("tell where they are not UTF-8: %s", (_where, data, place) => {
-    expect(() => utf8(data)).toThrow(`is not UTF-8 at ${place}`);
+  ])("tell where they are not UTF-8: %s", (_where, data, location) => {
+    expect(() => utf8(data)).toThrow(`is not UTF-8 at ${location}`);
   });
 
   test("tell that they are half of UTF-16", () => {

@@ -1,13 +1,14 @@
-import { hostname } from "node:os";
-import { pid } from "node:process";
 import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import {
   callOptionNames,
   checkClient,
+  checkInteger,
   checkOptions,
   cleanupTimeoutMs,
+  defaultContenderId,
   defineOptions,
   deleteOwnNode,
+  invalidArgument,
   joinPath,
   NodeLease,
   type OptionNames,
@@ -15,29 +16,31 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
-import { checkCount } from "../counts.ts";
 import { type Entered, enter } from "./enter.ts";
 import { leave } from "./leave.ts";
-import { type Rendezvous, type RoundEnding, readyName } from "./look.ts";
+import { type BarrierContext, type RoundEnding, readyName } from "./state.ts";
 
 export interface DoubleBarrierOptions {
   /**
-   * The number of members that must be there before anybody passes, 1 to 500. All members must give the same number. More may enter: see
-   * `enter()`.
+   * How many members must enter before any of them passes, 1 to 500. All members must use the same number. More may
+   * enter: see `enter()`.
    */
   readonly members: number;
-  /** The name of this member for the others: see `BarrierRound`. Need not be unique. Default `<pid>@<host name>`. */
+  /** Identifies this member to the others: see `BarrierRound`. It need not be unique. Default `<pid>@<host name>`. */
   readonly id?: string;
 }
 
 const barrierOptions: OptionNames<DoubleBarrierOptions> = defineOptions({ members: true, id: true });
 
 /**
- * The stay inside the barrier: a lease on a place among the members. `signal` aborts when the others may take this member for gone. `release()`,
- * like the end of an `await using`, leaves without waiting for the others.
+ * The lease that a member holds while it is inside the barrier. `signal` aborts when the other members may consider it
+ * lost. `release()`, or the end of an `await using` block, leaves without waiting for the others.
  */
 export interface BarrierStay extends Lease {
-  /** The ids of the members at the time of entry, this one included. Members of other clients appear with the names of their znodes. */
+  /**
+   * The ids of the members at the time of entry, including this one. Curator and kazoo members are listed by their
+   * znode names.
+   */
   readonly members: readonly string[];
 }
 
@@ -45,24 +48,35 @@ export interface BarrierStay extends Lease {
 export interface BarrierRound {
   /** The number of members that took part. */
   readonly members: number;
-  /** The ids of members that were gone without having left: their sessions had ended, or somebody had deleted their znodes. */
+  /** The ids of members that disappeared without leaving, because their session ended or their znode was deleted. */
   readonly lost: readonly string[];
-  /** Members with an unknown end: those of other clients, by their znodes' names, or all members if nobody recorded the end of the round. */
+  /**
+   * Members whose outcome is unknown: Curator and kazoo members, by znode name, or all members if the end of the round
+   * was not recorded.
+   */
   readonly unknown: readonly string[];
 }
 
 /**
- * Members begin together and end together: nobody passes `enter()` before `members` are there, and nobody passes `leave()` before all have left
- * or died. It serves one round after the other. The layout is Curator's `DistributedDoubleBarrier`: `<path>/<uuid>`, ephemeral, and
- * `<path>/ready`.
+ * Makes members start and finish together: `enter()` waits until `members` have entered, and `leave()` waits until all have left or died.
+ * The barrier can be reused for further rounds. It uses the layout of Curator's `DistributedDoubleBarrier`: an ephemeral `<path>/<uuid>`
+ * for each member, and `<path>/ready`.
  *
- * One object is one member, in one round at a time. The data of `ready` and of the path itself holds the members' knowledge of each other. Needs
- * transactions.
+ * Each instance is one member, in one round at a time. The data of `ready` and of `<path>` records who took part in a round. Requires a
+ * driver with transactions.
+ *
+ * @example
+ * ```ts
+ * const barrier = new DoubleBarrier(client, "/barriers/batch", { members: 4 });
+ * await barrier.enter();
+ * // Do this member's share of the work.
+ * const { lost } = await barrier.leave();
+ * ```
  */
 export class DoubleBarrier {
-  /** The barrier's directory. Made when needed, as a container if the servers support containers. */
+  /** The barrier's directory. It is created on demand, as a container if the servers support them. */
   readonly path: string;
-  readonly #barrier: Rendezvous;
+  readonly #barrier: BarrierContext;
   /** Znodes of this member that may still exist. */
   readonly #former = new Set<string>();
   #isEntering = false;
@@ -73,38 +87,40 @@ export class DoubleBarrier {
     checkClient(client, { op: "new DoubleBarrier", path });
     validatePath(path, "doubleBarrier");
     checkOptions(options, barrierOptions, { op: "new DoubleBarrier", path });
-    const { members, id = `${pid}@${hostname()}` } = options;
-    checkCount(members, "members", path, 500);
-    if (typeof id !== "string" || id === "") throw new InvalidArgumentError("id is not a text", { op: "enter", path });
+    const { members, id = defaultContenderId() } = options;
+    checkInteger("members", members, { min: 1, max: 500 }, { op: "sync", path });
+    if (typeof id !== "string" || id === "")
+      throw invalidArgument("id", "a non-empty string", id, { op: "enter", path });
     this.path = path;
     this.#barrier = { client, path, ready: joinPath(path, readyName), size: members, id };
   }
 
   /**
-   * Enters, and waits until `members` have entered. Goes on over connection loss, lost sessions and deletion of its znode. While a round is
-   * under way, one more member passes at once and takes part in it. While a round is ending, a new member waits for the next one. After a
-   * rejection, whatever the reason, no znode of this member stays: it is removed in the background, at the latest by the end of the session.
+   * Enters, and waits until `members` have entered. Keeps waiting across connection loss, session expiry and deletion
+   * of its znode. An extra member that arrives during a round joins it immediately; one that arrives while a round is
+   * ending waits for the next. If the call rejects for any reason, this member's znode is deleted in the background, at
+   * the latest when the session ends.
    *
-   * @throws CountMismatchError if the others have another number of members; TimeoutError, AbortedError by the bounds; InvalidArgumentError if
-   *   this object is inside or entering already; UnsupportedError, before anything is sent, if the driver has no transactions; ServerError;
-   *   ClosedError
+   * @throws CountMismatchError if the other members use a different `members`; TimeoutError, AbortedError;
+   *   InvalidArgumentError if this instance is already inside or entering; UnsupportedError, before anything is sent,
+   *   if the driver does not support transactions; ServerError; ClosedError
    */
-  async enter(callOptions: CallOptions = {}): Promise<BarrierStay> {
+  async enter(options: CallOptions = {}): Promise<BarrierStay> {
     const context = { op: "enter", path: this.path, options: callOptionNames };
     requireCapability(this.#barrier.client, "transactions", context);
     if (this.#isEntering || this.#inside?.lease.isOver === false) {
       throw new InvalidArgumentError(
-        `a member of ${this.path} is inside or entering already: make another one`,
+        `cannot enter ${this.path}: this member is already inside or entering; create one DoubleBarrier for each member`,
         context,
       );
     }
     this.#isEntering = true;
     try {
       this.#inside = await withDeadline(
-        callOptions,
+        options,
         context,
-        async ({ signal }) => this.#stay(await enter(this.#barrier, this.#former, signal)),
-        ({ lease }) => lease.forsake(),
+        async ({ signal }) => this.#withLease(await enter(this.#barrier, this.#former, signal)),
+        ({ lease }) => lease.abandon(),
         cleanupTimeoutMs(this.#barrier.client),
       );
       return this.#inside.lease;
@@ -114,36 +130,37 @@ export class DoubleBarrier {
   }
 
   /**
-   * Leaves, and waits until all members that were inside have left or died. If it rejects by its bounds, this member has still left, and no
-   * longer waits for the others.
+   * Leaves, and waits until all members of the round have left or died. After a timeout or an abort this member has
+   * still left, but no longer waits for the others.
    *
-   * @throws LeaseLostError if this member was lost while inside: the others are told so; TimeoutError, AbortedError by the bounds;
-   *   InvalidArgumentError if it is not inside; ServerError; ClosedError
+   * @throws LeaseLostError if this member was lost while inside, which the others see in `lost`; TimeoutError,
+   *   AbortedError; InvalidArgumentError if it has not entered; ServerError; ClosedError
    */
-  async leave(callOptions: CallOptions = {}): Promise<BarrierRound> {
+  async leave(options: CallOptions = {}): Promise<BarrierRound> {
     const context = { op: "leave", path: this.path };
-    checkOptions(callOptions, callOptionNames, context);
+    checkOptions(options, callOptionNames, context);
     const inside = this.#inside;
-    if (inside === undefined) throw new InvalidArgumentError(`this member of ${this.path} is not inside`, context);
+    if (inside === undefined)
+      throw new InvalidArgumentError(`cannot leave ${this.path}: this member has not entered`, context);
     this.#inside = undefined;
     const { entered, lease } = inside;
     try {
       lease.assertHeld();
     } catch (error) {
-      void lease.forsake();
+      void lease.abandon();
       throw error;
     }
     let ending: RoundEnding | undefined;
-    lease.takeBack = async () => {
+    lease.onRelease = async () => {
       const leaving = async ({ signal }: CallOptions): Promise<RoundEnding> => {
         try {
           return await leave(this.#barrier, entered, { signal, waits: true });
         } catch (error) {
-          if (signal?.aborted === true) await this.#leaveUnseen(entered);
+          if (signal?.aborted === true) await this.#leaveAndLog(entered);
           throw error;
         }
       };
-      ending = await withDeadline(callOptions, context, leaving, undefined, cleanupTimeoutMs(this.#barrier.client));
+      ending = await withDeadline(options, context, leaving, undefined, cleanupTimeoutMs(this.#barrier.client));
     };
     await lease.release();
     this.#former.delete(entered.path);
@@ -151,11 +168,11 @@ export class DoubleBarrier {
     return { members: size, lost: Object.values(lost), unknown: Object.values(unknown) };
   }
 
-  #stay(entered: Entered): Inside {
-    return { entered, lease: new Stay(entered, this.#barrier.client, () => this.#walkOut(entered)) };
+  #withLease(entered: Entered): Inside {
+    return { entered, lease: new MemberLease(entered, this.#barrier.client, () => this.#leaveWithoutWaiting(entered)) };
   }
 
-  async #walkOut(entered: Entered): Promise<void> {
+  async #leaveWithoutWaiting(entered: Entered): Promise<void> {
     try {
       await leave(this.#barrier, entered, { signal: entered.session.signal, waits: false });
     } catch (error) {
@@ -163,52 +180,52 @@ export class DoubleBarrier {
     }
   }
 
-  /** Leaves for a caller that no longer waits. */
-  async #leaveUnseen(entered: Entered): Promise<void> {
+  /** Leaves on behalf of a caller that has stopped waiting, and logs a failure. */
+  async #leaveAndLog(entered: Entered): Promise<void> {
     try {
-      await this.#walkOut(entered);
+      await this.#leaveWithoutWaiting(entered);
     } catch (error) {
-      this.#barrier.client.logger.error(`could not leave the double barrier ${this.path}`, { error });
+      this.#barrier.client.logger.error(`failed to leave the double barrier ${this.path}`, { error });
     }
   }
 }
 
 interface Inside {
   readonly entered: Entered;
-  readonly lease: Stay;
+  readonly lease: MemberLease;
 }
 
-class Stay extends NodeLease implements BarrierStay {
+class MemberLease extends NodeLease implements BarrierStay {
   readonly members: readonly string[];
-  /** Gives the place back. */
-  takeBack: () => Promise<void>;
+  /** How the lease is released. */
+  onRelease: () => Promise<void>;
   readonly #entered: Entered;
 
-  constructor(entered: Entered, { logger }: Client, takeBack: () => Promise<void>) {
+  constructor(entered: Entered, { logger }: Client, onRelease: () => Promise<void>) {
     const { session, path, czxid, roster, watch } = entered;
     super({
       session,
       path,
       czxid,
       fencingToken: czxid,
-      subject: `place inside the double barrier ${path}`,
+      subject: `membership in the double barrier ${path}`,
       onSuspended: "hold-until-deadline",
       logger,
       watch,
-      giveBack: () => this.takeBack(),
+      giveBack: () => this.onRelease(),
     });
     this.#entered = entered;
-    this.takeBack = takeBack;
+    this.onRelease = onRelease;
     this.members = [...Object.values(roster.members), ...Object.values(roster.guests)];
   }
 
-  /** Gives the place back unused. The others see this member as lost. */
-  async forsake(): Promise<void> {
-    this.takeBack = () => deleteOwnNode(this.#entered.session, this.path);
+  /** Deletes the member's znode without recording that it left, so the others see it as lost. */
+  async abandon(): Promise<void> {
+    this.onRelease = () => deleteOwnNode(this.#entered.session, this.path);
     await this[Symbol.asyncDispose]();
   }
 
-  /** Whether the place was lost or given back. Looks at the clock itself. */
+  /** Whether the lease has been lost or released. Checks the deadline synchronously. */
   get isOver(): boolean {
     try {
       this.assertHeld();

@@ -13,9 +13,10 @@ import {
   watchOnce,
 } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
-import { CountMismatchError } from "../counts.ts";
+import { CountMismatchError } from "../count-mismatch.ts";
 import {
-  attempted,
+  type BarrierContext,
+  type BarrierState,
   decodeEndings,
   decodeMember,
   decodeRoster,
@@ -23,14 +24,13 @@ import {
   encodeRoster,
   endingOf,
   isIn,
-  type Look,
-  look,
   type MemberData,
   memberPath,
-  type Rendezvous,
   type Roster,
+  readState,
+  tryCommit,
   withMember,
-} from "./look.ts";
+} from "./state.ts";
 
 /** A member that is inside. */
 export interface Entered {
@@ -43,22 +43,22 @@ export interface Entered {
   readonly watch: DeletionWatch;
 }
 
-/** The next step of a member that wants to enter, given the state that it sees. */
+/** The next step for an entering member, given the state that it has read. */
 type EntryStep =
   | { readonly kind: "evicted" }
   | { readonly kind: "wait" }
   | { readonly kind: "open" }
   | { readonly kind: "passed"; readonly roster: Roster }
-  /** A round is under way, and nobody has left it. One more member takes part, as with Curator. */
+  /** A round is in progress and no member has left yet. An extra member may join, as with Curator. */
   | { readonly kind: "join"; readonly roster: Roster; readonly version: number }
-  /** A round is ending. Nobody may enter until it has ended. */
-  | { readonly kind: "stand-aside"; readonly blocker: string }
-  /** All members of the round are gone, and nobody has cleaned up. */
+  /** A round is ending. New members must wait until it has ended. */
+  | { readonly kind: "wait-for-next-round"; readonly blocker: string }
+  /** All members of the round are gone, but its `ready` still exists. */
   | { readonly kind: "clear"; readonly roster: Roster; readonly version: number }
-  /** A member of another client opened the round. */
+  /** A Curator or kazoo member opened the round. */
   | { readonly kind: "opened-by-guest"; readonly czxid: bigint; readonly version: number };
 
-function nextStep({ ready, names }: Look, name: string, size: number): EntryStep {
+function nextStep({ ready, names }: BarrierState, name: string, size: number): EntryStep {
   if (!names.includes(name)) return { kind: "evicted" };
   if (ready === undefined) return { kind: names.length >= size ? "open" : "wait" };
   const { version } = ready;
@@ -67,15 +67,15 @@ function nextStep({ ready, names }: Look, name: string, size: number): EntryStep
   if (isIn(roster, name)) return { kind: "passed", roster };
   const [blocker] = names.filter((member) => isIn(roster, member));
   if (blocker === undefined) return { kind: "clear", roster, version };
-  return roster.left.length > 0 ? { kind: "stand-aside", blocker } : { kind: "join", roster, version };
+  return roster.left.length > 0 ? { kind: "wait-for-next-round", blocker } : { kind: "join", roster, version };
 }
 
 /**
- * Enters, in one session after the other until it is inside.
+ * Enters the barrier, retrying in each new session until the member is inside.
  *
- * @param former znodes from earlier sessions of this member, which may still exist and must not be counted
+ * @param former this member's znodes from earlier sessions, which may still exist and must not be counted
  */
-export function enter(barrier: Rendezvous, former: Set<string>, signal: AbortSignal | undefined): Promise<Entered> {
+export function enter(barrier: BarrierContext, former: Set<string>, signal: AbortSignal | undefined): Promise<Entered> {
   return retryAcrossSessions(barrier.client, signal, async (session) => {
     for (const path of former) {
       await deleteOwnNode(session, path);
@@ -85,78 +85,78 @@ export function enter(barrier: Rendezvous, former: Set<string>, signal: AbortSig
     const name = systemRandom.uuid();
     const path = memberPath(barrier, name);
     former.add(path);
-    const seat = { session, name, path, czxid: await makeSeat(barrier, session, path) };
+    const node = { session, name, path, czxid: await createMemberNode(barrier, session, path) };
     let arrival: Arrival | undefined;
     try {
-      arrival = await arrive(barrier, seat, signal);
+      arrival = await arrive(barrier, node, signal);
       if (arrival.kind === "inside") return arrival.entered;
     } finally {
-      if (arrival?.kind !== "inside") await giveUp(barrier, session, path);
+      if (arrival?.kind !== "inside") await deleteMemberNode(barrier, session, path);
     }
-    if (arrival.kind === "aside") await waitForDeletion(session, memberPath(barrier, arrival.blocker), signal).done;
+    if (arrival.kind === "blocked") await waitForDeletion(session, memberPath(barrier, arrival.blocker), signal).done;
     return undefined;
   });
 }
 
-/** The result of the wait for the others. */
+/** The result of waiting for the other members. */
 type Arrival =
   | { readonly kind: "inside"; readonly entered: Entered }
-  /** The member must take another seat. */
-  | { readonly kind: "again" }
-  /** The member must take another seat when the blocker is gone. */
-  | { readonly kind: "aside"; readonly blocker: string };
+  /** The member must create a new znode and retry. */
+  | { readonly kind: "retry" }
+  /** The member must retry with a new znode after the blocker has left. */
+  | { readonly kind: "blocked"; readonly blocker: string };
 
-type Seat = Pick<Entered, "session" | "name" | "path" | "czxid">;
+type MemberNode = Pick<Entered, "session" | "name" | "path" | "czxid">;
 
-async function arrive(barrier: Rendezvous, seat: Seat, signal: AbortSignal | undefined): Promise<Arrival> {
-  const { session, name, path } = seat;
-  const bell = new Notifier();
-  const ring = (): void => bell.notify();
-  // A `ready` that may not be read sends no event. Only another look finds the refusal.
-  const offs = [onAbort(signal, ring), onAbort(session.signal, ring), pollWhileWaiting(session, ring)];
-  const watch = new DeletionWatch(session, path, ring);
+async function arrive(barrier: BarrierContext, node: MemberNode, signal: AbortSignal | undefined): Promise<Arrival> {
+  const { session, name, path } = node;
+  const notifier = new Notifier();
+  const wake = (): void => notifier.notify();
+  // The server sends no event for a `ready` that the client cannot read. Only polling discovers the permission error.
+  const offs = [onAbort(signal, wake), onAbort(session.signal, wake), pollWhileWaiting(session, wake)];
+  const watch = new DeletionWatch(session, path, wake);
   let shot: OneShot | undefined;
   let isInside = false;
   let isOverdue = false;
   const overdue = (): void => {
     isOverdue = true;
-    ring();
+    wake();
   };
-  /** Sends the watch in one write with the look. Its event is only a reason to look again. */
+  /** Pipelines the watch with the next read. Its event only triggers another read. */
   const watchReady = (): void => {
-    const spent = (): void => {
+    const onFired = (): void => {
       shot = undefined;
-      ring();
+      wake();
     };
-    shot ??= watchOnce(session, { kind: "exists", path: barrier.ready }, spent);
-    shot.reply.catch(spent);
+    shot ??= watchOnce(session, { kind: "exists", path: barrier.ready }, onFired);
+    shot.reply.catch(onFired);
   };
   try {
     for (;;) {
       signal?.throwIfAborted();
       session.signal.throwIfAborted();
-      if (watch.isGone) return { kind: "again" };
+      if (watch.isGone) return { kind: "retry" };
       watchReady();
-      const seen = await look(session, barrier);
-      const step = nextStep(seen, name, barrier.size);
-      if (step.kind === "evicted") return { kind: "again" };
-      if (step.kind === "stand-aside") return { kind: "aside", blocker: step.blocker };
-      // Many members may see that all are there. The one that came last opens the round, because opening takes a look at each member. The others open
-      // if it has not done so after a while.
-      const isAnothers = step.kind === "open" && seen.membersChangedBy !== seat.czxid && !isOverdue;
-      if (step.kind === "wait" || isAnothers) {
-        const patienceMs = 200 + systemRandom.float() * 10 * seen.names.length;
-        const timer = isAnothers ? timers.setTimeout(overdue, patienceMs) : undefined;
-        await bell.wait();
+      const state = await readState(session, barrier);
+      const step = nextStep(state, name, barrier.size);
+      if (step.kind === "evicted") return { kind: "retry" };
+      if (step.kind === "wait-for-next-round") return { kind: "blocked", blocker: step.blocker };
+      // Many members may see that the barrier is full. Opening the round reads every member's znode, so only the last
+      // to arrive does it. The others take over if it has not done so after a delay.
+      const shouldDefer = step.kind === "open" && state.membersChangedBy !== node.czxid && !isOverdue;
+      if (step.kind === "wait" || shouldDefer) {
+        const delayMs = 200 + systemRandom.float() * 10 * state.names.length;
+        const timer = shouldDefer ? timers.setTimeout(overdue, delayMs) : undefined;
+        await notifier.wait();
         timers.clearTimeout(timer);
         continue;
       }
       signal?.throwIfAborted();
-      const roster = await act(barrier, seat, seen, step);
+      const roster = await act(barrier, node, state, step);
       if (roster === undefined) continue;
       if (roster.size !== barrier.size) throw mismatch(barrier, roster);
       isInside = true;
-      return { kind: "inside", entered: { ...seat, roster, watch } };
+      return { kind: "inside", entered: { ...node, roster, watch } };
     }
   } finally {
     shot?.cancel();
@@ -165,70 +165,73 @@ async function arrive(barrier: Rendezvous, seat: Seat, signal: AbortSignal | und
   }
 }
 
-/** @returns the round that it is in now; undefined if it must look again */
+/** @returns the round that the member is now in; undefined if it must read the state again */
 async function act(
-  barrier: Rendezvous,
-  { session, name, path, czxid }: Seat,
-  seen: Look,
-  step: Exclude<EntryStep, { readonly kind: "evicted" | "wait" | "stand-aside" }>,
+  barrier: BarrierContext,
+  { session, name, path, czxid }: MemberNode,
+  state: BarrierState,
+  step: Exclude<EntryStep, { readonly kind: "evicted" | "wait" | "wait-for-next-round" }>,
 ): Promise<Roster | undefined> {
   // The member's own znode has a unique name, so it proves that the directory was not recreated.
-  const inSameRound = (): Transaction => session.transaction().check(path).check(barrier.path, seen.version);
+  const inSameRound = (): Transaction => session.transaction().check(path).check(barrier.path, state.version);
   switch (step.kind) {
     case "passed":
       return step.roster;
     case "open": {
       const [found, acl] = await Promise.all([
-        rosterOf(barrier, session, seen.names),
+        rosterOf(barrier, session, state.names),
         // If the directory was deleted, the transaction fails its checks and the member enters again.
         ignoreNoNode(sharedAcl(session, barrier.path)),
       ]);
       if (found === undefined) return undefined;
       const transaction = session.transaction();
-      // These checks prove that all counted members exist at this moment. Members that may not be read cannot be checked, so they may be lost from
-      // the beginning.
+      // These checks prove that all counted members still exist. Members without read permission cannot be checked, so
+      // they may already be lost when the round starts.
       for (const member of found.readable) transaction.check(memberPath(barrier, member));
-      // Each `ready` starts at version 0. The version of the directory tells the rounds apart, even if an operator deleted the last `ready`.
-      transaction.set(barrier.path, seen.data, { version: seen.version });
+      // Each `ready` starts at version 0. The directory's version distinguishes the rounds, even if an operator deleted
+      // the last `ready`.
+      transaction.set(barrier.path, state.data, { version: state.version });
       const { roster } = found;
-      return (await attempted(transaction.create(barrier.ready, encodeRoster(roster), { acl }))) ? roster : undefined;
+      return (await tryCommit(transaction.create(barrier.ready, encodeRoster(roster), { acl }))) ? roster : undefined;
     }
     case "join": {
       if (step.roster.size !== barrier.size) throw mismatch(barrier, step.roster);
       const roster = withMember(step.roster, name, barrier.id);
       const { version } = step;
       const transaction = inSameRound().set(barrier.ready, encodeRoster(roster), { version });
-      return (await attempted(transaction)) ? roster : undefined;
+      return (await tryCommit(transaction)) ? roster : undefined;
     }
     case "clear": {
-      await attempted(
+      await tryCommit(
         inSameRound()
           .delete(barrier.ready, { version: step.version })
-          .set(barrier.path, encodeEndings(endingOf(step.roster), decodeEndings(seen.data)), { version: seen.version }),
+          .set(barrier.path, encodeEndings(endingOf(step.roster), decodeEndings(state.data)), {
+            version: state.version,
+          }),
       );
       return undefined;
     }
     case "opened-by-guest": {
       const { version } = step;
-      if (!(await isUnderWay(barrier, session, seen.names, { name, czxid, ready: step.czxid }))) {
-        await attempted(
+      if (!(await isRoundInProgress(barrier, session, state.names, { name, czxid, ready: step.czxid }))) {
+        await tryCommit(
           inSameRound()
             .delete(barrier.ready, { version })
-            .set(barrier.path, encodeEndings(nobody(), decodeEndings(seen.data)), { version: seen.version }),
+            .set(barrier.path, encodeEndings(emptyEnding(), decodeEndings(state.data)), { version: state.version }),
         );
         return undefined;
       }
-      const roster = (await rosterOf(barrier, session, seen.names))?.roster;
+      const roster = (await rosterOf(barrier, session, state.names))?.roster;
       if (roster === undefined) return undefined;
       const transaction = inSameRound().set(barrier.ready, encodeRoster(roster), { version });
-      return (await attempted(transaction)) ? roster : undefined;
+      return (await tryCommit(transaction)) ? roster : undefined;
     }
   }
 }
 
-/** Whether a member from the time when `ready` was made is still in. If not, members that are gone left `ready` behind. */
-async function isUnderWay(
-  barrier: Rendezvous,
+/** Whether a member that predates `ready` is still inside. If not, `ready` is left over from a finished round. */
+async function isRoundInProgress(
+  barrier: BarrierContext,
   session: Session,
   names: readonly string[],
   own: { readonly name: string; readonly czxid: bigint; readonly ready: bigint },
@@ -241,9 +244,9 @@ async function isUnderWay(
   return stats.some((stat) => stat === "unreadable" || (stat !== undefined && stat.czxid < own.ready));
 }
 
-/** @returns undefined if one of them is gone; else the round, and the names of the members whose znodes may be read */
+/** @returns the roster and the names of the members whose znodes are readable; undefined if a member has disappeared */
 async function rosterOf(
-  barrier: Rendezvous,
+  barrier: BarrierContext,
   session: Session,
   names: readonly string[],
 ): Promise<{ readonly roster: Roster; readonly readable: readonly string[] } | undefined> {
@@ -259,14 +262,15 @@ async function rosterOf(
     if (znode !== "unreadable") readable.push(name);
     const id = znode === "unreadable" ? undefined : decodeMember(znode.data);
     if (id !== undefined) members[name] = id;
-    // The data is kazoo's identifier or Curator's address. It is not copied to a place where more clients could read it.
+    // The data is kazoo's identifier or Curator's address. It is not copied to `ready`, which more clients may be able
+    // to read.
     else guests[name] = name;
   }
   return { roster: { round: systemRandom.uuid(), size: barrier.size, members, guests, left: [] }, readable };
 }
 
-/** @returns the czxid of the seat */
-async function makeSeat(barrier: Rendezvous, session: Session, path: string): Promise<bigint> {
+/** @returns the czxid of the member's znode */
+async function createMemberNode(barrier: BarrierContext, session: Session, path: string): Promise<bigint> {
   const data: MemberData = { id: barrier.id, host: hostname() };
   const options = { mode: "ephemeral", parents: "container" } as const;
   for (;;) {
@@ -274,35 +278,36 @@ async function makeSeat(barrier: Rendezvous, session: Session, path: string): Pr
       return (await retryOnConnectionLoss(() => session.create(path, JSON.stringify(data), options))).stat.czxid;
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
-      // Nobody else has this name, so the answer to an earlier attempt was lost.
+      // The name is unique, so an earlier attempt succeeded and its response was lost.
       const stat = await retryOnConnectionLoss(() => session.exists(path));
       if (stat !== undefined) return stat.czxid;
     }
   }
 }
 
-async function giveUp(barrier: Rendezvous, session: Session, path: string): Promise<void> {
+async function deleteMemberNode(barrier: BarrierContext, session: Session, path: string): Promise<void> {
   try {
     await deleteOwnNode(session, path);
   } catch (error) {
-    barrier.client.logger.error(`could not leave the double barrier ${barrier.path}`, { error });
+    barrier.client.logger.error(`failed to leave the double barrier ${barrier.path}`, { error });
   }
 }
 
-function mismatch({ path, size }: Rendezvous, roster: Roster): CountMismatchError {
-  const message = `the double barrier ${path} was opened for ${roster.size} members, not ${size}`;
+function mismatch({ path, size }: BarrierContext, roster: Roster): CountMismatchError {
+  const message = `the double barrier ${path} was opened with members: ${roster.size}, but this member has members: ${size}`;
   return new CountMismatchError(message, { op: "enter", path });
 }
 
-function nobody(): ReturnType<typeof endingOf> {
+function emptyEnding(): ReturnType<typeof endingOf> {
   return { round: systemRandom.uuid(), size: 0, lost: {}, unknown: {} };
 }
 
 /**
- * The ACL of the barrier's directory, for a znode that all members read and write. If a member used the client's own ACL, such as `creatorAcl`,
- * it would keep out members of other identities.
+ * The ACL of the barrier's directory, for a znode that all members read and write. The client's own ACL, such as
+ * `creatorAcl`, would lock out members with other identities.
  *
- * @returns undefined, for the client's own, if the servers do not show all of it: they hide digests from clients that may not change it
+ * @returns undefined, meaning the client's ACL, if the server hides the digests because this client lacks the ADMIN
+ *   permission
  */
 async function sharedAcl(session: Session, directory: string): Promise<readonly Acl[] | undefined> {
   const { acl } = await retryOnConnectionLoss(() => session.getAcl(directory));

@@ -1,34 +1,34 @@
-import { LeaseLostError, type Session, systemRandom } from "@quorate/core";
-import { pause, waitForDeletion } from "@quorate/core/internal";
+import { LeaseLostError, type Session } from "@quorate/core";
+import { backoffMs, pause, waitForDeletion } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Entered } from "./enter.ts";
 import {
-  attempted,
+  type BarrierContext,
+  type BarrierState,
   decodeEndings,
   decodeRoster,
   encodeEndings,
   encodeRoster,
   endingOf,
   isIn,
-  type Look,
-  look,
   memberPath,
-  type Rendezvous,
   type Roster,
   type RoundEnding,
+  readState,
+  tryCommit,
   withLeft,
-} from "./look.ts";
+} from "./state.ts";
 
-/** The next step of a member that leaves, given the state that it sees. */
+/** The next step for a leaving member, given the state that it has read. */
 type LeaveStep =
   | { readonly kind: "lost" }
-  /** `ending`: the record of the last member to leave, if there is one. */
+  /** `ending` is the record written by the last member to leave, if there is one. */
   | { readonly kind: "over"; readonly ending: RoundEnding | undefined }
   | { readonly kind: "wait"; readonly blocker: string }
-  /** Announces that it leaves. With `stays` its znode remains, for the others to wait for. */
-  | { readonly kind: "say"; readonly roster: Roster; readonly version: number; readonly stays: boolean }
-  /** It has announced that already, and now others come before it. */
-  | { readonly kind: "go" }
+  /** Records that the member is leaving. With `stays`, its znode remains for the others to wait on. */
+  | { readonly kind: "announce"; readonly roster: Roster; readonly version: number; readonly stays: boolean }
+  /** The member has already recorded that, and no longer needs to keep its znode. */
+  | { readonly kind: "delete" }
   | { readonly kind: "close"; readonly roster: Roster; readonly version: number };
 
 interface Leaver {
@@ -43,113 +43,120 @@ interface Leaver {
   readonly hasBegun: boolean;
 }
 
-/** Follows Curator's order: the lowest stays and waits for the highest, the others go and wait for the lowest. The last one removes `ready`. */
-function nextLeaveStep({ ready, names, data }: Look, { name, waits, isSameSession, ...leaver }: Leaver): LeaveStep {
+/**
+ * Follows Curator's protocol: the lowest member stays and waits for the highest, and the others delete their znodes and
+ * wait for the lowest. The last one deletes `ready`.
+ */
+function nextLeaveStep(
+  { ready, names, data }: BarrierState,
+  { name, waits, isSameSession, ...leaver }: Leaver,
+): LeaveStep {
   const roster = ready && decodeRoster(ready.data);
-  const isStanding = names.includes(name);
+  const isPresent = names.includes(name);
   if (ready === undefined || roster?.round !== leaver.roster.round) {
     const ending = decodeEndings(data).find(({ round }) => round === leaver.roster.round);
     if (ending !== undefined) return Object.hasOwn(ending.lost, name) ? { kind: "lost" } : { kind: "over", ending };
-    // A member of another client has removed `ready` early, or somebody removed it by hand.
-    if (isStanding) return { kind: "go" };
+    // A Curator or kazoo member deleted `ready` early, or an operator did.
+    if (isPresent) return { kind: "delete" };
     if (!leaver.hasBegun) return { kind: "lost" };
     const [blocker] = names.filter((member) => isIn(leaver.roster, member));
     return blocker === undefined || !waits ? { kind: "over", ending: undefined } : { kind: "wait", blocker };
   }
   const { version } = ready;
   const hasLeft = roster.left.includes(name);
-  if (!hasLeft && !(isStanding && isSameSession)) return { kind: "lost" };
+  if (!hasLeft && !(isPresent && isSameSession)) return { kind: "lost" };
   const others = names.filter((member) => member !== name);
   if (others.length === 0) return { kind: "close", roster: withLeft(roster, name), version };
   const isLowest = names[0] === name;
-  if (!hasLeft) return { kind: "say", roster: withLeft(roster, name), version, stays: isLowest && waits };
-  if (isStanding && !(isLowest && waits)) return { kind: "go" };
+  if (!hasLeft) return { kind: "announce", roster: withLeft(roster, name), version, stays: isLowest && waits };
+  if (isPresent && !(isLowest && waits)) return { kind: "delete" };
   if (!waits) return { kind: "over", ending: undefined };
   return { kind: "wait", blocker: (isLowest ? others.at(-1) : others[0]) as string };
 }
 
 /**
- * Leaves, and waits until all members have left; with `waits: false` it does not wait. After it has announced that it leaves, lost sessions do
- * not matter.
+ * Leaves, and unless `waits` is false, waits until all members have left. Once the member has recorded that it is
+ * leaving, session expiry no longer matters.
  *
- * @returns the end of the round. If nobody recorded it, members with an unknown end count as unknown.
- * @throws LeaseLostError if it was no member any more; the signal's reason; the server's refusal; ClosedError
+ * @returns the result of the round. If it was not recorded, members that were not seen to leave are listed as unknown.
+ * @throws LeaseLostError if the member was no longer inside; the signal's reason; a permanent server error; ClosedError
  */
 export async function leave(
-  barrier: Rendezvous,
+  barrier: BarrierContext,
   entered: Entered,
   { signal, waits }: { readonly signal: AbortSignal | undefined; readonly waits: boolean },
 ): Promise<RoundEnding> {
   let { roster } = entered;
   let attempts = 0;
-  let hasLookedAgain = false;
+  let hasReadAgain = false;
   let hasBegun = false;
   return retryAcrossSessions(barrier.client, signal, async (session) => {
     for (;;) {
       signal?.throwIfAborted();
-      const seen = await look(session, barrier);
-      const now = seen.ready && decodeRoster(seen.ready.data);
+      const state = await readState(session, barrier);
+      const now = state.ready && decodeRoster(state.ready.data);
       if (now?.round === roster.round) roster = now;
       const isSameSession = session === entered.session;
-      const step = nextLeaveStep(seen, { name: entered.name, roster, waits, isSameSession, hasBegun });
+      const step = nextLeaveStep(state, { name: entered.name, roster, waits, isSameSession, hasBegun });
       if (step.kind === "over") {
-        // A look reads the recorded endings first. They may be from before the last member went, so this looks again.
-        const isSure = step.ending !== undefined || hasLookedAgain || !waits;
-        if (isSure) return step.ending ?? untold(withLeft(roster, entered.name));
-        hasLookedAgain = true;
+        // readState() reads the recorded endings first, so they may predate the last member's exit. Read once more.
+        const isSure = step.ending !== undefined || hasReadAgain || !waits;
+        if (isSure) return step.ending ?? unrecordedEnding(withLeft(roster, entered.name));
+        hasReadAgain = true;
         continue;
       }
       if (step.kind === "lost") throw lost(barrier, entered);
       hasBegun = true;
-      if (await take(barrier, session, entered, { step, seen, signal })) continue;
-      // Others leave at the same moment, but only one write at a time succeeds.
-      await pause(systemRandom.float() * seen.names.length * Math.min(10, 2 ** ++attempts), signal);
+      if (await performStep(barrier, session, entered, { step, state, signal })) continue;
+      // Other members are leaving concurrently, and only one write succeeds at a time.
+      const { length } = state.names;
+      await pause(backoffMs(attempts++, { initialMs: 2 * length, maxMs: 10 * length, jitter: 1 }), signal);
     }
   });
 }
 
-function untold(roster: Roster): RoundEnding {
+function unrecordedEnding(roster: Roster): RoundEnding {
   const ending = endingOf(roster);
   return { ...ending, lost: {}, unknown: { ...ending.lost, ...ending.unknown } };
 }
 
-interface Taken {
+interface StepContext {
   readonly step: Exclude<LeaveStep, { readonly kind: "over" | "lost" }>;
-  readonly seen: Look;
+  readonly state: BarrierState;
   readonly signal: AbortSignal | undefined;
 }
 
-/** @returns false if others were faster */
-async function take(
-  barrier: Rendezvous,
+/** @returns false after a version conflict */
+async function performStep(
+  barrier: BarrierContext,
   session: Session,
   { path }: Entered,
-  { step, seen, signal }: Taken,
+  { step, state, signal }: StepContext,
 ): Promise<boolean> {
   switch (step.kind) {
     case "wait":
       await waitForDeletion(session, memberPath(barrier, step.blocker), signal).done;
       return true;
-    case "go":
+    case "delete":
       await ignoreNoNode(retryOnConnectionLoss(() => session.delete(path)));
       return true;
-    case "say": {
-      const transaction = session.transaction().check(barrier.path, seen.version);
+    case "announce": {
+      const transaction = session.transaction().check(barrier.path, state.version);
       if (step.stays) transaction.check(path);
       else transaction.delete(path);
-      return attempted(transaction.set(barrier.ready, encodeRoster(step.roster), { version: step.version }));
+      return tryCommit(transaction.set(barrier.ready, encodeRoster(step.roster), { version: step.version }));
     }
     case "close": {
       const transaction = session.transaction();
-      if (seen.names.length > 0) transaction.delete(path);
+      if (state.names.length > 0) transaction.delete(path);
       transaction.delete(barrier.ready, { version: step.version });
-      const endings = encodeEndings(endingOf(step.roster), decodeEndings(seen.data));
-      return attempted(transaction.set(barrier.path, endings, { version: seen.version }));
+      const endings = encodeEndings(endingOf(step.roster), decodeEndings(state.data));
+      return tryCommit(transaction.set(barrier.path, endings, { version: state.version }));
     }
   }
 }
 
-function lost({ path }: Rendezvous, entered: Entered): LeaseLostError {
+function lost({ path }: BarrierContext, entered: Entered): LeaseLostError {
   const isSessionOver = entered.session.signal.aborted;
   const why = isSessionOver ? "its session ended" : "its znode was deleted";
   return new LeaseLostError(`the member of the double barrier ${path} was no longer inside: ${why}`, {

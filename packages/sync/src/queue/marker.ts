@@ -11,7 +11,16 @@ import {
   type TransactionResult,
   type Znode,
 } from "@quorate/core";
-import { deleteOwnNode, isPromise, isStoredIn, joinPath, parentPath, statAt, timers } from "@quorate/core/internal";
+import {
+  deleteOwnNode,
+  isPromise,
+  isStoredIn,
+  joinPath,
+  parentPath,
+  quorumRead,
+  statAt,
+  timers,
+} from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { determineOutcome } from "./errors.ts";
 import type { Layout } from "./layout.ts";
@@ -141,8 +150,7 @@ export class Marker {
 
   #readNewest(): Promise<Znode | undefined> {
     return retryOnConnectionLoss(async () => {
-      await this.session.sync(this.path, { quorum: true });
-      return await ignoreNoNode(this.session.get(this.path));
+      return await quorumRead(this.session, this.path, {}, () => ignoreNoNode(this.session.get(this.path)));
     });
   }
 

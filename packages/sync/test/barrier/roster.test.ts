@@ -5,7 +5,7 @@ import {
   encodeEndings,
   encodeRoster,
   type Roster,
-} from "../../src/double-barrier/look.ts";
+} from "../../src/double-barrier/state.ts";
 
 const roster: Roster = { round: "r", size: 2, members: { a: "1@a" }, guests: { b: "b" }, left: ["a"] };
 const ending = { round: "r", size: 2, lost: { a: "1@a" }, unknown: {} };

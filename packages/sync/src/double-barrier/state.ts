@@ -5,8 +5,8 @@ import { ignoreNoNode, isConflict } from "@quorate/core/recipe";
 /** Curator's name for the znode that marks the beginning of a round. */
 export const readyName = "ready";
 
-/** The parts of a double barrier that entering and leaving share. */
-export interface Rendezvous {
+/** The settings that entering and leaving share. */
+export interface BarrierContext {
   readonly client: Client;
   readonly path: string;
   /** The path of its `ready`. */
@@ -15,12 +15,15 @@ export interface Rendezvous {
   readonly id: string;
 }
 
-/** The state at the servers. The members are from the same moment as `ready` or later, and `ready` is from the same moment as `version` or later. */
-export interface Look {
+/**
+ * The barrier's state in ZooKeeper. It is read in the order `version`, `ready`, `names`, so each is at least as recent
+ * as the previous one.
+ */
+export interface BarrierState {
   /** The version of the barrier's own znode, which changes when a round begins or ends. */
   readonly version: number;
   readonly data: Uint8Array | null;
-  /** The zxid of the last time that a member, or `ready`, came or went; from the same moment as `version`. */
+  /** The zxid of the last creation or deletion of a member or of `ready`. It is read together with `version`. */
   readonly membersChangedBy: bigint | undefined;
   readonly ready: { readonly data: Uint8Array | null; readonly version: number; readonly czxid: bigint } | undefined;
   /** The names of the members' znodes, in the order in which Curator's members leave. */
@@ -28,7 +31,7 @@ export interface Look {
 }
 
 /** Takes one round trip. */
-export function look(session: Session, { path, ready: readyPath }: Rendezvous): Promise<Look> {
+export function readState(session: Session, { path, ready: readyPath }: BarrierContext): Promise<BarrierState> {
   return readOnOneConnection(session, async () => {
     const [own, ready, names] = await Promise.all([
       ignoreNoNode(session.get(path)),
@@ -45,7 +48,7 @@ export function look(session: Session, { path, ready: readyPath }: Rendezvous): 
   });
 }
 
-export function memberPath({ path }: Rendezvous, name: string): string {
+export function memberPath({ path }: BarrierContext, name: string): string {
   return joinPath(path, name);
 }
 
@@ -56,7 +59,7 @@ export interface Roster {
   readonly size: number;
   /** The members' ids by the names of their znodes. */
   readonly members: Readonly<Record<string, string>>;
-  /** Members of other clients, which do not record that they leave. */
+  /** Curator and kazoo members, which do not record that they leave. */
   readonly guests: Readonly<Record<string, string>>;
   /** The names of the members that have left, or have begun to. */
   readonly left: readonly string[];
@@ -70,17 +73,17 @@ export interface RoundEnding {
   readonly unknown: Readonly<Record<string, string>>;
 }
 
-/** The number of ended rounds that the barrier's own znode records, for members that ask late. */
+/** How many finished rounds the barrier's znode records, for members that read their result late. */
 const keptEndings = 4;
 
 export function encodeRoster(roster: Roster): string {
   return JSON.stringify(roster);
 }
 
-/** @returns undefined for a `ready` that another client made */
+/** @returns undefined for a `ready` that Curator or kazoo created */
 export function decodeRoster(data: Uint8Array | null): Roster | undefined {
   const { round, size, members, guests, left } = objectIn(data) as Partial<Roster>;
-  if (typeof round !== "string" || typeof size !== "number" || !isTexts(left)) return undefined;
+  if (typeof round !== "string" || typeof size !== "number" || !isStringArray(left)) return undefined;
   if (!isNames(members) || !isNames(guests)) return undefined;
   return { round, size, members, guests, left };
 }
@@ -97,7 +100,7 @@ export function withLeft(roster: Roster, name: string): Roster {
   return roster.left.includes(name) ? roster : { ...roster, left: [...roster.left, name] };
 }
 
-/** The result of the round if no member is in any more. */
+/** The result of the round, assuming that all members are gone. */
 export function endingOf({ round, members, guests, left }: Roster): RoundEnding {
   const gone = new Set(left);
   const lost = Object.fromEntries(Object.entries(members).filter(([name]) => !gone.has(name)));
@@ -120,7 +123,7 @@ export interface MemberData {
   readonly host: string;
 }
 
-/** @returns undefined for a member of another client */
+/** @returns the member's id; undefined for a Curator or kazoo member */
 export function decodeMember(data: Uint8Array | null): string | undefined {
   const { id, host } = objectIn(data) as Partial<MemberData>;
   return typeof id === "string" && typeof host === "string" ? id : undefined;
@@ -132,10 +135,10 @@ function isEnding(value: unknown): value is RoundEnding {
 }
 
 function isNames(value: unknown): value is Readonly<Record<string, string>> {
-  return typeof value === "object" && value !== null && isTexts(Object.values(value));
+  return typeof value === "object" && value !== null && isStringArray(Object.values(value));
 }
 
-function isTexts(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((each) => typeof each === "string");
 }
 
@@ -149,11 +152,11 @@ function objectIn(data: Uint8Array | null): object {
 }
 
 /**
- * Commits a decision that was based on a look at the servers.
+ * Commits a transaction that is based on a previously read state.
  *
- * @returns false if the state has changed meanwhile, or if the outcome is unknown: then the caller must look again
+ * @returns false if the state has changed or the outcome is unknown, in which case the caller must read the state again
  */
-export async function attempted(transaction: Transaction): Promise<boolean> {
+export async function tryCommit(transaction: Transaction): Promise<boolean> {
   try {
     await transaction.commit();
     return true;

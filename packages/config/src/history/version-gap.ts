@@ -1,14 +1,18 @@
 import type { Transaction } from "@quorate/core";
 
-/** Twice the longest history. Across a wider gap, the old records are gone before the new versions reach their numbers. */
+/**
+ * Twice the maximum history length. With a wider gap, the old records are dropped before new versions reach their
+ * numbers.
+ */
 const maxGap = 2_000;
 /** The writes share one request with the value. */
 const maxPaddingBytes = 128 * 1024;
 const bytesPerWrite = 32;
 
 /**
- * Adds the writes that take a znode from version `from` to version `to`, the last one with the data. ZooKeeper cannot set a version, only count
- * writes; readers see none of the earlier ones. If the gap is too wide, or `to` is not above `from`, it adds one write.
+ * Adds the writes that take a znode from version `from` to version `to`; the last one carries the data. ZooKeeper
+ * cannot set a version, it only counts writes. Readers never see the intermediate writes. Adds a single write if the
+ * gap is too wide or `to` is not above `from`.
  *
  * @returns the znode's new version, and the index of the last write among those added
  */

@@ -3,10 +3,13 @@ import { mkdir, open, readFile, rename, rm, stat as statOf } from "node:fs/promi
 import { basename, dirname, join, resolve } from "node:path";
 import { type CachedNode, systemRandom } from "@quorate/core";
 import { LimitError, parseJson, wallClockMs } from "@quorate/core/internal";
-import { ConfigSnapshotError } from "./errors.ts";
-import { dateOf } from "./values.ts";
+import { ConfigSnapshotError } from "../errors.ts";
+import { dateOf } from "../values.ts";
 
-/** The last good state on disk. It is written in the background. If states come faster than the disk takes them, only the newest is written. */
+/**
+ * Stores the last valid state on disk, in the background. If states arrive faster than they can be written, only the
+ * latest is written.
+ */
 export class SnapshotFile {
   readonly #given: string;
   readonly #file: string;
@@ -24,7 +27,7 @@ export class SnapshotFile {
     this.#failed = failed;
   }
 
-  /** Undefined if there is no usable snapshot. An unusable one is reported. */
+  /** Returns undefined if there is no usable snapshot, and reports an unusable one. */
   async read(): Promise<Snapshot | undefined> {
     try {
       const { size } = await statOf(this.#file);
@@ -46,12 +49,12 @@ export class SnapshotFile {
     this.#writing ??= this.#write();
   }
 
-  /** The last saved state is still the newest at this moment, so its age counts from now on. */
+  /** Records that the last saved state is still current, which resets its age. */
   confirm(): void {
     if (this.#newest !== undefined) this.save(this.#newest);
   }
 
-  /** Resolves when all saved states are on disk, or failed to get there. */
+  /** Resolves when all pending writes have succeeded or failed. */
   async settled(): Promise<void> {
     await this.#writing;
   }
@@ -74,14 +77,14 @@ export class SnapshotFile {
   }
 }
 
-/** The configuration that a snapshot belongs to. It serves no other. */
+/** Identifies the configuration that a snapshot belongs to. Other configurations ignore the snapshot. */
 export interface Binding {
   readonly kind: "node" | "tree";
   readonly paths: readonly string[];
   readonly codec: string;
 }
 
-/** The znodes of one moment; empty if there were none. */
+/** The znodes at one point in time; empty if there were none. */
 export interface Snapshot {
   readonly savedAtMs: number;
   readonly nodes: readonly SnapshotNode[];
@@ -93,12 +96,12 @@ export type SnapshotNode = Pick<CachedNode, "path" | "data"> & {
 };
 
 const format = "quorate-config-snapshot/1";
-/** Room for the largest tree: 32 MiB of data in base64. */
+/** Enough for the largest tree: 32 MiB of data in base64. */
 const maxFileBytes = 48 * 1024 * 1024;
 const maxDecodedBytes = 64 * 1024 * 1024;
 
-/** The reason why a file is unusable, in words. Shows nothing of its content. */
-export type Offence = string;
+/** Why a file is unusable. It never includes the file's content. */
+type Problem = string;
 
 /** Encodes one znode at a time, and keeps the result outside the heap. */
 function contentOf(binding: Binding, { savedAtMs, nodes }: Snapshot): Buffer {
@@ -144,10 +147,10 @@ class BodyDigest {
   }
 }
 
-function snapshotOf(binding: Binding, text: string): Snapshot | Offence {
+function snapshotOf(binding: Binding, text: string): Snapshot | Problem {
   try {
     const { sha256, body } = parseJson(text, maxDecodedBytes) as { readonly sha256: unknown; readonly body: Body };
-    if (body.format !== format) return "it is no snapshot of this format";
+    if (body.format !== format) return "its format is not supported";
     if (sha256 !== digestOf(body)) return "it is corrupted";
     const { kind, paths, codec } = body;
     if (kind !== binding.kind || JSON.stringify(paths) !== JSON.stringify(binding.paths))
@@ -183,7 +186,10 @@ function digestOf({ nodes, ...head }: Body): string {
   return digest.end();
 }
 
-/** Leaves either the old file or the new one, whenever the process or the machine stops. Only its owner can read it. */
+/**
+ * Leaves either the old file or the new one, even if the process or the machine crashes. Only the file's owner can read
+ * it.
+ */
 async function writeAtomically(file: string, content: Buffer): Promise<void> {
   const directory = dirname(file);
   await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -204,7 +210,7 @@ async function writeSynced(file: string, content: Buffer): Promise<void> {
   await handle.sync();
 }
 
-/** Without this, the rename itself might not outlive a power cut. */
+/** Without this, the rename might not survive a power failure. */
 async function syncDirectory(directory: string): Promise<void> {
   try {
     await using handle = await open(directory, "r");

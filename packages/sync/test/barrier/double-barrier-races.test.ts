@@ -13,21 +13,21 @@ let path = "";
 let tests = 0;
 
 beforeEach(() => {
-  path = `/moments/${++tests}`;
+  path = `/races/${++tests}`;
 });
 
 const memberOf = (client: Client, id: string, members = 2): DoubleBarrier =>
   new DoubleBarrier(client, path, { members, id });
 
-/** A member by another client: its znode alone. */
+/** Creates only the znode of a member, as Curator or kazoo would. */
 const guest = (client: Client, name: string): Promise<unknown> =>
   client.create(`${path}/${name}`, null, { mode: "ephemeral", parents: "container" });
 
-/** Sorted, with `ready`. */
+/** The barrier's sorted children, including `ready`. */
 const at = async (client: Client): Promise<readonly string[]> => (await client.children(path)).sort();
 
-/** The znode of one who is inside. */
-async function seatOf(client: Client, id: string): Promise<string> {
+/** The path of a member's znode. */
+async function memberPathOf(client: Client, id: string): Promise<string> {
   for (const name of await client.children(path)) {
     const { data } = await client.get(`${path}/${name}`);
     if (Buffer.from(data ?? []).includes(`"id":"${id}"`)) return `${path}/${name}`;
@@ -35,8 +35,8 @@ async function seatOf(client: Client, id: string): Promise<string> {
   return expect.fail(`${id} is not inside`);
 }
 
-describe("between a look and what is done upon it", () => {
-  test("whoever goes before the round is opened is not counted", async ({ zookeeper }) => {
+describe("DoubleBarrier races between a read and the following write", () => {
+  test("enter() does not count a member that disappears before the round opens", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     await guest(other, "first");
@@ -49,12 +49,12 @@ describe("between a look and what is done upon it", () => {
     await other.delete(`${path}/second`);
   });
 
-  test("whoever joins before the round is ended is in it, and waited for", async ({ zookeeper }) => {
+  test("leave() waits for a member that joins just before the round ends", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [a, b] = [memberOf(client, "a"), memberOf(other, "b")];
     const [, gone] = await Promise.all([a.enter(), b.enter()]);
-    await other.delete(await seatOf(other, "b"));
+    await other.delete(await memberPathOf(other, "b"));
     await eventually(() => gone.signal.aborted);
     const late = memberOf(other, "late");
     beforeNextCommit(client.session, () => late.enter());
@@ -67,10 +67,10 @@ describe("between a look and what is done upon it", () => {
     expect(await at(other)).toEqual([]);
   });
 
-  test("of many who come together the last one opens, alone", async ({ zookeeper }) => {
+  test("only the last of many concurrent enter() calls opens the round", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const members = Array.from({ length: 30 }, (_, index) => memberOf(client, `${index}`, 30));
-    // The others would do so after a while: not now.
+    // Keep the other members from taking over after their delay.
     const random = vi.spyOn(systemRandom, "float").mockReturnValue(1e6);
     const transactions = vi.spyOn(client.session, "transaction");
     const stays = await Promise.all(members.map((member) => member.enter()));
@@ -80,48 +80,48 @@ describe("between a look and what is done upon it", () => {
     await Promise.all(members.map((member) => member.leave()));
   });
 
-  test("where the last one is gone before it opened, another does", async ({ zookeeper }) => {
+  test("another member opens the round if the last to arrive disappears first", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     await guest(other, "first");
     const create = client.session.create.bind(client.session);
     vi.spyOn(client.session, "create").mockImplementationOnce(async (...call) => {
-      const seat = await create(...call);
+      const node = await create(...call);
       await guest(other, "last");
       await other.delete(`${path}/last`);
-      return seat;
+      return node;
     });
     await using stay = await memberOf(client, "a").enter();
     expect([...stay.members].sort()).toEqual(["a", "first"]);
     await other.delete(`${path}/first`);
   });
 
-  test("who looks as the last one ends the round is told how it ended", async ({ zookeeper }) => {
+  test("leave() returns the round's result if the round ends during its read", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [a, b] = [memberOf(client, "a"), memberOf(other, "b")];
     await Promise.all([a.enter(), b.enter()]);
     // The lowest stays until the others have gone.
-    const isLowest = (await seatOf(client, "a")) < (await seatOf(client, "b"));
+    const isLowest = (await memberPathOf(client, "a")) < (await memberPathOf(client, "b"));
     const [last, going, { session }] = isLowest ? [a, b, other] : [b, a, client];
     const [get, children] = [session.get.bind(session), session.children.bind(session)];
-    // Of its second look, once it has gone, the first read alone is from before the end.
-    const looks = { ready: 0, names: 0 };
+    // In the second state read, after this member has left, only the first request predates the end of the round.
+    const reads = { ready: 0, names: 0 };
     let ending: ReturnType<DoubleBarrier["leave"]> | undefined;
     const end = (): Promise<unknown> => (ending ??= last.leave());
     vi.spyOn(session, "get").mockImplementation(async (where, callOptions) => {
-      if (where === `${path}/ready` && ++looks.ready === 2) await end();
+      if (where === `${path}/ready` && ++reads.ready === 2) await end();
       return get(where, callOptions);
     });
     vi.spyOn(session, "children").mockImplementation(async (where, callOptions) => {
-      if (++looks.names === 2) await end();
+      if (++reads.names === 2) await end();
       return children(where, callOptions);
     });
     const ended = { members: 2, lost: [], unknown: [] };
     expect([await going.leave(), await ending]).toEqual([ended, ended]);
   });
 
-  test("given up as it gets in: its seat is left, and the others can go on", async ({ zookeeper }) => {
+  test("enter() aborted while it opens the round deletes its znode, and others can enter", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const controller = new AbortController();
@@ -134,7 +134,7 @@ describe("between a look and what is done upon it", () => {
     expect(stay.members).toEqual(["b"]);
   });
 
-  test("given up and entered again at once: one seat, and no watch on the one before", async ({ zookeeper }) => {
+  test("enter() directly after an aborted enter() leaves one znode and one watch", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path, null, { parents: true });
     const member = memberOf(client, "a", 1);
@@ -147,19 +147,19 @@ describe("between a look and what is done upon it", () => {
     expect(await failureOf(member.enter({ signal: controller.signal }))).toMatchObject({ code: "ABORTED" });
     await using stay = await member.enter();
     expect(stay.members).toEqual(["a"]);
-    const seat = await seatOf(client, "a");
+    const node = await memberPathOf(client, "a");
     await eventually(() => {
       const watched = zookeeper.server?.leaks().watches.map((watch) => watch.path);
-      return watched?.length === 1 && watched[0] === seat;
+      return watched?.length === 1 && watched[0] === node;
     });
   });
 
-  test("leaving, the first by name waits for the last, and the others for the first", async ({ zookeeper }) => {
+  test("in leave(), the lowest member watches the highest and the others watch the lowest", async ({ zookeeper }) => {
     const clients = await Promise.all([0, 1, 2].map(() => zookeeper.connect()));
     const members = clients.map((client, index) => ({ client, member: memberOf(client, `${index}`, 3) }));
     await Promise.all(members.map(({ member }) => member.enter()));
-    const seats = members.map(async (each, index) => ({ ...each, path: await seatOf(each.client, `${index}`) }));
-    const [first, second, last] = (await Promise.all(seats)).sort((one, two) => (one.path < two.path ? -1 : 1));
+    const nodes = members.map(async (each, index) => ({ ...each, path: await memberPathOf(each.client, `${index}`) }));
+    const [first, second, last] = (await Promise.all(nodes)).sort((one, two) => (one.path < two.path ? -1 : 1));
     if (first === undefined || second === undefined || last === undefined) return expect.fail("not three");
     const awaited = async ({ client }: { readonly client: Client }): Promise<readonly string[]> => {
       const watches = zookeeper.server?.leaks().watches ?? [];

@@ -1,0 +1,78 @@
+import {
+  callOptionNames,
+  DecodedSize,
+  type DecodeResult,
+  type Format,
+  type ValueIssue,
+  valueLimits,
+} from "@quorate/core/internal";
+import { type CallOptions, withDeadline } from "@quorate/core/recipe";
+import { copyOf, dateOf } from "../values.ts";
+import { type HistoryRecord } from "./records.ts";
+import { completed, HistoryStore, isRecorded, recordOf } from "./store.ts";
+
+/** A version in the history. */
+export interface KeptVersion<Value> {
+  readonly version: number;
+  readonly mzxid: bigint;
+  readonly time: Date;
+  readonly author: string | undefined;
+  /** If a rollback created this version, the mzxid of the version that it restored. */
+  readonly rollbackOf: bigint | undefined;
+  /** The value; undefined if it fails validation, or exceeds a size limit. */
+  readonly value: Value | undefined;
+  /** Why the value is invalid, if it is. */
+  readonly issues: readonly ValueIssue[];
+}
+
+/** Lists the versions in the history, newest first. */
+export function keptVersions<Value>(
+  history: HistoryStore,
+  format: Format<Value>,
+  path: string,
+  callOptions: CallOptions,
+): Promise<KeptVersion<Value>[]> {
+  return withDeadline(callOptions, { op: "history", path, options: callOptionNames }, async (inner) => {
+    const base = await history.load(inner);
+    const { node } = base;
+    const stored = completed(base).map(async (record) => ({
+      record,
+      data: await history.bytesOf(base, record, inner),
+    }));
+    const found: { record: Omit<HistoryRecord, "entry">; data: Uint8Array | null | undefined }[] =
+      await Promise.all(stored);
+    if (node !== undefined && !isRecorded(base)) found.push({ record: recordOf(node), data: node.data });
+    const newestFirst = found.filter(({ data }) => data !== undefined).toReversed();
+    const total = new DecodedSize(maxHistoryBytes);
+    const versions: KeptVersion<Value>[] = [];
+    for (const { record, data = null } of newestFirst.slice(0, history.keep)) {
+      versions.push(keptVersion(record, total.bytes > maxHistoryBytes ? tooLarge : await format.read(data, total)));
+    }
+    return versions;
+  });
+}
+
+/**
+ * The limit on the decoded size of all versions together. Older versions are listed without values, but `rollback()`
+ * can still restore them.
+ */
+const maxHistoryBytes = valueLimits.decodedBytes;
+
+const tooLarge: DecodeResult<never> = {
+  kind: "invalid",
+  reason: "undecodable",
+  issues: [{ message: `exceeds the decoded size limit of ${maxHistoryBytes} bytes`, path: [] }],
+};
+
+function keptVersion<Value>(record: Omit<HistoryRecord, "entry">, result: DecodeResult<Value>): KeptVersion<Value> {
+  const { version, mzxid = "0", time = 0, author, rollbackOf } = record;
+  return {
+    version,
+    mzxid: BigInt(mzxid),
+    time: dateOf(time),
+    author,
+    rollbackOf: rollbackOf === undefined ? undefined : BigInt(rollbackOf),
+    value: result.kind === "value" ? copyOf(result.value, { frozen: true }) : undefined,
+    issues: result.kind === "invalid" ? result.issues : [],
+  };
+}

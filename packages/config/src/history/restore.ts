@@ -1,0 +1,34 @@
+import { type Client, type Znode } from "@quorate/core";
+import { callOptionNames, checkClient, isStoredIn, joinPath } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
+import { historyPathOf, recordsIn } from "./records.ts";
+import { setAtVersion } from "./version-gap.ts";
+
+/**
+ * Restores a znode's version number after the configuration and its history were copied, so that the numbers in the
+ * history continue. Does nothing if the znode has no history at the default path, or has already reached the history's
+ * newest version.
+ *
+ * @returns false if the version could not be restored, in which case later versions restart at a lower number
+ * @throws the errors of reading and writing; BadVersionError if another client writes concurrently
+ */
+export async function restoreConfigVersion(client: Client, path: string, options: CallOptions = {}): Promise<boolean> {
+  checkClient(client, { op: "restoreConfigVersion", path });
+  return withDeadline(options, { op: "restoreConfigVersion", path, options: callOptionNames }, async (callOptions) => {
+    const headPath = historyPathOf(path);
+    const read = (at: string): Promise<Znode | undefined> => ignoreNoNode(client.get(at, callOptions));
+    const [node, head] = await Promise.all([read(path), read(headPath)]);
+    const newest = recordsIn(head?.data ?? null)?.at(-1);
+    if (node === undefined || head === undefined || newest === undefined) return true;
+    const data = node.data ?? new Uint8Array();
+    const isNewest = isStoredIn(await read(joinPath(headPath, newest.entry)), data);
+    const [from, to] = [node.stat.version, isNewest ? newest.version : newest.version + 1];
+    if (from >= to) return true;
+    const transaction = client.transaction();
+    if (setAtVersion(transaction, path, data, { from, to }).version !== to) return false;
+    // The same mzxid marks the value as recorded.
+    if (isNewest) transaction.set(headPath, head.data, { version: head.stat.version });
+    await transaction.commit(callOptions);
+    return true;
+  });
+}

@@ -1,0 +1,64 @@
+import { type Logger } from "@quorate/core";
+import { guarded, type InvalidReason, type ValueIssue } from "@quorate/core/internal";
+import { type ConfigSnapshotError } from "../errors.ts";
+
+/** The events of a configuration, for `on()`. */
+export interface ConfigEvents<Version> {
+  /** A new version is available. This includes the first version from ZooKeeper after one from the snapshot file. */
+  readonly change: Version;
+  /** A change was rejected as invalid. The last valid value is kept. */
+  readonly invalid: InvalidConfig;
+  /** The znode is now missing or empty, and there is no default. The last valid value is kept. */
+  readonly missing: { readonly path: string };
+  /**
+   * The client has no read permission on a znode. Data that was read earlier is kept, and is stale. Not emitted again
+   * until all znodes have become readable.
+   */
+  readonly unreadable: { readonly paths: readonly string[] };
+  /** The snapshot file could not be read, used or written. */
+  readonly snapshotError: ConfigSnapshotError;
+  /**
+   * Watching stopped after a permanent server error, such as one caused by an ACL. The last valid value is kept, and is
+   * no longer updated.
+   */
+  readonly failed: Error;
+}
+
+/** A change that was withheld from the application because it cannot be decoded or fails validation. */
+export interface InvalidConfig {
+  readonly reason: InvalidReason;
+  /** The problems. They never include the value. */
+  readonly issues: readonly ValueIssue[];
+  /** The version of the znode. For a tree, that of its newest znode. */
+  readonly version: number;
+  readonly mzxid: bigint;
+  readonly time: Date | undefined;
+}
+
+/** A typed event emitter. If a listener throws, the error is logged and the other listeners are still called. */
+export class Listeners<Events extends object> {
+  readonly #logger: Logger;
+  readonly #listeners = new Map<keyof Events, Set<(event: never) => void>>();
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** @returns a function that removes the listener */
+  on<Type extends keyof Events>(type: Type, listener: (event: Events[Type]) => void): () => void {
+    const listeners = this.#listeners.get(type) ?? new Set();
+    this.#listeners.set(type, listeners.add(listener));
+    return () => this.off(type, listener);
+  }
+
+  off<Type extends keyof Events>(type: Type, listener: (event: Events[Type]) => void): void {
+    this.#listeners.get(type)?.delete(listener);
+  }
+
+  emit<Type extends keyof Events>(type: Type, event: Events[Type]): void {
+    for (const listener of [...(this.#listeners.get(type) ?? [])]) {
+      const call = (): void => (listener as (event: Events[Type]) => void)(event);
+      guarded(this.#logger, `a listener of "${String(type)}"`, call, () => {});
+    }
+  }
+}

@@ -1,0 +1,133 @@
+import { type Acl, InvalidArgumentError } from "@quorate/core";
+import {
+  type Codec,
+  checkInteger,
+  checkNumber,
+  checkOptions,
+  defineCallOptions,
+  defineOptions,
+  invalidArgument,
+  type OptionNames,
+  validatePath,
+} from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { type CodecName } from "./codecs.ts";
+import { historyPathOf } from "./history/records.ts";
+
+/**
+ * The options that `ConfigWatcher.open()` and `ConfigTree.open()` share. `signal` and `timeoutMs` apply only to the
+ * `open()` call.
+ */
+export interface OpenOptions<Codecs extends CodecName | Codec> extends CallOptions {
+  /** Default `"json"`. */
+  readonly codec?: Codecs | undefined;
+  /**
+   * A local file that stores the last valid state, so that the application can start while ZooKeeper is unreachable.
+   * The data is not encrypted, so the file's mode is 0600. A missing directory is created with mode 0700.
+   */
+  readonly snapshotFile?: string | undefined;
+  /**
+   * How long `open()` waits for ZooKeeper before it falls back to the snapshot, in milliseconds; at most `timeoutMs`.
+   * Default 2,000.
+   */
+  readonly snapshotAfterMs?: number | undefined;
+}
+
+const openNames = { codec: true, snapshotFile: true, snapshotAfterMs: true, signal: true, timeoutMs: true } as const;
+
+const valueNames = { schema: true, default: true } as const;
+
+export interface HistorySettings {
+  /** How many versions to keep, including the current one: 1 to 1,000. */
+  readonly keep: number;
+  /** The path of the history. Default `/config/.history/app` for `/config/app`. */
+  readonly path?: string | undefined;
+}
+
+const historyNames: OptionNames<HistorySettings> = defineOptions({ keep: true, path: true });
+
+export interface WatcherOptions<Codecs extends CodecName | Codec = CodecName | Codec> extends OpenOptions<Codecs> {
+  /** How many versions to keep in a history next to the znode, or the full settings. Default: no history. */
+  readonly history?: number | HistorySettings | undefined;
+  /** The author that the history records for this watcher's writes. */
+  readonly author?: string | undefined;
+  /**
+   * The ACL for a znode that this watcher creates. Default: the client's ACL. The history uses the same ACL as the
+   * znode.
+   */
+  readonly acl?: readonly Acl[] | undefined;
+}
+
+/** Options with a schema, whose output is the value. */
+export interface WithSchema<Schema extends StandardSchemaV1> {
+  /** Any Standard Schema, such as those of zod, valibot and arktype. */
+  readonly schema: Schema;
+  /** The value while the znode is missing or empty. It is validated too. Default: `open()` waits for a value. */
+  readonly default?: StandardSchemaV1.InferInput<Schema> | undefined;
+}
+
+/** Options without a schema: the codec's output is the value. */
+export interface WithoutSchema<Value> {
+  readonly schema?: undefined;
+  /** The value while the znode is missing or empty. Default: `open()` waits for a value. */
+  readonly default?: Value | undefined;
+}
+
+type ValueOptions = { readonly schema?: unknown; readonly default?: unknown };
+
+export const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = defineCallOptions({
+  ...openNames,
+  ...valueNames,
+  history: true,
+  author: true,
+  acl: true,
+});
+
+export const treeOptions: OptionNames<OpenOptions<CodecName | Codec> & ValueOptions> = defineCallOptions({
+  ...openNames,
+  ...valueNames,
+});
+
+const defaultSnapshotAfterMs = 2_000;
+
+const maxKept = 1_000;
+
+/** Node.js timers fire immediately if their delay is longer than this. */
+const maxDelayMs = 2 ** 31 - 1;
+
+/** @throws InvalidArgumentError */
+export function checkOpenOptions(
+  path: string,
+  { snapshotFile, snapshotAfterMs = defaultSnapshotAfterMs }: OpenOptions<CodecName | Codec>,
+): { readonly snapshotFile: string | undefined; readonly snapshotAfterMs: number } {
+  validatePath(path, "open");
+  const context = { op: "open", path };
+  if (snapshotFile !== undefined && (typeof snapshotFile !== "string" || snapshotFile === "")) {
+    throw invalidArgument("snapshotFile", "a non-empty string", snapshotFile, context);
+  }
+  checkNumber("snapshotAfterMs", snapshotAfterMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
+  return { snapshotFile, snapshotAfterMs: Math.min(snapshotAfterMs, maxDelayMs) };
+}
+
+/** @throws InvalidArgumentError */
+export function checkedHistory(path: string, history: WatcherOptions["history"]): HistorySettings | undefined {
+  if (history === undefined) return undefined;
+  const settings = typeof history === "number" ? { keep: history } : history;
+  checkOptions(settings, historyNames, { op: "open: history", path });
+  const context = { op: "open", path };
+  checkInteger(
+    typeof history === "number" ? "history" : "history.keep",
+    settings.keep,
+    { min: 1, max: maxKept },
+    context,
+  );
+  if (settings.path !== undefined) validatePath(settings.path, "open");
+  else if (path === "/") throw new InvalidArgumentError("history.path is required when the znode is /", context);
+  return settings;
+}
+
+export function headOf(path: string, { path: head = historyPathOf(path) }: HistorySettings): string {
+  validatePath(head, "open");
+  return head;
+}

@@ -1,0 +1,82 @@
+import { type CachedNode } from "@quorate/core";
+import { type DecodeResult, isPlainObject, nodeName, parentPath, type ValueIssue } from "@quorate/core/internal";
+import type { SnapshotNode } from "../live/snapshot.ts";
+
+/** A subtree's value without a schema. */
+export type TreeValue = Readonly<Record<string, unknown>>;
+
+/** The znodes of one layer by path, each with its decoded data. */
+export type DecodedNodes = ReadonlyMap<
+  string,
+  { readonly node: SnapshotNode | CachedNode; readonly data: DecodeResult<unknown> }
+>;
+
+/**
+ * Builds the nested object of one layer: a znode with children becomes an object, and a leaf becomes its data. The data
+ * of a znode with children must be an object or empty, and the children override its keys. Returns undefined if the
+ * layer is empty.
+ */
+export function layerValue(root: string, nodes: DecodedNodes, issues: ValueIssue[]): unknown {
+  const children = new Map<string, string[]>();
+  for (const path of nodes.keys()) {
+    if (path === root) continue;
+    const parent = parentPath(path);
+    const siblings = children.get(parent);
+    if (siblings === undefined) children.set(parent, [path]);
+    else siblings.push(path);
+  }
+  const valueAt = (path: string, keys: readonly string[]): unknown => {
+    const own = ownValue(path, keys);
+    const below = children.get(path);
+    if (below === undefined) return own;
+    if (own !== undefined && !isObject(own)) {
+      issues.push({ path: keys, message: "has children, so its data must be an object or empty" });
+      return undefined;
+    }
+    const value: object = { ...own };
+    for (const child of below.sort()) {
+      const name = nodeName(child);
+      const inner = valueAt(child, [...keys, name]);
+      if (inner !== undefined) define(value, name, inner);
+    }
+    return value;
+  };
+  const ownValue = (path: string, keys: readonly string[]): unknown => {
+    const { node, data } = nodes.get(path) ?? {};
+    const isEmpty = node === undefined || node.data === null || (node.data.length === 0 && children.has(path));
+    if (isEmpty || data === undefined || data.kind === "missing") return undefined;
+    if (data.kind === "value") return data.value;
+    issues.push(...data.issues.map(({ message, path: inner }) => ({ message, path: [...keys, ...inner] })));
+    return undefined;
+  };
+  const value = valueAt(root, []);
+  if (value === undefined || isObject(value)) return value;
+  issues.push({ path: [], message: "must be an object" });
+  return undefined;
+}
+
+/**
+ * Merges the layers so that later ones override earlier ones: objects key by key, other values as a whole. The result
+ * shares objects with the layers.
+ */
+export function merged(layers: readonly unknown[]): unknown {
+  return layers.reduce((under, over) => overlaid(under, over), undefined);
+}
+
+function overlaid(under: unknown, over: unknown): unknown {
+  if (!isObject(under) || !isObject(over)) return over === undefined ? under : over;
+  const result = { ...under };
+  for (const [key, value] of Object.entries(over)) {
+    define(result, key, overlaid(Object.hasOwn(under, key) ? under[key] : undefined, value));
+  }
+  return result;
+}
+
+/** Defines the key instead of assigning it, because a znode may be named __proto__. */
+function define(object: object, key: string, value: unknown): void {
+  Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && isPlainObject(value);
+}

@@ -1,0 +1,172 @@
+import { createHash } from "node:crypto";
+import { type CachedNode, type NodeCache, type TreeCache } from "@quorate/core";
+import {
+  assertDepth,
+  DecodedSize,
+  type DecodeResult,
+  Format,
+  isWithin,
+  LimitError,
+  nodeName,
+  parentPath,
+  sizes,
+  slotBytes,
+  type ValueIssue,
+} from "@quorate/core/internal";
+import { historyName } from "../history/records.ts";
+import type { SnapshotNode } from "../live/snapshot.ts";
+import { type ConfigState, type Origin, wasRead } from "../live/state.ts";
+import { copyOf, dateOf } from "../values.ts";
+import { layerValue, merged } from "./layers.ts";
+
+/** The origin of a version of a tree. `mzxid`, `time` and `version` are those of the existing znode that changed last. */
+export interface TreeOrigin extends Origin {
+  readonly version: number;
+}
+
+type Node = SnapshotNode | CachedNode;
+
+/** Builds one value from the znodes of all layers. */
+export class TreeSource<Value> {
+  readonly #roots: readonly string[];
+  readonly #format: Format<Value>;
+  readonly #fallback: unknown;
+  /** The decoded znodes, so that an unchanged znode is not decoded again. */
+  #decoded = new WeakMap<Node, { readonly data: DecodeResult<unknown>; readonly bytes: number }>();
+  readonly #hasSchema: boolean;
+  /** Znodes from the snapshot file that substitute for znodes that have been unreadable since it was loaded. */
+  #substitutes: readonly SnapshotNode[] = [];
+  #isFirst = true;
+
+  /** @param fallback the lowest layer */
+  constructor(roots: readonly string[], format: Format<Value>, fallback: unknown, hasSchema: boolean) {
+    this.#hasSchema = hasSchema;
+    this.#roots = roots;
+    this.#format = format;
+    this.#fallback = copyOf(fallback);
+  }
+
+  stateOf(caches: readonly (NodeCache | TreeCache)[]): ConfigState<Value, TreeOrigin> {
+    const cached = this.#roots.map((root, index) =>
+      [...(caches[index] as TreeCache).entries()].map(([, node]) => node).filter(({ path }) => isConfig(root, path)),
+    );
+    const denied = cached.flat().filter(({ unreadable }) => unreadable === true);
+    const neverRead = denied.filter((node) => !wasRead(node));
+    this.#substitutes = this.#substitutes.filter(({ path }) => neverRead.some((node) => isWithin(path, node.path)));
+    const neverReadSet = new Set(neverRead);
+    const layers = cached.map((nodes) =>
+      nodes.flatMap((node): readonly Node[] =>
+        neverReadSet.has(node) ? this.#substitutes.filter(({ path }) => isWithin(path, node.path)) : [node],
+      ),
+    );
+    const isRootUnknown = neverRead.some(
+      ({ path }) => this.#roots.includes(path) && !this.#substitutes.some((one) => isWithin(one.path, path)),
+    );
+    const isUnknown =
+      (this.#isFirst && isRootUnknown) || (denied.length > 0 && neverRead.length === cached.flat().length);
+    this.#isFirst = false;
+    const isOutdated = isRootUnknown || neverRead.length < denied.length || this.#substitutes.length > 0;
+    return {
+      ...this.#state(layers, { source: "server", stale: false, ageMs: 0 }),
+      unreadable: denied.map(({ path }) => path),
+      freshness: isUnknown ? "unknown" : isOutdated ? "outdated" : "current",
+    };
+  }
+
+  fromSnapshot(nodes: readonly SnapshotNode[], ageMs: number): ConfigState<Value, TreeOrigin> {
+    this.#substitutes = nodes;
+    const layers = this.#roots.map((root) => nodes.filter(({ path }) => isWithin(path, root)));
+    return this.#state(layers, { source: "snapshot", stale: true, ageMs });
+  }
+
+  #state(
+    layers: readonly (readonly Node[])[],
+    from: Pick<TreeOrigin, "source" | "stale" | "ageMs">,
+  ): ConfigState<Value, TreeOrigin> {
+    const nodes = [...new Map(layers.flat().map((node) => [node.path, node])).values()];
+    const newest = nodes.reduce<Node | undefined>(
+      (found, node) => (found === undefined || node.stat.mzxid > found.stat.mzxid ? node : found),
+      undefined,
+    );
+    const { mzxid = 0n, version = -1, mtime } = newest?.stat ?? {};
+    return {
+      read: () => this.#read(layers),
+      from: { ...from, mzxid, version, time: mtime === undefined ? undefined : dateOf(mtime) },
+      key: keyOf(nodes),
+      nodes,
+    };
+  }
+
+  async #read(layers: readonly (readonly Node[])[]): Promise<DecodeResult<Value>> {
+    if (this.#fallback === undefined && layers.every((nodes) => nodes.length === 0)) return { kind: "missing" };
+    try {
+      const result = await this.#merge(layers);
+      if (result.kind !== "value") return result;
+      // A schema may change its input, which shares objects with the decoded znodes.
+      return await this.#format.validate(this.#hasSchema ? copyOf(result.value) : result.value);
+    } catch (error) {
+      const message = error instanceof LimitError ? error.message : "cannot be merged";
+      return { kind: "invalid", reason: "undecodable", issues: [{ message, path: [] }] };
+    }
+  }
+
+  /** One size limit applies to all znodes of all layers together. @throws LimitError */
+  async #merge(layers: readonly (readonly Node[])[]): Promise<DecodeResult<unknown>> {
+    const issues: ValueIssue[] = [];
+    const values: unknown[] = [this.#fallback];
+    const total = new DecodedSize();
+    // Only the znodes that count towards this limit stay decoded.
+    const known = this.#decoded;
+    this.#decoded = new WeakMap();
+    for (const [index, root] of this.#roots.entries()) {
+      const nodes = new Map<string, { readonly node: Node; readonly data: DecodeResult<unknown> }>();
+      for (const node of layers[index] ?? []) {
+        assertDepth(node.path.slice(root.length).split("/").length - 1);
+        const decoded = known.get(node) ?? (await this.#decode(node));
+        total.add(znodeBytes + node.path.length + decoded.bytes);
+        this.#decoded.set(node, decoded);
+        nodes.set(node.path, { node, data: decoded.data });
+      }
+      total.add(slotBytesOf(nodes.keys()));
+      values.push(layerValue(root, nodes, issues));
+    }
+    if (issues.length > 0) return { kind: "invalid", reason: "undecodable", issues: issues.slice(0, maxIssues) };
+    const value = merged(values) ?? {};
+    // The levels of a path and of its data add up.
+    new DecodedSize().addValue(value);
+    return { kind: "value", value };
+  }
+
+  async #decode(node: Node): Promise<{ readonly data: DecodeResult<unknown>; readonly bytes: number }> {
+    const size = new DecodedSize(Number.POSITIVE_INFINITY);
+    const data = await this.#format.decode(node.data, size);
+    return { data, bytes: size.bytes };
+  }
+}
+
+/** The overhead of each znode in the decoded size of a tree, excluding its path and data. */
+const znodeBytes = 4 * sizes.object;
+
+const maxIssues = 100;
+
+/** The extra memory for znodes whose names are small integers: see `slotBytes()`. */
+function slotBytesOf(paths: Iterable<string>): number {
+  const byParent = new Map<string, number>();
+  for (const path of paths) {
+    const bytes = slotBytes(nodeName(path));
+    if (bytes > 0) byParent.set(parentPath(path), Math.max(bytes, byParent.get(parentPath(path)) ?? 0));
+  }
+  return [...byParent.values()].reduce((sum, bytes) => sum + bytes, 0);
+}
+
+function keyOf(nodes: readonly Node[]): string {
+  const hash = createHash("sha256");
+  for (const { path, stat } of nodes) hash.update(`${path} ${stat.czxid}/${stat.mzxid}/${stat.mtime}\n`);
+  return hash.digest("base64");
+}
+
+/** False for ZooKeeper's own znodes and for histories, which are not part of a configuration. */
+export function isConfig(root: string, path: string): boolean {
+  const below = `${root === "/" ? path : path.slice(root.length)}/`;
+  return !below.includes(`/${historyName}/`) && !(root === "/" && below.startsWith("/zookeeper/"));
+}

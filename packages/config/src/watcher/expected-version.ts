@@ -1,0 +1,54 @@
+import { InvalidArgumentError, type Stat } from "@quorate/core";
+import { checkInteger, defineCallOptions, describeValue, type OptionNames } from "@quorate/core/internal";
+import { type CallOptions } from "@quorate/core/recipe";
+
+export interface SetOptions extends CallOptions {
+  /**
+   * Writes only if the znode still has this version. Pass `config.version` itself or an entry of `history()`, which
+   * matches only that exact write. A number can also match a recreated znode, unless it is the number that this watcher
+   * returned last. Default: any version.
+   */
+  readonly version?: number | ExpectedVersion | undefined;
+  /** @deprecated Use `version`. */
+  readonly ifVersion?: number | undefined;
+}
+
+/** Identifies one write to a znode. `time` distinguishes writes whose zxids repeat after a restore from a backup. */
+export interface ExpectedVersion {
+  readonly version: number;
+  readonly mzxid: bigint;
+  readonly time?: Date | undefined;
+}
+
+export const setOptions: OptionNames<SetOptions> = defineCallOptions({
+  version: true,
+  ifVersion: true,
+  signal: true,
+  timeoutMs: true,
+});
+
+type Expected = Omit<ExpectedVersion, "mzxid"> & { readonly mzxid?: bigint | undefined };
+
+/** @throws InvalidArgumentError */
+export function expectedVersion(options: SetOptions, path: string): Expected | undefined {
+  // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
+  const { ifVersion, version = ifVersion } = options;
+  if (version === undefined) return undefined;
+  const context = { op: "set", path };
+  const isObject = typeof (version as Partial<ExpectedVersion> | null)?.mzxid === "bigint";
+  const expected = isObject ? (version as ExpectedVersion) : { version: version as number };
+  checkInteger(options.version === undefined ? "ifVersion" : "version", expected.version, { min: 0 }, context);
+  if (ifVersion !== undefined && ifVersion !== expected.version) {
+    throw new InvalidArgumentError(
+      `version ${expected.version} conflicts with ifVersion ${describeValue(ifVersion)}`,
+      context,
+    );
+  }
+  return expected;
+}
+
+export function hasVersion(stat: Stat, { version, mzxid = stat.mzxid, time }: Expected): boolean {
+  return (
+    stat.version === version && stat.mzxid === mzxid && (time === undefined || Number(time) === Number(stat.mtime))
+  );
+}

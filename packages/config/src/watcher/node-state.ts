@@ -1,0 +1,79 @@
+import { type CachedNode, type NodeCache } from "@quorate/core";
+import { Format } from "@quorate/core/internal";
+import { recordsIn } from "../history/records.ts";
+import type { Snapshot, SnapshotNode } from "../live/snapshot.ts";
+import { type ConfigState, type Origin, wasRead } from "../live/state.ts";
+import { dateOf } from "../values.ts";
+
+/** Where a version of a single-znode configuration came from. */
+export interface NodeOrigin extends Origin {
+  /**
+   * The znode's version; -1 for the default value. Unlike `mzxid`, it restarts at 0 when the znode is deleted and
+   * recreated.
+   */
+  readonly version: number;
+  /** The author, if the history records one. */
+  readonly author: string | undefined;
+}
+
+/**
+ * One version of a configuration. `value` is immutable: its objects are frozen, and each reader gets its own copy of
+ * the parts that cannot be frozen.
+ */
+export interface ConfigVersion<Value> extends NodeOrigin {
+  readonly value: Value;
+}
+
+export const missingOrigin: NodeOrigin = {
+  source: "default",
+  mzxid: 0n,
+  version: -1,
+  time: undefined,
+  author: undefined,
+  stale: false,
+  ageMs: 0,
+};
+
+/** The state of the cached znode. */
+export function stateOf<Value>(
+  format: Format<Value>,
+  node: CachedNode | undefined,
+  head: CachedNode | undefined,
+): ConfigState<Value, NodeOrigin> {
+  if (node === undefined) return { read: () => ({ kind: "missing" }), from: missingOrigin, key: "", nodes: [] };
+  const { czxid, mzxid, mtime } = node.stat;
+  const from = originOf(node.stat, authorIn(head, mzxid));
+  const state = { read: () => format.read(node.data), from, key: `${czxid}/${mzxid}/${mtime}`, nodes: [node] };
+  if (node.unreadable !== true) return state;
+  return { ...state, unreadable: [node.path], freshness: wasRead(node) ? "outdated" : "unknown" };
+}
+
+export function stateInSnapshot<Value>(
+  format: Format<Value>,
+  { nodes: [node] }: Snapshot,
+  ageMs: number,
+): ConfigState<Value, NodeOrigin> {
+  const stale = { stale: true, ageMs, source: "snapshot" } as const;
+  if (node === undefined) {
+    return { read: () => ({ kind: "missing" }), from: { ...missingOrigin, ...stale }, key: "", nodes: [] };
+  }
+  const from = { ...originOf(node.stat, undefined), ...stale };
+  return { read: () => format.read(node.data), from, key: "", nodes: [node] };
+}
+
+export function originOf(
+  { mzxid, version, mtime }: Pick<SnapshotNode["stat"], "mzxid" | "version" | "mtime">,
+  author: string | undefined,
+): NodeOrigin {
+  return { source: "server", mzxid, version, time: dateOf(mtime), author, stale: false, ageMs: 0 };
+}
+
+/** The author is known only if one transaction wrote both the value and the history. */
+function authorIn(head: CachedNode | undefined, mzxid: bigint): string | undefined {
+  return head?.stat.mzxid === mzxid ? recordsIn(head.data)?.at(-1)?.author : undefined;
+}
+
+/** The znode, and the head of its history if one is kept. */
+export function nodesIn(caches: readonly unknown[]): readonly (CachedNode | undefined)[] {
+  return (caches as readonly NodeCache[]).map((cache) => cache.get());
+}

@@ -1,0 +1,52 @@
+import { isDeepStrictEqual } from "node:util";
+import { type Stat, type Znode } from "@quorate/core";
+import { type EncodedValue, exceededLimit } from "@quorate/core/internal";
+import { TypedValue } from "@quorate/core/recipe";
+import { edited } from "../editing/edited.ts";
+import type { Syntax } from "../editing/syntax.ts";
+import { ConfigInvalidError } from "../errors.ts";
+import { copyOf, treeOf } from "../values.ts";
+
+/** A value that was written, or that was stored already. */
+export interface Changed<Value> {
+  readonly value: Value;
+  readonly stat: Pick<Stat, "version" | "mzxid" | "mtime">;
+}
+
+/**
+ * Computes the result of an `update()` on one znode. With a syntax, it edits the document in place and preserves the
+ * rest of the text.
+ *
+ * @throws ConfigInvalidError, NoNodeError; errors of `change`
+ */
+export async function planUpdate<Value>(
+  typed: TypedValue<Value, ConfigInvalidError>,
+  syntax: Syntax | undefined,
+  node: Znode | undefined,
+  change: (draft: Value) => unknown,
+): Promise<
+  { readonly kind: "write"; readonly written: EncodedValue<Value> } | ({ readonly kind: "keep" } & Changed<Value>)
+> {
+  const { value, isStored } = await typed.valueIn(node, "update");
+  // Parts of a schema's output may belong to the schema, such as its defaults.
+  const draft = syntax === undefined ? copyOf(value) : treeOf(value);
+  const returned = await change(draft);
+  const next = returned === undefined ? draft : returned;
+  // Check the limits first, because comparing and editing are recursive.
+  const exceeded = exceededLimit(next);
+  if (exceeded !== undefined) throw typed.invalidError("the value is invalid", exceeded, "update");
+  const isKnown = isStored && node !== undefined;
+  // Copies are equal even if the originals are from different realms. Editing in place makes its own comparison.
+  const isSame = (): boolean =>
+    syntax === undefined ? isDeepStrictEqual(copyOf(next), copyOf(value)) : isDeepStrictEqual(next, value);
+  if (isKnown && isSame()) return { kind: "keep", value, stat: node.stat };
+  if (!isKnown || syntax === undefined) return { kind: "write", written: await typed.encode(next, "update") };
+  const written = await edited(typed.format, syntax, node.data ?? new Uint8Array(), value, next);
+  if (written.kind === "same") return { kind: "keep", value, stat: node.stat };
+  if (written.kind === "written") return { kind: "write", written };
+  const isUneditable = written.reason === "unencodable";
+  // If set() would fail too, its error names the cause.
+  if (isUneditable && typed.format.codec.findIssue?.(next) !== undefined) await typed.encode(next, "update");
+  const summary = isUneditable ? "cannot edit the document in place; replace it with set()" : "the value is invalid";
+  throw typed.invalidError(summary, written, "update");
+}
