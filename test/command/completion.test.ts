@@ -31,7 +31,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** What is offered behind these words, the last of which is being typed. */
+/** Returns the completions for a line whose last word is incomplete. */
 async function offered(words: readonly string[], connectString = server.connectString): Promise<string[]> {
   const { status, stdout, stderr } = await quorate(["complete", "--", ...words], { connect: connectString });
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
@@ -40,12 +40,12 @@ async function offered(words: readonly string[], connectString = server.connectS
   return lines.slice(0, -1).map((line) => line.split("\t")[0] ?? "");
 }
 
-/** Polled: nothing is offered where a busy machine does not answer within the time that a shell can wait. */
+/** Polls, because completion offers nothing if a busy machine misses its short timeout. */
 function expectOffered(words: readonly string[], names: readonly string[], connectString?: string): Promise<unknown> {
   return eventually(async () => expect(await offered(words, connectString)).toEqual(names));
 }
 
-test("paths are completed by the znodes there are, never by names that a shell would read as something else", async () => {
+test("completion offers existing znodes, except names that are unsafe in a shell", async () => {
   await using nobody = await refusingPort();
   await expectOffered(["get", "/"], ["/cold", "/config", "/zookeeper"]);
   await expectOffered(["get", ""], ["/cold", "/config", "/zookeeper"]);
@@ -56,21 +56,21 @@ test("paths are completed by the znodes there are, never by names that a shell w
   await eventually(() => server.stats.sessions === 1);
 });
 
-test("options of all commands are offered before the command, and commands behind them", async () => {
+test("completion offers common options before the command name, and commands after them", async () => {
   expect(await offered(["--auth"])).toEqual(["--auth-file"]);
   expect(await offered(["--connect", "zk:2181", "--json", "regi"])).toEqual(["register"]);
 });
 
-test("files, other arguments and the commands to run are none of its business", async () => {
+test("completion offers no znodes for files, other arguments or the child command", async () => {
   const before = server.stats.lastZxid;
   expect(await offered(["set", "/x", "--file", "/"])).toEqual([]);
   expect(await offered(["lock", "/x", "--", "/"])).toEqual([]);
-  // Every session there ever was has a zxid.
+  // Opening a session would have advanced the zxid.
   expect(server.stats.lastZxid).toBe(before);
   expect(await offered(["set", "/x", "/"])).toEqual([]);
 });
 
-test("nothing is offered, nothing said and nobody kept waiting when no server answers", async () => {
+test("completion quietly offers nothing if the server does not respond", async () => {
   await using nobody = await refusingPort();
   expect(await offered(["get", "/"], nobody.connectString)).toEqual([]);
   server.freeze();
@@ -78,7 +78,7 @@ test("nothing is offered, nothing said and nobody kept waiting when no server an
   server.thaw();
 });
 
-test("connecting and asking have one bound together", async () => {
+test("completion applies one timeout to connecting and listing together", async () => {
   server.delay(1000);
   try {
     expect(await offered(["get", "/"])).toEqual([]);
@@ -87,7 +87,7 @@ test("connecting and asking have one bound together", async () => {
   }
 });
 
-test("each command is offered with one line about it", async () => {
+test("completion prints one line per subcommand", async () => {
   expect(await offered(["ensemble", "sta"])).toEqual(["status", "start"]);
 });
 
@@ -103,8 +103,8 @@ const terminals = [
   { shell: "zsh", start: "zsh -f -i", before: ["autoload -Uz compinit && compinit -u"] },
 ];
 
-describe.each(terminals)("on a terminal, $shell", ({ shell, start, before }) => {
-  test.skipIf(!isHere(shell) || !isHere("script"))("completes commands, options and paths by the key Tab", async () => {
+describe.each(terminals)("$shell on a terminal", ({ shell, start, before }) => {
+  test.skipIf(!isHere(shell) || !isHere("script"))("completes commands, options and paths on Tab", async () => {
     const typed = [
       ...before,
       `eval "$(quorate complete ${shell})"`,
@@ -124,7 +124,7 @@ describe.each(terminals)("on a terminal, $shell", ({ shell, start, before }) => 
   });
 });
 
-test.skipIf(!isHere("fish"))("fish asks for what it offers", async () => {
+test.skipIf(!isHere("fish"))("fish completes commands and paths", async () => {
   const offers = (line: string): string => `echo "=$(complete -C '${line}' | string split -f 1 \\t | string join ' ')"`;
   const script = [
     "quorate complete fish | source",
@@ -132,7 +132,7 @@ test.skipIf(!isHere("fish"))("fish asks for what it offers", async () => {
     offers("quorate get /co"),
     offers("quorate get /"),
   ];
-  // Polled, as above.
+  // Poll, for the same reason as in expectOffered().
   await eventually(async () => {
     await using running = new RunningProcess("fish", ["--no-config", "-c", script.join("; ")], {
       cwd: directory,

@@ -11,30 +11,30 @@ function expectStory({ status, stdout, stderr }: Result): void {
   const tokens = [...stdout.matchAll(/holds the lock, fencing token (\d+)/g)].map(([, token]) => BigInt(token ?? 0));
   expect(tokens.length).toBeGreaterThanOrEqual(7);
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => (a < b ? -1 : 1)));
-  const victim = /(\w+) leads and holds the lock: kill -9/.exec(stdout)?.[1];
+  const victim = /(\w+) is the leader and holds the lock: kill -9/.exec(stdout)?.[1];
   const successor = /(\w+) has taken over from/.exec(stdout)?.[1];
   expect(victim).toBeDefined();
   expect(successor).toBeDefined();
   expect(successor).not.toBe(victim);
-  expect(stdout).toMatch(/has the new setting: greeting "good night" \(2 of 2\)/);
-  expect(stdout).toMatch(/diana came: greeter is at .*\(diana\)/);
-  expect(stdout).toMatch(/diana went: greeter is at (?!.*diana)/);
-  expect(stdout).toContain(`${victim}: not alive, was killed`);
+  expect(stdout).toMatch(/received the new config: greeting "good night" \(2 of 2\)/);
+  expect(stdout).toMatch(/diana joined: greeter is at .*\(diana\)/);
+  expect(stdout).toMatch(/diana left: greeter is at (?!.*diana)/);
+  expect(stdout).toContain(`${victim}: dead (killed)`);
   expect(stdout).toContain(`${successor}: alive`);
 }
 
-test.concurrent("the demo tells its whole story on the embedded server", async () => {
+test.concurrent("demo completes every step on the embedded server", async () => {
   expectStory(await quorate(["demo"]));
 }, 120_000);
 
-test.concurrent("the demo tells it on a real ensemble, and leaves nothing there", async () => {
+test.concurrent("demo completes every step on a real ensemble and deletes its znodes", async () => {
   const { connectString } = inject("zookeeper");
   expectStory(await quorate(["demo"], { connect: connectString }));
   await using client = await connect(connectString);
   expect((await client.children("/")).filter((name) => name.startsWith("quorate-demo"))).toEqual([]);
 }, 120_000);
 
-test("Ctrl-C ends the demo and all its processes, and leaves nothing at the server", async () => {
+test("Ctrl-C stops the demo and its workers, and leaves no sessions or znodes", async () => {
   await using server = await EmbeddedServer.start();
   await using demo = new QuorateProcess(["demo", "--json"], { connect: server.connectString });
   await demo.says("holds the lock");

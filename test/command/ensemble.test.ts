@@ -25,7 +25,7 @@ let dir: string;
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), "quorate-ensemble-command-"));
-  // As homes may be called. ZooKeeper reads its zoo.cfg in Latin-1.
+  // Home directories can have such names, and ZooKeeper reads zoo.cfg as Latin-1.
   dir = join(directory, "josé's zoo");
 });
 
@@ -46,7 +46,7 @@ const up = (...more: string[]): string[] => [
   ...more,
 ];
 
-test("up, stop, start, restart and down, with the data kept until down", async () => {
+test("ensemble stop, start and restart keep the data until ensemble down", async () => {
   const first = await quorateJson<View>(up("--observers", "1"));
   expect(first).toMatchObject({ quorum: true, asConfigured: true });
   expect(first.members.map(({ role }) => role)).toEqual(["participant", "participant", "participant", "observer"]);
@@ -54,14 +54,14 @@ test("up, stop, start, restart and down, with the data kept until down", async (
   expect(await readFile(join(dir, "2", "data", "myid"), "utf8")).toBe("2\n");
   const zooCfg = await readFile(join(dir, "4", "conf", "zoo.cfg"), "utf8");
   expect(zooCfg).toContain("peerType=observer\n");
-  // Addresses go from member to member as they stop and start; ports do not, so that nobody is taken for another.
+  // IP addresses can move between members across restarts, so each member needs unique ports.
   const peerPorts = [...zooCfg.matchAll(/^server\.\d=[^:]+:(\d+):(\d+)/gm)].flatMap(([, ...ports]) => ports);
   expect(new Set(peerPorts).size).toBe(8);
   {
     await using client = await connect(first.connectString);
     await client.create("/kept", "data");
   }
-  // What is there is no other ensemble.
+  // Options that conflict with the existing ensemble are rejected.
   expect(await quorate(up("--nodes", "5"))).toMatchObject({ status: 4 });
 
   const stopped = await quorateJson<View>(["ensemble", "stop", "1", "2", "--dir", dir]);
@@ -75,7 +75,7 @@ test("up, stop, start, restart and down, with the data kept until down", async (
     quorum: true,
     asConfigured: true,
   });
-  // One that serves after the other; and all at once when none does.
+  // Restart one at a time while the members are serving, and all together when they are stopped.
   for (const before of [[], ["ensemble", "stop", "--dir", dir]]) {
     if (before.length > 0) await quorateJson(before);
     expect(await quorateJson<View>(["ensemble", "restart", "--dir", dir])).toMatchObject({
@@ -98,19 +98,19 @@ test("up, stop, start, restart and down, with the data kept until down", async (
 }, 300_000);
 
 test.skipIf(!(await providersHere()).includes("process"))(
-  "two cannot set up one directory, and what keeps a server from starting is told last, in one line",
+  "only one concurrent setup of a directory succeeds, and ensemble start prints the cause of a failure last",
   async () => {
     const options = { nodes: 1, provider: "process", firstPort: 23_180 } as const;
     const setUp = await Promise.allSettled([1, 2].map(() => LocalCluster.create(dir, options)));
     const refused = setUp.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
     expect(refused).toEqual([expect.objectContaining({ code: "ENSEMBLE" })]);
-    // As from cron.
+    // The locale that cron provides.
     await quorateJson(["ensemble", "start", "--dir", dir], { env: { LC_ALL: "C" } });
     const view = await quorateJson<View>(["ensemble", "stop", "--dir", dir]);
     const port = Number(view.connectString.split(":")[1]);
     const start = ["ensemble", "start", "--dir", dir];
     {
-      // A process that has just ended may keep its port a moment longer.
+      // A process that has just exited may hold its port a moment longer.
       const other = await eventually(async () => {
         const server = createServer().listen(port, "127.0.0.1");
         await once(server, "listening");
@@ -130,7 +130,7 @@ test.skipIf(!(await providersHere()).includes("process"))(
 );
 
 test.skipIf(provider === "process" || !(await providersHere()).includes("process"))(
-  "where Docker cannot get the image, processes serve and a warning says why",
+  "ensemble up falls back to Java processes with a warning if Docker cannot pull the image",
   async () => {
     await using nobody = await refusingPort();
     const image = `${nobody.connectString}/zookeeper:1`;
@@ -144,18 +144,18 @@ test.skipIf(provider === "process" || !(await providersHere()).includes("process
   120_000,
 );
 
-test("Ctrl-C during up leaves nothing behind", async () => {
+test("Ctrl-C during ensemble up leaves no files", async () => {
   await using starting = new QuorateProcess(up());
   await starting.says(/starting|quorum/);
   starting.kill("SIGINT");
   const { status } = await starting.result;
-  // It may just have been ready.
+  // The ensemble may have become ready before the signal.
   if (status === 0) return;
   expect(status).toBe(130);
   expect(await readdir(dir)).toEqual([]);
 }, 120_000);
 
-test("config writes what production machines need, and warns", async () => {
+test("ensemble config writes each machine's files and warns about an even number of voters", async () => {
   const out = join(directory, "out");
   const { status, stderr } = await quorate([
     "ensemble",

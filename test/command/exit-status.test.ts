@@ -27,14 +27,14 @@ test.each([
   ["SIGINT", 130],
   ["SIGTERM", 143],
   ["SIGHUP", 129],
-] as const)("%s ends what goes on until then with %i", async (signal, status) => {
+] as const)("watch exits on %s with status %i", async (signal, status) => {
   await using watching = new QuorateProcess(["watch", "/"], options);
   await watching.says("watching /");
   watching.kill(signal);
   expect(await watching.result).toMatchObject({ status });
 });
 
-test("a second signal ends it at once, when what the first one began does not end", async () => {
+test("a second signal exits immediately if the shutdown hangs", async () => {
   const stubborn = "trap 'echo asked' TERM; echo up; while kill -0 $PPID; do sleep 0.05; done";
   await using holding = new QuorateProcess(["lock", "/stubborn", "--", "sh", "-c", stubborn], options);
   let hasEnded = false;
@@ -50,7 +50,7 @@ test("a second signal ends it at once, when what the first one began does not en
   expect(await holding.result).toMatchObject({ status: 129 });
 });
 
-test("the loss of a session that held something ends with 6", async () => {
+test("create --ephemeral exits with status 6 when its session expires", async () => {
   await using creating = new QuorateProcess(["create", "/lost", "--ephemeral", "--json"], options);
   await eventually(() => creating.stdout.includes('"session"') && creating.stdout.trimEnd().endsWith("}"));
   const { session } = JSON.parse(creating.stdout) as { readonly session: string };
@@ -58,27 +58,32 @@ test("the loss of a session that held something ends with 6", async () => {
   expect(await creating.result).toMatchObject({ status: 6, stderr: expect.stringContaining("session was lost") });
 });
 
-test.each(["lock", "lead", "register"])("%s tells why its command did not run", async (command) => {
-  const run = (args: readonly string[], connectString = server.connectString) =>
-    quorate([command, command === "register" ? "svc" : `/${command}`, ...args], { connect: connectString });
-  expect(await run(["--", join(directory, "not-executable")])).toMatchObject({ status: 126 });
-  expect(await run(["--", join(directory, "missing")])).toMatchObject({
-    status: 127,
-    stderr: expect.stringContaining("there is no such program"),
-  });
-  await using nobody = await refusingPort();
-  expect(await run(["--connect-timeout", "300ms", "--", "true"], nobody.connectString)).toMatchObject({ status: 125 });
-  expect(await run(["--auth-file", join(directory, "missing"), "--", "true"])).toMatchObject({ status: 125 });
-  // What no call of the command could mean is wrong use here, too.
-  expect(await run(["--bogus", "--", "true"])).toMatchObject({ status: 2 });
-});
+test.each(["lock", "lead", "register"])(
+  "%s exits with status 125, 126 or 127 if its command cannot be started",
+  async (command) => {
+    const run = (args: readonly string[], connectString = server.connectString) =>
+      quorate([command, command === "register" ? "svc" : `/${command}`, ...args], { connect: connectString });
+    expect(await run(["--", join(directory, "not-executable")])).toMatchObject({ status: 126 });
+    expect(await run(["--", join(directory, "missing")])).toMatchObject({
+      status: 127,
+      stderr: expect.stringContaining("command not found"),
+    });
+    await using nobody = await refusingPort();
+    expect(await run(["--connect-timeout", "300ms", "--", "true"], nobody.connectString)).toMatchObject({
+      status: 125,
+    });
+    expect(await run(["--auth-file", join(directory, "missing"), "--", "true"])).toMatchObject({ status: 125 });
+    // Usage errors keep status 2.
+    expect(await run(["--bogus", "--", "true"])).toMatchObject({ status: 2 });
+  },
+);
 
-test.each(["lock", "lead"])("%s of no path is wrong use", async (command) => {
+test.each(["lock", "lead"])("%s exits with status 2 on a relative path or a missing command", async (command) => {
   expect(await quorate([command, "relative", "--", "true"], options)).toMatchObject({ status: 2 });
   expect(await quorate([command, "/x"], options)).toMatchObject({ status: 2 });
 });
 
-test("a signal while a lock is waited for ends with the signal's status, not with one of the lock's", async () => {
+test("lock exits with the signal's status if it is interrupted while waiting", async () => {
   await using client = await connect(options.connect);
   await using holding = new QuorateProcess(["lock", "/busy", "--", "sleep", "600"], options);
   await lined(client, "/busy", 1);
@@ -90,17 +95,14 @@ test("a signal while a lock is waited for ends with the signal's status, not wit
   await holding.result;
 });
 
-test.skipIf(!existsSync("/dev/full"))(
-  "output that cannot be written is a failure, whatever the answer was",
-  async () => {
-    const program = "packages/quorate/bin/quorate.js";
-    for (const args of ["ls", "alive /", "services"]) {
-      const line = `exec ${process.execPath} ${program} ${args} --quiet --connect ${server.connectString} > /dev/full`;
-      expect(await new RunningProcess("sh", ["-c", line]).result).toEqual({
-        status: 8,
-        stdout: "",
-        stderr: "quorate: cannot write the output: ENOSPC\n",
-      });
-    }
-  },
-);
+test.skipIf(!existsSync("/dev/full"))("commands exit with status 8 if stdout cannot be written", async () => {
+  const program = "packages/quorate/bin/quorate.js";
+  for (const args of ["ls", "alive /", "services"]) {
+    const line = `exec ${process.execPath} ${program} ${args} --quiet --connect ${server.connectString} > /dev/full`;
+    expect(await new RunningProcess("sh", ["-c", line]).result).toEqual({
+      status: 8,
+      stdout: "",
+      stderr: "quorate: cannot write to stdout: ENOSPC\n",
+    });
+  }
+});

@@ -18,7 +18,7 @@ useServer((scene) => {
   ({ server, options, directory } = scene);
 });
 
-/** So that every request takes longer than a second. */
+/** Makes every request take longer than a second. */
 const delayMs = 1300;
 
 beforeAll(async () => {
@@ -33,8 +33,8 @@ afterEach(() => server.delay(0));
 
 afterAll(() => client.close());
 
-/** Of every command that only asks. */
-const answer = /^waiting for an answer from 127\.0\.0\.1:\d+ \.\.\.$/m;
+/** The default progress line of commands that only read. */
+const answer = /^waiting for a response from 127\.0\.0\.1:\d+ \.\.\.$/m;
 
 const slow: readonly (readonly [line: string, told: RegExp])[] = [
   ["ls /", answer],
@@ -44,16 +44,16 @@ const slow: readonly (readonly [line: string, told: RegExp])[] = [
   ["tree /", /^reading \/ \.\.\.$/m],
   ["export /config", /^reading \/config \.\.\.$/m],
   ["import tree.json", /^importing 1 znodes \.\.\.$/m],
-  ["delete /gone --recursive --if-exists", /^deleting \/gone and what is below it \.\.\.$/m],
+  ["delete /gone --recursive --if-exists", /^deleting \/gone recursively \.\.\.$/m],
   ["lock /locks/free -- true", /^waiting for \/locks\/free \.\.\.$/m],
-  ["lock /locks/free --try -- true", /^asking for \/locks\/free \.\.\.$/m],
+  ["lock /locks/free --try -- true", /^trying to acquire \/locks\/free \.\.\.$/m],
   ["lead /leaders/free -- true", /^waiting to lead \/leaders\/free \.\.\.$/m],
   ["register slow --port 1 -- true", /^registering slow \.\.\.$/m],
-  ["status", /^asking the servers \.\.\.$/m],
-  ["doctor --max-nodes 1", /^measuring \.\.\.$/m],
+  ["status", /^querying the servers \.\.\.$/m],
+  ["doctor --max-nodes 1", /^measuring latency \.\.\.$/m],
 ];
 
-test.each(slow)("%s tells what it waits for", async (line, told) => {
+test.each(slow)("%s prints progress while the server is slow", async (line, told) => {
   server.delay(delayMs);
   await using running = new QuorateProcess(line.split(" "), { ...options, cwd: directory });
   if (!/^(status|doctor)/.test(line)) await running.says(/^connecting to 127\.0\.0\.1:\d+ \.\.\.$/m);
@@ -61,29 +61,29 @@ test.each(slow)("%s tells what it waits for", async (line, told) => {
   server.delay(0);
 });
 
-test("ending the session is told too", async () => {
+test("closing the session prints progress while the server is slow", async () => {
   await using running = new QuorateProcess(["create", "/kept", "--ephemeral"], options);
   await running.says("kept until Ctrl-C");
   server.delay(delayMs);
   running.kill("SIGINT");
-  await running.says("ending the session ...");
+  await running.says("closing the session ...");
   expect(await running.result).toMatchObject({ status: 130 });
 });
 
-test("so is what is read from stdin, and a wait for others", async () => {
+test("waiting for a held lock and reading stdin print progress", async () => {
   const mutex = new Mutex(client, "/locks/taken");
   await mutex.run(async () => {
     await using waiting = new QuorateProcess(["lock", "/locks/taken", "--", "echo", "mine"], options);
     await waiting.says("waiting for /locks/taken ...");
   });
-  // Opened for both, so that nothing comes and it never ends.
+  // The FIFO is opened read-write, so it has no data and never reaches EOF.
   const command = `${process.execPath} packages/quorate/bin/quorate.js set /x --connect ${server.connectString}`;
   const fifo = join(directory, "fifo");
   await using reading = new RunningProcess("sh", ["-c", `mkfifo ${fifo} && exec ${command} 0<> ${fifo}`]);
   await reading.says("reading stdin ...");
 });
 
-test("with --json stderr is for errors alone, and --quiet leaves progress out", async () => {
+test("--json and --quiet suppress progress on stderr", async () => {
   server.delay(delayMs);
   const [json, failed, quiet] = await Promise.all([
     quorate(["get", "/config/app", "--json"], options),
@@ -96,12 +96,12 @@ test("with --json stderr is for errors alone, and --quiet leaves progress out", 
   expect(quiet).toEqual({ status: 0, stdout: "{}", stderr: "" });
 });
 
-test.skipIf(!isHere("script"))("on a terminal it is one line, wiped before anything else is written", async () => {
+test.skipIf(!isHere("script"))("progress on a terminal is one line that is erased before other output", async () => {
   server.delay(delayMs);
   const line = `${process.execPath} packages/quorate/bin/quorate.js ls /config --json --connect ${server.connectString}`;
   await using running = new RunningProcess("script", ["-qec", line, "/dev/null"], { env: { TERM: "xterm" } });
   const { status, stdout } = await running.result;
   expect(status).toBe(0);
   expect(stdout).toMatch(/\r\x1b\[2Kconnecting to 127\.0\.0\.1:\d+ \(1 s\)\r\x1b\[2K/);
-  expect(stdout).toMatch(/\r\x1b\[2Kwaiting for an answer from 127\.0\.0\.1:\d+ \(\d+ s\)\r\x1b\[2K\[\r?\n/);
+  expect(stdout).toMatch(/\r\x1b\[2Kwaiting for a response from 127\.0\.0\.1:\d+ \(\d+ s\)\r\x1b\[2K\[\r?\n/);
 });

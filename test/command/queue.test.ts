@@ -29,7 +29,7 @@ async function expectStats(queue: Queue<number>, client: Client, stats: object):
 }
 
 describe.each(["the embedded server", "a real ensemble"])("on %s", (where) => {
-  test("items that are put are worked on, each once, by several workers", async () => {
+  test("several queue work processes handle each item exactly once", async () => {
     await withQueue(where, async (queue, options, client) => {
       const input = Array.from({ length: 20 }, (_, index) => index).join("\n");
       const put = await quorate(["queue", "put", queue.path, "--lines"], { ...options, input });
@@ -43,7 +43,7 @@ describe.each(["the embedded server", "a real ensemble"])("on %s", (where) => {
     });
   });
 
-  test("what is in hand at Ctrl-C is finished by a command that finishes, and given back by one that does not", async () => {
+  test("on SIGTERM, queue work acknowledges the item if the command succeeds, and requeues it otherwise", async () => {
     await withQueue(where, async (queue, options, client) => {
       await queue.putMany([1, 2]);
       const finishes = "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done";
@@ -58,13 +58,13 @@ describe.each(["the embedded server", "a real ensemble"])("on %s", (where) => {
       await dying.says("up\n");
       dying.kill("SIGTERM");
       expect(await dying.result).toMatchObject({ status: 143 });
-      // To be had at once: it was not the item's fault.
+      // Requeued without a delay, because the item did not cause the failure.
       await expectStats(queue, client, { ready: 1 });
     });
   });
 });
 
-test("an item that is lost while its command runs stops the command, and the worker goes on", async () => {
+test("queue work stops the command and continues if the item's claim is lost", async () => {
   await withQueue("the embedded server", async (queue, options, client) => {
     await queue.put(1);
     const script = 'echo "attempt $QUORATE_ATTEMPT"; test "$QUORATE_ATTEMPT" = 2 || sleep 600';
@@ -73,17 +73,17 @@ test("an item that is lost while its command runs stops the command, and the wor
     const [item] = await queue.list();
     await client.delete(`${queue.path}/claims/${item?.id}`);
     await working.says("attempt 2");
-    expect(working.stderr).toContain("lost before it was done");
+    expect(working.stderr).toContain("claim lost before completion");
     await eventually(async () => (await queue.size()) === 0);
     working.kill("SIGINT");
     expect(await working.result).toMatchObject({ status: 130 });
   });
 });
 
-test("an item that nobody read stays in the queue", async () => {
+test("queue take leaves the item in the queue if stdout is closed", async () => {
   await withQueue("the embedded server", async (queue, options, client) => {
     await using taking = new QuorateProcess(["queue", "take", queue.path], options);
-    // It waits for an item, which its watch tells.
+    // The watch shows that the command is waiting for an item.
     await eventually(() => server.leaks().watches.some(({ path }) => path.startsWith(queue.path)));
     taking.stopReading();
     await queue.put(1);

@@ -27,30 +27,35 @@ test.each([
   ["lead", "the embedded server"],
   ["lock", "a real ensemble"],
   ["lead", "a real ensemble"],
-] as const)("%s runs its command with a growing token on %s, and passes its status on", async (command, where) => {
-  const servers = where === "a real ensemble" ? inject("zookeeper").connectString : server.connectString;
-  await using client = await connect(servers);
-  const path = await ownPath(client);
-  const tokens: bigint[] = [];
-  for (let turn = 0; turn < 2; turn++) {
-    const { status, stdout } = await quorate([command, path, "--", ...showToken], { connect: servers });
-    expect(status).toBe(0);
-    const [shownPath, token = "0"] = stdout.trim().split(" ");
-    expect(shownPath).toBe(path);
-    tokens.push(BigInt(token));
-  }
-  expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0n);
-  expect(await quorate([command, path, "--", "sh", "-c", "exit 42"], { connect: servers })).toMatchObject({
-    status: 42,
-  });
-  expect(await quorate([command, path, "--", "sh", "-c", "kill -9 $$"], { connect: servers })).toMatchObject({
-    status: 137,
-  });
-  expect(await quorate([command, path, "--", "no-such-command"], { connect: servers })).toMatchObject({ status: 127 });
-  expect(await lineAt(client, path)).toEqual([]);
-});
+] as const)(
+  "%s on %s passes increasing fencing tokens to its command and returns its exit status",
+  async (command, where) => {
+    const servers = where === "a real ensemble" ? inject("zookeeper").connectString : server.connectString;
+    await using client = await connect(servers);
+    const path = await ownPath(client);
+    const tokens: bigint[] = [];
+    for (let turn = 0; turn < 2; turn++) {
+      const { status, stdout } = await quorate([command, path, "--", ...showToken], { connect: servers });
+      expect(status).toBe(0);
+      const [shownPath, token = "0"] = stdout.trim().split(" ");
+      expect(shownPath).toBe(path);
+      tokens.push(BigInt(token));
+    }
+    expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0n);
+    expect(await quorate([command, path, "--", "sh", "-c", "exit 42"], { connect: servers })).toMatchObject({
+      status: 42,
+    });
+    expect(await quorate([command, path, "--", "sh", "-c", "kill -9 $$"], { connect: servers })).toMatchObject({
+      status: 137,
+    });
+    expect(await quorate([command, path, "--", "no-such-command"], { connect: servers })).toMatchObject({
+      status: 127,
+    });
+    expect(await lineAt(client, path)).toEqual([]);
+  },
+);
 
-test("the lock that the command runs under is held: locks shows it, others wait in line", async () => {
+test("lock holds the lock while its command runs, and locks shows the holder and the waiter", async () => {
   await using client = await connect(options.connect);
   await using holding = new QuorateProcess(["lock", "/held", "--id", "first", "--", "sleep", "600"], options);
   await holding.says("holding /held");
@@ -79,7 +84,7 @@ test("the lock that the command runs under is held: locks shows it, others wait 
   expect(await lineAt(client, "/held")).toEqual([]);
 });
 
-test("readers hold a lock together, a writer waits for them, and locks --shared tells who is who", async () => {
+test("lock --shared admits several readers while a writer waits, and locks --shared lists them", async () => {
   await using client = await connect(options.connect);
   const read = (id: string): QuorateProcess =>
     new QuorateProcess(["lock", "/read", "--shared", "--id", id, "--", "sleep", "600"], options);
@@ -96,7 +101,7 @@ test("readers hold a lock together, a writer waits for them, and locks --shared 
   lease.assertHeld();
 });
 
-test("lock -n lets so many hold it at a time, and locks shows each of them and who waits", async () => {
+test("lock -n limits the number of holders, and locks lists the holders and the waiter", async () => {
   const lockAs = (id: string): QuorateProcess =>
     new QuorateProcess(["lock", "-n", "2", "/few", "--id", id, "--", "sleep", "600"], options);
   await using first = lockAs("first");
@@ -128,7 +133,7 @@ test("lock -n lets so many hold it at a time, and locks shows each of them and w
     expect(await quorate(["lock", "/few", ...wrong, "--", "true"], options)).toMatchObject({ status: 2 });
 });
 
-test("Ctrl-C while waiting leaves no contender behind", async () => {
+test("lock and lead delete their contender on Ctrl-C while waiting", async () => {
   await using client = await connect(options.connect);
   for (const [command, path] of [
     ["lock", "/waited-lock"],
@@ -147,19 +152,19 @@ test("Ctrl-C while waiting leaves no contender behind", async () => {
   }
 });
 
-test("the lock is kept until the command has ended, however long it takes over SIGTERM", async () => {
+test("lock holds the lock until its command has exited after SIGTERM", async () => {
   await using client = await connect(options.connect);
   const script = "trap 'sleep 0.5; echo cleaned up; exit 7' TERM; echo up; while :; do sleep 0.05; done";
   await using holding = new QuorateProcess(["lock", "/kept", "--", "sh", "-c", script], options);
   await holding.says("up\n");
   holding.kill("SIGTERM");
   await eventually(async () => (await lineAt(client, "/kept")).length === 0);
-  // Everything it had to say was said before others could have the lock.
+  // The command finished its output before the lock was released.
   expect(holding.stdout).toContain("cleaned up");
   expect(await holding.result).toMatchObject({ status: 7 });
 });
 
-test("a second Ctrl-C ends all at once, with the command that does not listen", async () => {
+test("a second signal exits lock immediately and kills a command that ignores SIGTERM", async () => {
   const stubborn = "trap 'echo asked' TERM; echo up $$; while :; do sleep 0.05; done";
   await using holding = new QuorateProcess(
     ["lock", "/twice", "--session-timeout", "8s", "--", "sh", "-c", stubborn],
@@ -175,14 +180,14 @@ test("a second Ctrl-C ends all at once, with the command that does not listen", 
   await eventually(() => !isRunning(pid));
 });
 
-/** One that has ended may wait for someone to ask how. */
+/** A zombie process does not count as running. */
 function isRunning(pid: number): boolean {
   const { stdout } = spawnSync("ps", ["-o", "stat=", "-p", String(pid)], { encoding: "utf8" });
   return /^[^Z]/.test(stdout.trim());
 }
 
 test.each(["lock", "lead"])(
-  "when %s loses what it holds, the command is stopped, and killed if it does not listen",
+  "%s sends SIGTERM and then SIGKILL to its command when the lease is lost",
   async (command) => {
     await using client = await connect(options.connect);
     const path = `/lost-${command}`;
@@ -201,7 +206,7 @@ test.each(["lock", "lead"])(
   },
 );
 
-test("lead --again stands for election anew when it was lost", async () => {
+test("lead --again rejoins the election after losing leadership", async () => {
   await using client = await connect(options.connect);
   await using leading = new QuorateProcess(
     ["lead", "/again", "--again", "--id", "me", "--", "sh", "-c", "echo term; sleep 600"],
@@ -217,7 +222,7 @@ test("lead --again stands for election anew when it was lost", async () => {
   expect(await leading.result).toMatchObject({ status: 143 });
 });
 
-test("lead --timeout ends with 124 while somebody else leads, and leaves no candidate", async () => {
+test("lead --timeout exits with status 124 and deletes its candidate while another process leads", async () => {
   await using client = await connect(options.connect);
   const latch = new LeaderLatch(client, "/taken", { id: "jane" });
   await latch.run(async () => {
@@ -228,9 +233,9 @@ test("lead --timeout ends with 124 while somebody else leads, and leaves no cand
   });
 });
 
-test("leader tells who leads, and that nobody does", async () => {
+test("leader prints the leader, or exits with status 1 if there is none", async () => {
   await using client = await connect(options.connect);
-  expect(await called(["leader", "/office"], options)).toMatchObject({ status: 1, stdout: "nobody leads\n" });
+  expect(await called(["leader", "/office"], options)).toMatchObject({ status: 1, stdout: "no leader\n" });
   const latch = new LeaderLatch(client, "/office", { id: "jane" });
   for await (const term of latch.terms()) {
     await term.proclaim("hello");
@@ -242,8 +247,8 @@ test("leader tells who leads, and that nobody does", async () => {
   }
 });
 
-test("shards tells who has which, and follows what moves", async () => {
-  const none = { status: 1, stdout: "nobody has a shard\n" };
+test("shards prints the owners, and --watch prints each change", async () => {
+  const none = { status: 1, stdout: "no shards are assigned\n" };
   expect(await called(["shards", "/orders"], options)).toMatchObject(none);
   await using watching = new QuorateProcess(["shards", "/orders", "--watch"], options);
   await using client = await connect(options.connect);
@@ -258,14 +263,14 @@ test("shards tells who has which, and follows what moves", async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ count: 5, free: [], owners: { length: 5 } });
   leaving.abort();
   await running;
-  await watching.says("nobody has 0-4");
+  await watching.says("unassigned: 0-4");
   watching.kill("SIGINT");
 });
 
-test("leader tells who stands by, and follows one leader after the other", async () => {
+test("leader lists the standby candidates, and --watch prints each new leader", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["leader", "/followed", "--watch"], options);
-  await watching.says("nobody leads");
+  await watching.says("no leader");
   const terms = new LeaderLatch(client, "/followed", { id: "jane" }).terms();
   await terms.next();
   await watching.says(/jane leads, fencing token \d+/);
@@ -279,12 +284,12 @@ test("leader tells who stands by, and follows one leader after the other", async
   await leading;
   await watching.says("joe leads");
   await next.return?.();
-  await eventually(() => watching.stdout.trimEnd().endsWith("nobody leads"));
+  await eventually(() => watching.stdout.trimEnd().endsWith("no leader"));
   watching.kill("SIGINT");
   expect(await watching.result).toMatchObject({ status: 130 });
 });
 
-test("alive tells who is there, and follows who comes and goes", async () => {
+test("alive lists the members, and --watch prints joins and departures", async () => {
   await using client = await connect(options.connect);
   const group = new Group(client, "/workers");
   expect(await called(["alive", "/workers"], options)).toMatchObject({ status: 1 });
@@ -302,7 +307,7 @@ test("alive tells who is there, and follows who comes and goes", async () => {
   expect(await watching.result).toMatchObject({ status: 130 });
 });
 
-test("alive counts only what lives with a session, longest in first, and one process by itself", async () => {
+test("alive lists only ephemeral znodes, oldest first, and can watch a single one", async () => {
   await using client = await connect(options.connect);
   await using other = await connect(options.connect);
   await client.create("/mixed/kept", "no process", { parents: true });
@@ -319,6 +324,6 @@ test("alive counts only what lives with a session, longest in first, and one pro
   await watching.result;
 });
 
-test("nothing of all that has left a session or a watch at the server", async () => {
+test("the recipe commands leave no sessions or watches on the server", async () => {
   await eventually(() => server.stats.sessions === 0 && server.stats.watches === 0);
 });

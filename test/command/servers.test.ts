@@ -37,21 +37,21 @@ beforeAll(async () => {
 
 afterAll(() => nobody[Symbol.asyncDispose]());
 
-/** Not to mistake a busy machine for a dead server. */
+/** A long timeout, so that a busy machine is not mistaken for a dead server. */
 const patiently = ["--timeout", "30s"];
 
-/** Asks no AdminServer but at a port of ours: by default it would try port 8080. */
+/** Sets the AdminServer port to one that the test owns. The default would be port 8080. */
 const doctor = (adminPort = nobody.port): string[] => ["doctor", "--admin-port", String(adminPort)];
 
-test("status tells what each member of a real ensemble is", async () => {
-  // On a busy machine the members may be choosing a leader just now.
+test("status shows the mode of each member of a real ensemble", async () => {
+  // On a busy machine, an election may be in progress.
   await eventually(async () => {
     const options = { connect: inject("zookeeper").connectString };
     const { quorum, servers } = await calledJson<Status>(["status", ...patiently], options);
     expect(quorum).toBe(true);
     expect(servers.map(({ mode }) => mode).sort()).toEqual(["follower", "follower", "leader"]);
     for (const { version } of servers) expect(version).toMatch(/^3\./);
-    // Whichever is asked first: the leader alone knows how many are with it.
+    // Only the leader reports the voter count, so it must be found in any position.
     const leaderLast = [...servers].sort((a, b) => Number(a.mode === "leader") - Number(b.mode === "leader"));
     const { stdout } = await called(["status", ...patiently], {
       connect: leaderLast.map(({ server }) => server).join(),
@@ -61,7 +61,7 @@ test("status tells what each member of a real ensemble is", async () => {
   });
 });
 
-test("status ends with 1 when there is no quorum, and names who does not answer", async () => {
+test("status exits with status 1 and names unreachable servers if there is no quorum", async () => {
   const { status, stdout, stderr } = await called(["status", ...patiently, "--connect-timeout", "300ms"], {
     connect: nobody.connectString,
   });
@@ -71,13 +71,13 @@ test("status ends with 1 when there is no quorum, and names who does not answer"
   expect(stderr).toContain("ECONNREFUSED");
 });
 
-test("what cannot be reached is told, with a status of its own", async () => {
+test("ls exits with status 6 and names the server if it is unreachable", async () => {
   const { status, stderr } = await called(["ls", "--connect-timeout", "300ms"], { connect: nobody.connectString });
   expect(status).toBe(6);
   expect(stderr).toContain(nobody.connectString);
 });
 
-test("doctor finds a real ensemble healthy", async () => {
+test("doctor reports a real ensemble as healthy", async () => {
   const { connectString } = inject("zookeeper");
   await using client = await connect(connectString);
   const root = await ownPath(client);
@@ -106,14 +106,14 @@ test("doctor finds a real ensemble healthy", async () => {
   expect((await client.children("/")).filter((name) => name.startsWith("quorate-doctor"))).toEqual([]);
 });
 
-/** A process whose wall clock is wrong. The embedded server's goes with the monotonic one. */
+/** Node.js options that shift a process's wall clock. The embedded server derives its time from the monotonic clock. */
 function shifted(ms: number): string {
   const program = `const now = Date.now; Date.now = () => now() + ${ms};
     Object.defineProperty(performance, "timeOrigin", { value: performance.timeOrigin + ${ms} });`;
   return `--import=data:text/javascript,${encodeURIComponent(program)}`;
 }
 
-test("doctor compares the clocks of the members of a real ensemble with its own", async () => {
+test("doctor compares the clocks of a real ensemble with the local clock", async () => {
   const { connectString } = inject("zookeeper");
   await using client = await connect(connectString);
   const root = await ownPath(client);
@@ -123,17 +123,19 @@ test("doctor compares the clocks of the members of a real ensemble with its own"
     const { findings } = JSON.parse(stdout) as Diagnosis;
     return findings.filter(({ check }) => check === "clocks").map(({ verdict, found }) => `${verdict}: ${found}`);
   };
-  // They are told to be apart by so much at least: less, the longer it took to connect.
-  expect(await clocksOf({})).toEqual([expect.stringMatching(/^ok: 3 of the servers and ours agree .*\(by cons\)/)]);
+  // The reported offset is a lower bound, which shrinks with the time taken to connect.
+  expect(await clocksOf({})).toEqual([
+    expect.stringMatching(/^ok: 3 of the servers and the local clock agree .*\(by cons\)/),
+  ]);
   expect(await clocksOf({ NODE_OPTIONS: shifted(30_000) })).toEqual([
-    expect.stringMatching(/^warning: ours is (?:2\d|30)\.\d s ahead of the servers', which agree/),
+    expect.stringMatching(/^warning: the local clock is (?:2\d|30)\.\d s ahead of the servers, which agree/),
   ]);
   expect(await clocksOf({ NODE_OPTIONS: shifted(-30_000) })).toEqual([
-    expect.stringMatching(/^warning: ours is (?:2\d|30)\.\d s behind the servers', which agree/),
+    expect.stringMatching(/^warning: the local clock is (?:2\d|30)\.\d s behind the servers, which agree/),
   ]);
 });
 
-test("doctor finds the member whose clock is wrong", async () => {
+test("doctor identifies the server with a skewed clock", async () => {
   const program = `
     const { EmbeddedServer } = await import(${JSON.stringify(import.meta.resolve("../../packages/testing/dist/index.js"))});
     const { connectString } = await EmbeddedServer.start();
@@ -148,12 +150,12 @@ test("doctor finds the member whose clock is wrong", async () => {
   const { findings } = JSON.parse(stdout) as Diagnosis;
   const [clocks] = findings.filter(({ check }) => check === "clocks");
   expect(`${clocks?.verdict}: ${clocks?.found}`).toMatch(
-    /^warning: the servers differ by (?:2\d|30)\.\d s; against ours: \S+ \+0 ms, \S+ \+(?:2\d|30)\.\d s$/,
+    /^warning: the servers differ by (?:2\d|30)\.\d s; relative to the local clock: \S+ \+0 ms, \S+ \+(?:2\d|30)\.\d s$/,
   );
 });
 
 test.skipIf(!(await providersHere()).includes("process"))(
-  "doctor reads the clock of a real server that allows no four-letter word off its AdminServer",
+  "doctor reads the clock from the AdminServer if a real server does not allow cons",
   async () => {
     await using reservation = new PortReservation();
     const [adminPort = 0] = await reservation.take(1);
@@ -167,15 +169,17 @@ test.skipIf(!(await providersHere()).includes("process"))(
     };
     expect(await clocksOf({})).toEqual([expect.stringMatching(/^ok: .* \(by AdminServer, to the second\)/)]);
     expect(await clocksOf({ NODE_OPTIONS: shifted(30_000) })).toEqual([
-      expect.stringMatching(/^warning: ours is (?:2\d|30)\.\d s ahead of the servers', which agree/),
+      expect.stringMatching(/^warning: the local clock is (?:2\d|30)\.\d s ahead of the servers, which agree/),
     ]);
-    // Whoever listens at that port, it has to be an AdminServer.
+    // Another service on that port is not mistaken for an AdminServer.
     const { port } = new URL(`tcp://${ensemble.connectString}`);
-    expect(await clocksOf({}, Number(port))).toEqual([expect.stringContaining("nor its AdminServer")]);
+    expect(await clocksOf({}, Number(port))).toEqual([
+      expect.stringContaining("(4lw.commands.whitelist), and no AdminServer responds"),
+    ]);
   },
 );
 
-test("doctor finds orphaned contenders, repeated ones and oversized znodes", async () => {
+test("doctor finds orphaned contenders, duplicate contenders and oversized znodes", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   await client.create("/locks/a/_c_x-lock-0000000001", null, { parents: true });
@@ -193,12 +197,12 @@ test("doctor finds orphaned contenders, repeated ones and oversized znodes", asy
     .map((one) => [one.verdict, one.found]);
   expect(found).toEqual([
     ["problem", expect.stringContaining("/locks/a/_c_x-lock-0000000001 is not ephemeral")],
-    ["warning", expect.stringMatching(/stands 2 times in line at \/locks\/b/)],
+    ["warning", expect.stringMatching(/has 2 contenders at \/locks\/b/)],
     ["warning", expect.stringContaining("/large holds 2000 bytes")],
   ]);
 });
 
-test("doctor tells what is wrong when there is nothing to connect to, or the credentials are refused", async () => {
+test("doctor reports an unreachable server and rejected credentials as problems", async () => {
   const away = await called([...doctor(), ...patiently, "--connect-timeout", "300ms"], {
     connect: nobody.connectString,
   });
@@ -216,7 +220,7 @@ test("doctor tells what is wrong when there is nothing to connect to, or the cre
   );
 });
 
-test("TLS with a client certificate, by options and by environment", async () => {
+test("a TLS client certificate works from options and from the environment", async () => {
   const { ca, server: own, client: ours } = await makeCertificates();
   const directory = await mkdtemp(join(tmpdir(), "quorate-tls-"));
   try {

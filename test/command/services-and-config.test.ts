@@ -18,7 +18,7 @@ useServer((scene) => {
   ({ server, options, directory } = scene);
 });
 
-test("a service is registered while its command runs, and taken out before the command is asked to end", async () => {
+test("register keeps the instance while its command runs, and removes it before stopping the command", async () => {
   await using watching = new QuorateProcess(["services", "orders", "--watch"], options);
   await watching.says("watching orders");
   const mayEnd = join(directory, "may-end");
@@ -47,7 +47,7 @@ test("a service is registered while its command runs, and taken out before the c
   expect(await calledJson(["services"], options)).toEqual([{ name: "orders", instances: 1 }]);
 
   registering.kill("SIGTERM");
-  // While the command still shuts down.
+  // The command is still shutting down.
   await watching.says(/removed\s+10\.1\.2\.3:8080 {2}one/);
   await writeFile(mayEnd, "");
   expect(await registering.result).toMatchObject({ status: 0, stdout: "bye\n" });
@@ -56,7 +56,7 @@ test("a service is registered while its command runs, and taken out before the c
   expect(await watching.result).toMatchObject({ status: 130 });
 });
 
-test("register passes the command's status on, and takes the instance out when it ends by itself", async () => {
+test("register removes the instance and returns the status when its command exits", async () => {
   await using client = await connect(options.connect);
   const args = ["register", "short", "--port", "1", "--id", "x", "--", "sh", "-c", "exit 9"];
   expect(await quorate(args, options)).toMatchObject({ status: 9 });
@@ -64,7 +64,7 @@ test("register passes the command's status on, and takes the instance out when i
   expect(await quorate(["register", "short", "--payload", "{", "--", "true"], options)).toMatchObject({ status: 125 });
 });
 
-test("with a health check it is registered while that answers", async () => {
+test("register --health-url registers the instance only once the check passes", async () => {
   await using client = await connect(options.connect);
   let isHealthy = false;
   const http = createServer((_request, response) => response.writeHead(isHealthy ? 200 : 503).end());
@@ -97,7 +97,7 @@ test("with a health check it is registered while that answers", async () => {
   }
 });
 
-test("config: set, get, history and rollback, with who wrote", async () => {
+test("config set, get, history and rollback record each version and its author", async () => {
   const path = "/config/app";
   expect(await called(["config", "get", path], options)).toMatchObject({ status: 3 });
   expect(await called(["config", "set", path, '{"limit": 1}', "--author", "ann"], options)).toMatchObject({
@@ -106,7 +106,7 @@ test("config: set, get, history and rollback, with who wrote", async () => {
   expect(await called(["config", "set", path, '{"limit": 2}', "--author", "bob"], options)).toMatchObject({
     status: 0,
   });
-  // Refused before anything is written.
+  // Invalid text is rejected before anything is written.
   expect(await called(["config", "set", path, "{"], options)).toMatchObject({
     status: 2,
     stderr: expect.stringContaining("not valid json"),
@@ -136,27 +136,24 @@ test.each([
   { format: "toml", text: "# a comment\nlimit = 1\n", value: { limit: 1 }, broken: "limit = " },
   { format: "properties", text: "# a comment\nlimit = 1\n", value: { limit: "1" }, broken: undefined },
   { format: "text", text: "{ anything\n", value: "{ anything\n", broken: undefined },
-] as const)(
-  "config keeps $format as it was written, and refuses what is none",
-  async ({ format, text, value, broken }) => {
-    const path = `/config/${format}`;
-    const by = ["--format", format];
-    expect(await called(["config", "set", path, ...by], { ...options, input: text })).toMatchObject({ status: 0 });
-    expect(await called(["config", "get", path, ...by], options)).toMatchObject({ stdout: text });
-    // Applications read it by the same parser.
-    await using client = await connect(options.connect);
-    await using config = await ConfigWatcher.open(client, path, { codec: format });
-    expect(config.value).toEqual(value);
-    if (broken === undefined) return;
-    const refused = await called(["config", "set", path, broken, ...by], options);
-    expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`not valid ${format}`) });
-    const edited = { ...options, env: { EDITOR: `printf '%s' '${broken}' >`, TMPDIR: directory } };
-    expect(await quorate(["config", "edit", path, ...by], edited)).toMatchObject({ status: 2 });
-    expect(await called(["config", "get", path, ...by], options)).toMatchObject({ status: 0, stdout: text });
-  },
-);
+] as const)("config set preserves valid $format and rejects invalid text", async ({ format, text, value, broken }) => {
+  const path = `/config/${format}`;
+  const by = ["--format", format];
+  expect(await called(["config", "set", path, ...by], { ...options, input: text })).toMatchObject({ status: 0 });
+  expect(await called(["config", "get", path, ...by], options)).toMatchObject({ stdout: text });
+  // Applications use the same parser.
+  await using client = await connect(options.connect);
+  await using config = await ConfigWatcher.open(client, path, { codec: format });
+  expect(config.value).toEqual(value);
+  if (broken === undefined) return;
+  const refused = await called(["config", "set", path, broken, ...by], options);
+  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`not valid ${format}`) });
+  const edited = { ...options, env: { EDITOR: `printf '%s' '${broken}' >`, TMPDIR: directory } };
+  expect(await quorate(["config", "edit", path, ...by], edited)).toMatchObject({ status: 2 });
+  expect(await called(["config", "get", path, ...by], options)).toMatchObject({ status: 0, stdout: text });
+});
 
-test("config watch tells of every version, and of one that does not parse", async () => {
+test("config watch prints each version and warns about one that does not parse", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["config", "watch", "/config/live", "--json"], options);
   await watching.says("watching /config/live");
@@ -171,7 +168,7 @@ test("config watch tells of every version, and of one that does not parse", asyn
   expect(await watching.result).toMatchObject({ status: 130 });
 });
 
-test("config edit writes what the editor left, if it parses and nobody else wrote meanwhile", async () => {
+test("config edit writes the result only if it parses and there was no concurrent write", async () => {
   await using client = await connect(options.connect);
   const path = "/config/edited";
   await called(["config", "set", path, '"old"'], options);
@@ -189,20 +186,20 @@ test("config edit writes what the editor left, if it parses and nobody else wrot
 
   const broken = await edit("echo '{' > \"$1\"");
   expect(broken.status).toBe(2);
-  const kept = /what you edited is in (\S+)/.exec(broken.stderr)?.[1] ?? "";
+  const kept = /your edits are saved in (\S+)/.exec(broken.stderr)?.[1] ?? "";
   expect(await readFile(kept, "utf8")).toBe("{\n");
-  // Nobody else's business.
+  // Only the owner can read the file.
   expect((await stat(kept)).mode & 0o077).toBe(0);
   await rm(join(kept, ".."), { recursive: true });
 
-  // Someone else writes while the editor is open.
+  // Another client writes while the editor is open.
   const set = `node ${join(process.cwd(), "packages/quorate/bin/quorate.js")} config set ${path} '"theirs"'`;
   const late = await edit(`${set} >&2; echo '"mine"' > "$1"`);
   expect(late.status).toBe(4);
-  await rm(join(/what you edited is in (\S+)/.exec(late.stderr)?.[1] ?? "", ".."), { recursive: true });
+  await rm(join(/your edits are saved in (\S+)/.exec(late.stderr)?.[1] ?? "", ".."), { recursive: true });
   expect(await called(["config", "get", path], options)).toMatchObject({ stdout: '"theirs"' });
 });
 
-test("nothing of all that has left a session or a watch at the server", async () => {
+test("the service and config commands leave no sessions or watches on the server", async () => {
   await eventually(() => server.stats.sessions === 0 && server.stats.watches === 0);
 });

@@ -20,13 +20,13 @@ useServer((scene) => {
 
 const lines = (...all: readonly string[]): string => all.map((line) => `${line}\n`).join("");
 
-test("the help and the completion of the command name it", async () => {
+test("the help and completion list the shell command", async () => {
   expect((await quorate(["--help"])).stdout).toMatch(/^ +shell /m);
   expect((await quorate(["complete", "--", "she"])).stdout).toMatch(/^shell\t/m);
 });
 
-describe("lines from a pipe", () => {
-  test.each(["the embedded server", "a real ensemble"])("run in one session on %s", async (where) => {
+describe("shell with piped input", () => {
+  test.each(["the embedded server", "a real ensemble"])("runs all lines in one session on %s", async (where) => {
     const servers = where === "a real ensemble" ? inject("zookeeper").connectString : server.connectString;
     await using client = await connect(servers);
     const path = await ownPath(client);
@@ -44,19 +44,19 @@ describe("lines from a pipe", () => {
     const below = [`${path}/kept`, `${path}/me-0000000000`];
     const printed = [below[1], below[0], path, ...below, "a b", `deleted ${below[0]}`];
     expect(stdout).toBe(lines(...printed.map(String)));
-    // What was ephemeral went with the shell.
+    // The ephemeral znode was deleted with the shell's session.
     expect(await client.children(path)).toEqual([]);
   });
 
-  test("end at the first that fails, with its status", async () => {
+  test("stops at the first failing line and returns its status", async () => {
     const input = lines("create /first", "", "get /missing", "create /second").replaceAll("\n", "\r\n");
     const stopped = await quorate(["shell"], { ...options, input });
-    expect(stopped).toMatchObject({ status: 3, stderr: expect.stringContaining("line 3 ended with 3") });
+    expect(stopped).toMatchObject({ status: 3, stderr: expect.stringContaining("line 3 failed with status 3") });
     const made = server.snapshot().znodes.flatMap(({ path }) => (/^\/(first|second)$/.test(path) ? path : []));
     expect(made).toEqual(["/first"]);
   });
 
-  test("end the shell when one fails, or the session is lost, though more could come", async () => {
+  test("exits on a failure or session loss while stdin is still open", async () => {
     await using failing = new QuorateProcess(["shell"], { ...options, isTypedTo: true });
     failing.type("bogus\n");
     expect(await failing.result).toMatchObject({ status: 2 });
@@ -67,16 +67,16 @@ describe("lines from a pipe", () => {
     expect(await losing.result).toMatchObject({ status: 6, stderr: expect.stringContaining("the session was lost") });
   });
 
-  test("are not read by commands that are run", async () => {
+  test("does not let a child command consume its input", async () => {
     const { status, stdout } = await quorate(["shell"], { ...options, input: lines("lock /l -- cat", "pwd") });
     expect({ status, stdout }).toEqual({ status: 0, stdout: "/\n" });
   });
 });
 
-describe.skipIf(!isHere("script"))("on a terminal", () => {
-  /** Typed into, key by key where that matters. */
+describe.skipIf(!isHere("script"))("shell on a terminal", () => {
+  /** Starts the shell on a pseudo-terminal that the test types into. */
   function typing(home: string, { args = "", terminal = "xterm" } = {}): RunningProcess {
-    // Some shells stay in front of what they run, and would end by the Ctrl-C that is meant for the command.
+    // Without exec, some shells remain as the parent and would be killed by the Ctrl-C meant for the command.
     const program = `exec ${process.execPath} ${resolve("packages/quorate/bin/quorate.js")} shell ${args}`;
     return new RunningProcess("script", ["-qec", program, "/dev/null"], {
       env: {
@@ -91,11 +91,11 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
 
   const prompt = (at: string): string => `${server.connectString} ${at}> `;
 
-  test("Ctrl-C stops the command and not the shell, Ctrl-D ends it; lines are kept, secrets are not", async () => {
+  test("survives Ctrl-C, exits on Ctrl-D, and saves the history without secrets", async () => {
     await using shell = typing("kept");
     await shell.says(prompt("/"));
     shell.type("create -e /typed\r");
-    await shell.says("kept until the shell ends");
+    await shell.says("kept until the shell exits");
     shell.type("get /typed\r");
     await shell.says("no data");
     shell.type("addauth digest ada:s3cret\r");
@@ -104,7 +104,7 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
     shell.type("\u0003");
     shell.type("cd /zookeeper\r");
     await shell.says(prompt("/zookeeper"));
-    // A line that is given up is not run.
+    // Ctrl-C discards the line without running it.
     shell.type("quit");
     await shell.says("quit");
     shell.type("\u0003");
@@ -114,7 +114,7 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
     shell.type("\u0003");
     expect(server.snapshot().znodes.map(({ path }) => path)).toContain("/typed");
     shell.type("pwd\r");
-    // Ctrl-D is one only at the prompt.
+    // Ctrl-D only exits at the prompt.
     await shell.says(/pwd\s+\/zookeeper\s[^>]*> /);
     shell.type("\u0004");
     expect(await shell.result).toMatchObject({ status: 0 });
@@ -125,7 +125,7 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
     expect((await stat(file)).mode & 0o777).toBe(0o600);
   });
 
-  test("impatient Ctrl-C leaves the shell alone while a command takes its time", async () => {
+  test("survives repeated Ctrl-C while a command is slow to exit", async () => {
     await using shell = typing("impatient");
     await shell.says(prompt("/"));
     shell.type("lock /l -- sh -c 'trap \"\" INT; echo read\\y; read line'\r");
@@ -142,7 +142,7 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
     expect(await shell.result).toMatchObject({ status: 0 });
   });
 
-  test("Tab completes commands and znodes, and the key up brings back a line of an earlier shell", async () => {
+  test("completes on Tab, and recalls an earlier session's line with the up arrow", async () => {
     for (const turn of [0, 1]) {
       await using shell = typing("again");
       await shell.says(prompt("/"));
@@ -153,7 +153,7 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
         await shell.says("pwd ");
         shell.type("\u0015ls /zoo");
         await shell.says("/zoo");
-        // As somebody does who got no answer: the servers have a moment only to say what there is.
+        // Press Tab repeatedly, as a user would, because completion has a short timeout.
         await eventually(
           () => {
             shell.type("\t");
@@ -166,18 +166,18 @@ describe.skipIf(!isHere("script"))("on a terminal", () => {
         await shell.says("ls /zookeeper");
       }
       shell.type("\r");
-      // Ctrl-D is one only at the prompt.
+      // Ctrl-D only exits at the prompt.
       await shell.says(/config\s+quota[^>]*> /);
       shell.type("\u0004");
       expect(await shell.result).toMatchObject({ status: 0 });
     }
   });
 
-  test("a session that is lost is told at the prompt; without history no file is made", async () => {
+  test("reports a lost session at the prompt, and creates no file with --no-history", async () => {
     await using shell = typing("none", { args: "--no-history", terminal: "dumb" });
     await shell.says(prompt("/"));
     shell.type("create -e /owned-too\r");
-    await shell.says("kept until the shell ends");
+    await shell.says("kept until the shell exits");
     await eventually(() => shell.stdout.endsWith(prompt("/")));
     for (const { lifetime } of server.snapshot().znodes) {
       if (lifetime.kind === "ephemeral") server.expireSession(BigInt(lifetime.sessionId));

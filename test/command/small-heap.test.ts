@@ -54,7 +54,7 @@ test("config set and import stop reading a file of 1 GB at the limit", async () 
   }
 });
 
-test("config get names the limit, and config watch continues after a value beyond it", async () => {
+test("config get reports the size limit, and config watch skips a value that exceeds it", async () => {
   await client.create("/watched", "1");
   await using watching = new QuorateProcess(["config", "watch", "/watched"], options);
   await watching.says("version 0");
@@ -66,7 +66,7 @@ test("config get names the limit, and config watch continues after a value beyon
   await watching.says("version 2");
 });
 
-test("config get --json prints a text that escapes make six times as long", async () => {
+test("config get --json prints text that escaping makes six times longer", async () => {
   const text = `${"a".repeat(8_191)}😀${"\u0001".repeat(16_000_000)}`;
   await client.create("/escapes", gzipSync(text));
   const { status, stdout } = await quorate(["config", "get", "/escapes", "--format", "text", "--json"], options);
@@ -74,7 +74,7 @@ test("config get --json prints a text that escapes make six times as long", asyn
   expect((JSON.parse(stdout) as { readonly text: string }).text === text).toBe(true);
 });
 
-test("the inspector shows and replaces a value beyond the limits, and rejects such a request", async () => {
+test("the inspector shows and replaces an oversized value, and rejects an oversized request", async () => {
   await client.create("/config/app", bomb, { parents: true });
   await using ui = new QuorateProcess(["ui", "--no-open", "--allow-changes", "--path", "/config"], options);
   await ui.says("token=");
@@ -96,7 +96,7 @@ test("the inspector shows and replaces a value beyond the limits, and rejects su
   expect(await statusOf("/change", JSON.stringify(edit))).toBe(200);
 });
 
-test("a shared value and a queue reject data beyond the limits, and the queue delivers the next item", async () => {
+test("SharedValue and Queue reject oversized data, and the queue delivers the next item", async () => {
   await client.create("/shared", bomb);
   await new Queue(client, "/queue", { codec: "bytes" }).putMany([bomb, Buffer.from('"next"')]);
   const program = `

@@ -60,7 +60,7 @@ afterAll(async () => {
 
 const file = (name: string): string => join(directory, name);
 
-/** Everything by the environment, as in a container. */
+/** Configures TLS through environment variables, as in a container. */
 const byEnvironment = (changes: Readonly<Record<string, string>> = {}): Record<string, string> => ({
   QUORATE_TLS_CA: file("ca"),
   QUORATE_TLS_CERT: file("cert"),
@@ -70,11 +70,11 @@ const byEnvironment = (changes: Readonly<Record<string, string>> = {}): Record<s
 
 const secure = (): { readonly connect: string } => ({ connect: ensemble.secureConnectString });
 
-/** Asks no AdminServer but at a port of ours: by default it would try port 8080. */
+/** Sets the AdminServer port to one that the test owns. The default would be port 8080. */
 const doctor = (): string[] => ["doctor", "--admin-port", String(addressOf(ensemble.connectString).port)];
 
-describe("a real server that asks for a certificate, and for credentials", () => {
-  test("ls, create, get, set, status and doctor, by files that the environment names", async () => {
+describe("with a real server that requires a client certificate", () => {
+  test("ls, create, get, set, status and doctor work with TLS files from the environment", async () => {
     const options = { ...secure(), env: byEnvironment() };
     await using client = await connect(ensemble.connectString);
     const root = await ownPath(client);
@@ -93,14 +93,14 @@ describe("a real server that asks for a certificate, and for credentials", () =>
     expect(found.get(`server ${ensemble.secureConnectString}`)).toContain("TLS verified");
   });
 
-  test("doctor does not call verified what it was told not to verify", async () => {
+  test("doctor --tls-insecure reports TLS as not verified", async () => {
     const env = byEnvironment({ QUORATE_TLS_CA: file("foreign-ca") });
     const { stdout } = await called([...doctor(), "--path", "/zookeeper", "--tls-insecure"], { ...secure(), env });
     expect(stdout).toContain("TLS not verified");
     expect(stdout).not.toContain("TLS verified");
   });
 
-  test("a key is opened by the passphrase of the environment or of a file", async () => {
+  test("an encrypted key works with a passphrase from the environment or a file", async () => {
     const key = { QUORATE_TLS_KEY: file("locked-key") };
     const given = byEnvironment({ ...key, QUORATE_TLS_PASSPHRASE: passphrase });
     expect(await called(["ls"], { ...secure(), env: given })).toMatchObject({ status: 0 });
@@ -108,7 +108,7 @@ describe("a real server that asks for a certificate, and for credentials", () =>
     expect(await called(byFile, { ...secure(), env: byEnvironment(key) })).toMatchObject({ status: 0 });
   });
 
-  test("what one identity creates, another one may not read", async () => {
+  test("a znode created by one identity is not readable by another", async () => {
     await using client = await connect(ensemble.connectString);
     const root = await ownPath(client);
     const mine = { ...secure(), env: byEnvironment({ QUORATE_AUTH_FILE: file("auth") }) };
@@ -118,7 +118,7 @@ describe("a real server that asks for a certificate, and for credentials", () =>
     expect(await called(["get", `${root}/mine`], mine)).toMatchObject({ status: 0, stdout: "secret data" });
     const byText = { connect: ensemble.connectString, env: { QUORATE_AUTH: "digest:ada:lovelace-1815" } };
     expect(await called(["get", `${root}/mine`], byText)).toMatchObject({ status: 0, stdout: "secret data" });
-    // ZooKeeper takes any name and password by digest: a wrong one is one that no ACL knows.
+    // ZooKeeper accepts any digest credentials; wrong ones simply match no ACL.
     const wrong = { connect: ensemble.connectString, env: { QUORATE_AUTH_FILE: file("wrong-auth") } };
     for (const args of [["get"], ["set"], ["get", "--json"]]) {
       const [name = "", ...more] = args;
@@ -145,49 +145,49 @@ interface Refused {
 
 const refused: readonly Refused[] = [
   {
-    who: "a server of another authority",
+    who: "a server certificate from another CA",
     env: () => byEnvironment({ QUORATE_TLS_CA: file("foreign-ca") }),
     status: 6,
     says: /certificate/,
   },
   {
-    who: "a server by another name",
+    who: "a server certificate for another host name",
     env: () => byEnvironment({ QUORATE_TLS_SERVERNAME: "zk.example" }),
     status: 6,
     says: /zk\.example/,
   },
   {
-    who: "a client without a certificate",
+    who: "a missing client certificate",
     env: () => ({ QUORATE_TLS_CA: file("ca") }),
     status: 6,
     says: /TLS failed: .*alert/,
   },
   {
-    who: "a client with a certificate of another authority",
+    who: "a client certificate from another CA",
     env: () => byEnvironment({ QUORATE_TLS_CERT: file("foreign-cert"), QUORATE_TLS_KEY: file("foreign-key") }),
     status: 6,
     says: /TLS failed: .*alert/,
   },
   {
-    who: "the key of another certificate",
+    who: "a key that does not match the certificate",
     env: () => byEnvironment({ QUORATE_TLS_KEY: file("foreign-key") }),
     status: 2,
     says: /key values mismatch/,
   },
   {
-    who: "a file of authorities that holds none",
+    who: "a CA file without certificates",
     env: () => byEnvironment({ QUORATE_TLS_CA: file("no-key") }),
     status: 2,
     says: /no certificate in PEM/,
   },
   {
-    who: "a file that is no key",
+    who: "a key file without a key",
     env: () => byEnvironment({ QUORATE_TLS_KEY: file("no-key") }),
     status: 2,
     says: /no private key in PEM/,
   },
   {
-    who: "a key that needs a passphrase, without one",
+    who: "an encrypted key without a passphrase",
     env: () => byEnvironment({ QUORATE_TLS_KEY: file("locked-key") }),
     status: 2,
     says: /needs a passphrase/,
@@ -196,18 +196,18 @@ const refused: readonly Refused[] = [
     who: "a wrong passphrase",
     env: () => byEnvironment({ QUORATE_TLS_KEY: file("locked-key"), QUORATE_TLS_PASSPHRASE: "not-it-8842" }),
     status: 2,
-    says: /not opened by this passphrase/,
+    says: /cannot be decrypted with this passphrase/,
   },
   {
     who: "a wrong passphrase in a file",
     env: () => byEnvironment({ QUORATE_TLS_KEY: file("locked-key") }),
     args: () => ["--tls-passphrase-file", file("wrong-passphrase")],
     status: 2,
-    says: /not opened by this passphrase/,
+    says: /cannot be decrypted with this passphrase/,
   },
 ];
 
-describe.concurrent("is refused at once, with the reason and a status of its own, and no secret is told:", () => {
+describe.concurrent("ls fails with the reason and a specific status, without printing secrets, on", () => {
   test.for(refused)("$who", async ({ env, args = () => [], status, says }, { expect: expectHere }) => {
     const options = { ...secure(), env: env() };
     const common = ["--connect-timeout", "5s", ...args()];
@@ -223,7 +223,7 @@ describe.concurrent("is refused at once, with the reason and a status of its own
   });
 });
 
-test("secrets are in no argument that ps shows, of the command and of what it runs", async () => {
+test("secrets do not appear in the ps output of lock or its command", async () => {
   const env = byEnvironment({ QUORATE_AUTH: "digest:ada:lovelace-1815", QUORATE_TLS_KEY: file("locked-key") });
   await using client = await connect(ensemble.connectString);
   const root = await ownPath(client);

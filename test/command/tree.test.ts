@@ -10,7 +10,7 @@ import { called, calledJson, QuorateProcess } from "./support/quorate.ts";
 let server: EmbeddedServer;
 let directory: string;
 let count = 0;
-/** A chroot of its own for each test. */
+/** Each test has its own chroot. */
 let options: { connect: string };
 
 beforeAll(async () => {
@@ -34,7 +34,7 @@ function bufferOf(data: Uint8Array | null): Buffer | null {
   return data && Buffer.from(data);
 }
 
-test("create, set, get, stat and delete, with the versions and statuses they should have", async () => {
+test("create, set, get, stat and delete check versions and return the documented statuses", async () => {
   expect(await called(["create", "/a/b", "one", "--parents"], options)).toMatchObject({ status: 0, stdout: "/a/b\n" });
   expect(await called(["create", "/a/b"], options)).toMatchObject({ status: 4, stdout: "" });
   expect(await called(["get", "/a/b"], options)).toMatchObject({ status: 0, stdout: "one" });
@@ -53,7 +53,7 @@ test("create, set, get, stat and delete, with the versions and statuses they sho
   expect(await called(["delete", "/a", "--if-exists"], options)).toMatchObject({ status: 0 });
 });
 
-test("data come from an argument, a file, stdin, or are none", async () => {
+test("set reads data from an argument, a file or stdin, or stores null", async () => {
   const bytes = Buffer.from([0, 1, 2, 0xff, 0xfe]);
   const file = join(directory, "bytes");
   await writeFile(file, bytes);
@@ -72,7 +72,7 @@ test("data come from an argument, a file, stdin, or are none", async () => {
   expect(await called(["set", "/x", "a", "--null"], options)).toMatchObject({ status: 2 });
 });
 
-test("binary data are base64 in JSON, and the very bytes in a pipe", async () => {
+test("get prints binary data as base64 in JSON and as raw bytes to a pipe", async () => {
   const bytes = Buffer.from([0x1b, 0x5b, 0x33, 0x31, 0x6d, 0xff]);
   await using client = await connect(options.connect);
   await client.create("/x", bytes);
@@ -84,7 +84,7 @@ test("binary data are base64 in JSON, and the very bytes in a pipe", async () =>
   expect(stdout.startsWith("\x1b[31m")).toBe(true);
 });
 
-test("names and data of others cannot take the terminal over", async () => {
+test("ls and tree escape control characters in names and data", async () => {
   await using client = await connect(options.connect);
   await client.create("/x\u202egnp", "\x1b[2Jcleared");
   for (const args of [
@@ -116,10 +116,10 @@ test("tree draws every branch", async () => {
   expect((await called(["tree", "/a", "--depth", "1"], options)).stdout).toBe("/a\n├── b\n└── d\n");
 });
 
-test("ls lists by name, in whatever order the servers tell", async () => {
+test("ls sorts by name, regardless of the server's order", async () => {
   await using client = await connect(options.connect);
   for (const name of ["b", "p", "a"]) await client.create(`/${name}`, name);
-  // Else nothing would show who sorted.
+  // The test proves nothing if the server's order is already sorted.
   expect(await client.children("/")).not.toEqual(["a", "b", "p"]);
   expect(await called(["ls"], options)).toMatchObject({ stdout: "a\nb\np\n" });
   expect(await calledJson(["ls"], options)).toEqual(["a", "b", "p"]);
@@ -132,7 +132,7 @@ test("ls lists by name, in whatever order the servers tell", async () => {
   expect((await called(["ls", "-l", "/a"], options)).stdout).toMatch(/^ephemeral +v0 +0 +0 +\S+ +below$/m);
 });
 
-test("what is exported can be imported elsewhere, and over itself", async () => {
+test("import restores an export at another path and over an existing copy", async () => {
   await using client = await connect(options.connect);
   await client.create("/from/text", "text", { parents: true });
   await client.create("/from/bytes", Buffer.from([0xff, 0]));
@@ -165,7 +165,7 @@ test("what is exported can be imported elsewhere, and over itself", async () => 
   expect(await called(["import", "-"], { ...options, input: "{}" })).toMatchObject({ status: 2 });
 });
 
-test("what the first release exported can be imported, with the history of its configuration", async () => {
+test("import accepts an export from the first release, including its config history", async () => {
   const file = join(import.meta.dirname, "../released/data/config.export");
   expect(await calledJson(["import", file, "/config"], options)).toMatchObject({ created: 11 });
   // The import has restored the version, so no number occurs twice.
@@ -177,7 +177,7 @@ test("what the first release exported can be imported, with the history of its c
   ]);
 });
 
-test("watch tells of what happens, a line each, and leaves no watch behind on Ctrl-C", async () => {
+test("watch prints one line per event and removes its watch on Ctrl-C", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["watch", "/a", "--data", "--json"], options);
   await watching.says("watching /a");
@@ -202,7 +202,7 @@ test("watch tells of what happens, a line each, and leaves no watch behind on Ct
   expect(server.stats.watches).toBe(0);
 });
 
-test("an ephemeral znode lives until Ctrl-C, and no longer", async () => {
+test("create --ephemeral keeps the znode until Ctrl-C", async () => {
   await using client = await connect(options.connect);
   await using creating = new QuorateProcess(["create", "/me", "--ephemeral"], options);
   await creating.says("kept until Ctrl-C");
@@ -212,7 +212,7 @@ test("an ephemeral znode lives until Ctrl-C, and no longer", async () => {
   expect(await client.exists("/me")).toBeUndefined();
 });
 
-test("a reader that has seen enough is no failure to tell of", async () => {
+test("watch exits quietly when stdout is closed", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["watch", "/a", "--quiet"], options);
   const before = server.stats.sessions;
@@ -226,7 +226,7 @@ test("a reader that has seen enough is no failure to tell of", async () => {
   expect(await watching.result).toMatchObject({ status: 141, stderr: "" });
 });
 
-test("acl shows and replaces the list; identities come from a file, and are never shown", async () => {
+test("acl shows and replaces the ACL, and never prints credentials", async () => {
   const identities = join(directory, "me.auth");
   await writeFile(identities, "# mine\ndigest:me:hush-hush\n");
   await using client = await connect(options.connect);

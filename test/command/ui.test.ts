@@ -10,13 +10,13 @@ import { eventually } from "../support/eventually.ts";
 import { ownPath } from "../support/own-path.ts";
 import { QuorateProcess } from "./support/quorate.ts";
 
-/** Installed by scripts/test-environment.mjs, if that can. */
+/** Installed by scripts/test-environment.mjs, where possible. */
 const executablePath = (process.env["PATH"] ?? "")
   .split(":")
   .flatMap((directory) => ["chromium", "google-chrome"].map((name) => join(directory, name)))
   .find((path) => existsSync(path));
 
-describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromium", () => {
+describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
   let client: Client;
   let path: string;
   let serving: QuorateProcess;
@@ -44,7 +44,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     await client?.close();
   });
 
-  /** Follows the page's own link. */
+  /** Navigates by clicking the page's link. */
   async function open(view: string): Promise<void> {
     await page.getByRole("link", { name: view, exact: true }).click();
   }
@@ -52,7 +52,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
   const limits = async (): Promise<string> =>
     Buffer.from((await client.get(`${path}/config/limits`)).data ?? []).toString();
 
-  test("a lock shows when it is taken, and its next holder without a reload; names are text", async () => {
+  test("shows each lock holder without a reload, and escapes HTML in names", async () => {
     await open("Now");
     const started = await page.evaluate("performance.timeOrigin");
     const [first, second] = ["<img src=x onerror=alert(1)>", "boris"].map(
@@ -75,7 +75,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     expect(await page.evaluate("performance.timeOrigin")).toBe(started);
   });
 
-  test("a change asks first, and can be made by keyboard", async () => {
+  test("confirms a change first, and supports the keyboard", async () => {
     await open("Configuration");
     await page.getByRole("button", { name: "Edit…" }).press("Enter");
     const text = page.getByRole("textbox", { name: /limits/ });
@@ -96,7 +96,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     await page.getByText("1 line added, 1 removed").waitFor();
   });
 
-  test("holders are asked to hand over, instances drained, failed items put back, configurations taken back", async () => {
+  test("requests a handover, drains an instance, retries an item and rolls back a configuration", async () => {
     const confirm = async (button: string, verb: string): Promise<void> => {
       await page.getByRole("button", { name: button }).first().click();
       await page.getByRole("dialog").getByRole("button", { name: verb }).click();
@@ -130,7 +130,7 @@ describe.skipIf(executablePath === undefined)("the page of quorate ui, in Chromi
     expect(await limits()).toBe('{"limit":10}');
   });
 
-  test("a phone shows every view without scrolling sideways, and the end of the command", async () => {
+  test("fits every view on a phone screen, and reports when the command has stopped", async () => {
     const long = "a-name-without-an-end-".repeat(20);
     await using _lease = await new Mutex(client, `${path}/${long}`, { id: long }).acquire();
     await page.setViewportSize({ width: 390, height: 844 });

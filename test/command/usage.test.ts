@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => nobody[Symbol.asyncDispose]());
 
-test("without a command, help, with the status of wrong use", async () => {
+test("quorate without a command prints help and exits with status 2", async () => {
   const { status, stderr } = await quorate([]);
   expect(status).toBe(2);
   expect(stderr).toContain("Usage: quorate");
@@ -27,7 +27,7 @@ test.each([
   [["watch", "/", "--mode", "bogus"], "Allowed choices are node, children, recursive"],
   [["ls", "--connect", "a b"], "is not host[:port]"],
   [["ls", "--auth-file", "/no/such/file"], "cannot read"],
-])("%j is wrong use", async (args, message) => {
+])("%j is a usage error", async (args, message) => {
   const { status, stdout, stderr } = await quorate(args, { connect: nobody.connectString });
   expect(status).toBe(2);
   expect(stdout).toBe("");
@@ -49,18 +49,18 @@ test("every command has help with examples", async () => {
   );
 });
 
-test("--version is the package's", async () => {
+test("--version prints the package version", async () => {
   const { version } = JSON.parse(readFileSync("packages/quorate/package.json", "utf8"));
   expect(await quorate(["--version"])).toMatchObject({ status: 0, stdout: `${version}\n` });
 });
 
-test.each(["bash", "zsh", "fish"])("completion in %s has a script", async (shell) => {
+test.each(["bash", "zsh", "fish"])("complete %s prints a completion script", async (shell) => {
   const script = await quorate(["complete", shell]);
   expect(script.status).toBe(0);
   expect(script.stdout).toContain("complete -- ");
 });
 
-test("completion offers commands, options and choices to choose from", async () => {
+test("completion offers commands, options and choices", async () => {
   expect((await quorate(["complete", "--", "loc"])).stdout).toMatch(/^lock\t.*\nlocks\t/);
   expect((await quorate(["complete", "--", "lock", "--sha"])).stdout).toMatch(/^--shared\t/);
   expect((await quorate(["complete", "--", "watch", "--mode", ""])).stdout).toMatch(/node.*\nchildren.*\nrecursive/);
@@ -69,7 +69,7 @@ test("completion offers commands, options and choices to choose from", async () 
   );
 });
 
-test("colours on a terminal only, and by FORCE_COLOR; NO_COLOR wins", async () => {
+test("output is coloured only on a terminal or with FORCE_COLOR, and never with NO_COLOR", async () => {
   const args = ["status", "--connect", nobody.connectString, "--timeout", "500ms"];
   expect((await quorate(args)).stdout).not.toContain("\x1b[");
   expect((await quorate(args, { env: { FORCE_COLOR: "1" } })).stdout).toContain("\x1b[");
@@ -77,7 +77,7 @@ test("colours on a terminal only, and by FORCE_COLOR; NO_COLOR wins", async () =
   expect((await quorate([...args, "--json"], { env: { FORCE_COLOR: "1" } })).stdout).not.toContain("\x1b[");
 });
 
-test("errors in JSON have a code", async () => {
+test("errors include a code with --json", async () => {
   const { stderr } = await quorate(["ls", "--json", "--connect-timeout", "200ms", "--connect", nobody.connectString]);
   expect(JSON.parse(stderr)).toMatchObject({ error: { code: "CONNECT" } });
 });

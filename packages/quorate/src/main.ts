@@ -5,5 +5,5 @@ import { run } from "./cli/program.ts";
 
 endWithoutReader();
 const status = await run(process.argv.slice(2), { groups: commandGroups });
-// The answer is lost, whatever it was.
+// If the output could not be written, the command has failed, whatever its result was.
 process.exitCode = readerGone.reason === ExitStatus.failed ? ExitStatus.failed : status;

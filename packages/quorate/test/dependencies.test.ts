@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 
 const root = new URL("../", import.meta.url);
 
-/** By these `@quorate/config` reads the formats of `quorate config`; there they are optional. */
+/** `@quorate/config` needs these for the formats of `quorate config`, but declares them as optional. */
 const parsers = ["yaml", "smol-toml"];
 
-test("what is published depends on what it imports, wherever a package manager puts that", async () => {
+test("package.json declares exactly the packages that the command imports", async () => {
   const files = (await readdir(new URL("src", root), { recursive: true })).filter((name) => name.endsWith(".ts"));
   const sources = await Promise.all(files.map((name) => readFile(new URL(`src/${name}`, root), "utf8")));
   const imported = sources.flatMap((source) =>

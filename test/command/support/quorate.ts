@@ -9,7 +9,7 @@ export interface QuorateOptions extends ProcessOptions {
   readonly connect?: string;
 }
 
-/** One run of the built command, in a process of its own. */
+/** Runs the built command in a child process. */
 export class QuorateProcess extends RunningProcess {
   constructor(args: readonly string[], { connect, env = {}, ...options }: QuorateOptions = {}) {
     const given = connect === undefined ? {} : { QUORATE_CONNECT: connect };
@@ -21,7 +21,7 @@ export function quorate(args: readonly string[], options?: QuorateOptions): Prom
   return new QuorateProcess(args, options).result;
 }
 
-/** The JSON a command printed, which must have succeeded. */
+/** Runs a command with `--json`, expects it to succeed, and parses its output. */
 export async function quorateJson<T>(args: readonly string[], options?: QuorateOptions): Promise<T> {
   return jsonOf(args, await quorate([...args, "--json"], options)) as T;
 }
@@ -33,8 +33,9 @@ export interface CallOptions extends Pick<QuorateOptions, "env" | "input"> {
 let lastCall: Promise<unknown> = Promise.resolve();
 
 /**
- * As `quorate`, but within this process, which saves the start of one: for what commands print and end with. One at a time, as there is one
- * stdout. Not for a command that runs another, which has the streams of the process; with `input` it gets a process all the same.
+ * Like `quorate()`, but runs in this process to avoid the startup cost. Calls are serialized, because they share
+ * stdout. Do not use it for a command that spawns a child, whose output would not be captured. With `input`, it falls
+ * back to a child process.
  */
 export function called(args: readonly string[], { connect, env = {}, input }: CallOptions): Promise<Result> {
   if (input !== undefined) return quorate(args, { connect, env, input });
@@ -55,6 +56,6 @@ export async function calledJson<T>(args: readonly string[], options: CallOption
 }
 
 function jsonOf(args: readonly string[], { status, stdout, stderr }: Result): unknown {
-  if (status !== 0) throw new Error(`quorate ${args.join(" ")} ended with ${status}: ${stderr}`);
+  if (status !== 0) throw new Error(`quorate ${args.join(" ")} exited with ${status}: ${stderr}`);
   return JSON.parse(stdout);
 }

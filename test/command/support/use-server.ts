@@ -6,13 +6,13 @@ import { afterAll, beforeAll } from "vitest";
 
 export interface ServerScene {
   readonly server: EmbeddedServer;
-  /** For the command to be connected to it. */
+  /** The options that connect the command to the server. */
   readonly options: { readonly connect: string };
-  /** An empty one of the file's own. */
+  /** An empty temporary directory for this test file. */
   readonly directory: string;
 }
 
-/** An embedded server for the tests of a file, and a directory. */
+/** Provides an embedded server and a temporary directory to the tests of a file. */
 export function useServer(arrange: (scene: ServerScene) => void): void {
   let scene: ServerScene | undefined;
   beforeAll(async () => {

@@ -64,8 +64,8 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate lock /locks/backup --timeout 30s -- ./backup.sh": { shows: /^backed up\n$/ },
   "quorate lock /locks/backup --try -- ./backup.sh": { shows: /^backed up\n$/ },
   "quorate lock /limits/backup -n 3 -- ./backup.sh": { shows: /^backed up\n$/ },
-  "quorate locks /locks/backup": { shows: /^nobody holds a lock at or below \/locks\/backup, nobody waits\n$/ },
-  "quorate locks /locks": { shows: /^nobody holds a lock at or below \/locks, nobody waits\n$/ },
+  "quorate locks /locks/backup": { shows: /^no holders or waiters at or below \/locks\/backup\n$/ },
+  "quorate locks /locks": { shows: /^no holders or waiters at or below \/locks\n$/ },
   "quorate locks /locks --watch": {
     shows: /watching the locks at and below \/locks/,
     endless: reports(({ client }) => new Mutex(client, "/locks/new", { id: "newcomer" }).acquire(), "newcomer"),
@@ -78,7 +78,7 @@ export const lines: Readonly<Record<string, Line>> = {
     }),
   },
   "quorate leader /leaders/scheduler --watch": {
-    shows: /nobody leads/,
+    shows: /no leader/,
     endless: reports(leads("/leaders/scheduler"), "newcomer"),
   },
   "quorate shards /shards/orders --watch": {
@@ -91,7 +91,7 @@ export const lines: Readonly<Record<string, Line>> = {
     endless: reports(joins("/groups/workers/newcomer"), "newcomer"),
   },
   "quorate queue put /queues/mail --lines < mails.jsonl": { shows: /^2 items put/ },
-  "quorate queue list /queues/mail": { shows: /^3 to be had/ },
+  "quorate queue list /queues/mail": { shows: /^3 ready/ },
   "quorate queue work /queues/mail -- ./send.sh": {
     shows: /sent .*ada.*\nsent .*grace.*\nsent .*mary/,
     endless: holdsMail,
@@ -130,7 +130,7 @@ export const lines: Readonly<Record<string, Line>> = {
       await using config = await ConfigWatcher.open(client, "/config/app", { history: 20 });
       while (config.version.version < 4) await config.set({ limit: config.version.version });
     },
-    shows: /now has version 5, with the text of 3/,
+    shows: /now has version 5, restored from version 3/,
   },
 };
 

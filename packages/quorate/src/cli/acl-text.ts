@@ -5,19 +5,20 @@ import { safeLine } from "./safe-text.ts";
 
 const named: Readonly<Record<string, readonly Acl[]>> = { open: openAcl, read: readAcl, creator: creatorAcl };
 
-/** Writes `scheme:id:perms`, as ZooKeeper's own command line does. */
+/** Formats an entry as `scheme:id:perms`, the syntax of zkCli.sh. */
 export function aclText({ perms, id }: Acl): string {
   return `${id.scheme}:${id.id}:${permissionText(perms)}`;
 }
 
 /**
- * Reads an ACL that somebody typed: `open`, `read`, `creator`, or a list such as `world:anyone:r, digest:user:hash:cdrwa`.
+ * Parses an ACL from the command line: `open`, `read`, `creator`, or a list such as
+ * `world:anyone:r, digest:user:hash:cdrwa`.
  *
  * @throws UsageError
  */
 export function parseAcl(text: string): readonly Acl[] {
   const list = text.trim();
-  // An id may hold commas, as the names in certificates do; a new entry begins with its scheme.
+  // An id may contain commas, as X.509 names do, so split only before a scheme.
   return named[list] ?? list.split(/\s*,\s*(?=[a-z\d]+:)/).map(parseTypedEntry);
 }
 
@@ -25,22 +26,22 @@ export function parseAcl(text: string): readonly Acl[] {
 export function parseAclEntry(text: string): Acl {
   const [, scheme = "", id = "", perms = ""] = /^([^:]+):(.*):([cdrwa]+)$/.exec(text) ?? [];
   if (scheme === "")
-    throw new UsageError(`acl entry ${JSON.stringify(text)} is not scheme:id:perms, perms out of cdrwa`);
+    throw new UsageError(`ACL entry must be scheme:id:perms with perms from cdrwa, got ${JSON.stringify(text)}`);
   const bits = permissionLetters.filter(([letter]) => perms.includes(letter)).reduce((sum, [, bit]) => sum | bit, 0);
   return { perms: bits, id: { scheme, id } };
 }
 
-/** Servers accept a password in place of its hash, and then let nobody in. So this refuses it. */
+/** Rejects a password in place of its hash. The server would accept it, and then deny access to every client. */
 function parseTypedEntry(text: string): Acl {
   const [, user, rest = ""] = /^digest:([^:]*):?(.*)$/s.exec(text) ?? [];
   if (user === undefined) return parseAclEntry(text);
   const [, hash = "", perms] = /^(.*):([cdrwa]+)$/s.exec(rest) ?? [];
-  // The message leaves out the rest, which may be a password.
+  // The message omits the rest of the entry, which may be a password.
   if (perms === undefined || !isHash(hash)) throw new UsageError(noHash(user));
   return parseAclEntry(text);
 }
 
-/** Lengths of SHA-1, which is the servers' default, and of the other hashes that they can use. */
+/** Lengths in bytes of SHA-1, the server's default, and of the other supported digests. */
 const hashLengths = new Set([20, 28, 32, 48, 64]);
 
 function isHash(text: string): boolean {
@@ -51,8 +52,8 @@ function isHash(text: string): boolean {
 function noHash(user: string): string {
   const safeUser = safeLine(user);
   return (
-    `the acl entry digest:${safeUser}:... is not digest:user:hash:perms with the hash of user:password in base64. ` +
-    `Get the hash by: printf %s '${safeUser}:PASSWORD' | openssl dgst -sha1 -binary | base64; ` +
-    "or give creator in place of the list, for the identities in --auth-file"
+    `ACL entry digest:${safeUser}:... must be digest:user:hash:perms, where hash is the base64 digest of user:password. ` +
+    `Compute it with: printf %s '${safeUser}:PASSWORD' | openssl dgst -sha1 -binary | base64; ` +
+    'or pass "creator" as the ACL to use the identities in --auth-file'
   );
 }

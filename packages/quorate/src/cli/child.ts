@@ -13,28 +13,29 @@ import { safeLine } from "./safe-text.ts";
 
 export interface ChildOptions {
   readonly env: Readonly<Record<string, string>>;
-  /** The child's stdin. Default: this process's own. */
+  /** Data for the child's stdin. By default the child inherits stdin. */
   readonly input?: Uint8Array;
-  /** The right to run: its abort stops the child. */
+  /** Aborts when the lease is lost, which stops the child. */
   readonly right: AbortSignal;
-  /** Time from SIGTERM to SIGKILL, milliseconds. */
+  /** The delay between SIGTERM and SIGKILL, in milliseconds. */
   readonly killAfterMs: number;
-  /** Passes Ctrl-C and similar signals on to the child. */
+  /** The source of signals, such as Ctrl-C, to forward to the child. */
   readonly interrupt: Interrupt;
-  /** Runs before a signal goes on to the child. */
+  /** Runs before a signal is forwarded to the child. */
   readonly beforePassingOn?: () => Promise<void>;
 }
 
 /**
- * Runs a command with this process's own input and output, and resolves with its exit status once it has ended. It never resolves before,
- * whatever happens, so that nobody else gets the right while the command still runs.
+ * Runs a command with inherited stdio and resolves with its exit status. It never resolves before the command has
+ * exited, so the caller cannot release its lease too early.
  *
- * @throws CommandError if the command cannot be run; the reason of the interruption if that came first
+ * @throws CommandError if the command cannot be started, or the abort reason if a signal arrived first
  */
 export async function runChild(line: readonly string[], options: ChildOptions): Promise<number> {
   options.interrupt.signal.throwIfAborted();
   const [program = "", ...args] = line;
-  // On a terminal the child has to stay in its foreground group. Elsewhere it gets a group of its own, so that its own children end with it.
+  // On a terminal, the child must stay in the foreground process group. Otherwise it gets its own group, so that
+  // signals also reach its descendants.
   const hasOwnGroup = !isatty(0);
   const child = spawn(program, args, {
     stdio: [options.input === undefined ? ownInput(hasOwnGroup) : "pipe", "inherit", "inherit"],
@@ -42,7 +43,7 @@ export async function runChild(line: readonly string[], options: ChildOptions): 
     detached: hasOwnGroup,
   });
   const ended = endOf(child, program);
-  // The child may leave some of it unread.
+  // The child may exit without reading all of its input.
   child.stdin?.on("error", () => {}).end(options.input);
   const send = (signal: NodeJS.Signals): void => signalTo(child, hasOwnGroup, signal);
   let timer: NodeJS.Timeout | undefined;
@@ -50,7 +51,7 @@ export async function runChild(line: readonly string[], options: ChildOptions): 
     send("SIGTERM");
     timer ??= setTimeout(() => send("SIGKILL"), options.killAfterMs);
   };
-  // A signal that this process hears of by the next turn of the event loop may be from before the child existed.
+  // A signal that is delivered by the next event loop iteration may have been sent before the child existed.
   let isNew = true;
   setImmediate(() =>
     setImmediate(() => {
@@ -72,7 +73,7 @@ export async function runChild(line: readonly string[], options: ChildOptions): 
     signal.addEventListener("abort", listener, { once: true });
     if (signal.aborted) listener();
   }
-  // This process may end first, by a second Ctrl-C. The child must not run on without the right.
+  // A second Ctrl-C exits this process immediately. The child must not keep running without the lease.
   const onExit = (): void => send("SIGKILL");
   process.once("exit", onExit);
   try {
@@ -84,7 +85,7 @@ export async function runChild(line: readonly string[], options: ChildOptions): 
   }
 }
 
-/** A shell's command must not read the lines that follow it in the script. */
+/** In a shell script, a child must not consume the remaining lines of the script. */
 function ownInput(isScript: boolean): "inherit" | "ignore" {
   return isScript && enclosingShell.getStore() !== undefined ? "ignore" : "inherit";
 }
@@ -102,7 +103,7 @@ function endOf(child: ChildProcess, program: string): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once("error", (error: NodeJS.ErrnoException) => {
       const status = error.code === "ENOENT" ? ExitStatus.notFound : ExitStatus.notExecutable;
-      const why = error.code === "ENOENT" ? "there is no such program" : (error.code ?? error.message);
+      const why = error.code === "ENOENT" ? "command not found" : (error.code ?? error.message);
       reject(new CommandError(`cannot run ${program}: ${why}`, status, { cause: error }));
     });
     child.once("exit", (code, signal) => {
@@ -111,28 +112,33 @@ function endOf(child: ChildProcess, program: string): Promise<number> {
   });
 }
 
-/** The options of commands that run another command while they hold something. */
+/** The options of commands that run a child process while they hold a lease. */
 export interface HoldingOptions {
   readonly killAfter: number;
   readonly id?: string;
 }
 
 export const holdingDetails: string =
-  "The command finds QUORATE_PATH and QUORATE_FENCING_TOKEN in its environment. If what is held is lost, it gets SIGTERM, and SIGKILL after --kill-after. Its exit status is passed on; 123: lost while it ran, 124: not obtained in time, 125: anything else that kept it from running, 126 and 127: it cannot be run or found.";
+  "The command runs with QUORATE_PATH and QUORATE_FENCING_TOKEN set. If the lease is lost, it receives SIGTERM, then SIGKILL after --kill-after. Exits with the command's status, or 123 if the lease was lost, 124 if it was not acquired in time, 125 on any other error before the command started, 126 if the command is not executable, 127 if it is not found.";
 
-/** This leaves a quarter of the default session timeout between the loss as known here and the next holder. */
+/** Leaves a quarter of the default session timeout between the local detection of a loss and the next holder. */
 const defaultKillAfterMs = 2000;
 
 export function addHoldingOptions(command: Command): Command {
   return command
-    .option("--kill-after <duration>", "from SIGTERM to SIGKILL once it is lost", parseDuration, defaultKillAfterMs)
-    .option("--id <text>", "who this is, for others to see");
+    .option(
+      "--kill-after <duration>",
+      "delay between SIGTERM and SIGKILL after the lease is lost",
+      parseDuration,
+      defaultKillAfterMs,
+    )
+    .option("--id <text>", "name of this process, as shown to other clients");
 }
 
 /**
- * Runs the command under a lease.
+ * Runs a child process under a lease.
  *
- * @throws CommandError if the lease was lost before the command had ended, or had begun
+ * @throws CommandError if the lease was lost before the child started or exited
  */
 export async function runHolding(
   { out, interrupt }: Run,
@@ -159,7 +165,7 @@ export async function runHolding(
   }
 }
 
-/** The reason why the command did not run, with a status that differs from the command's own. */
+/** Wraps an error that prevented the child from running, with an exit status that is distinct from the child's own. */
 export function asNotRun(error: unknown): unknown {
   if (error instanceof CommandError) return error;
   const status = codeOf(error) === "TIMEOUT" ? ExitStatus.notObtained : ExitStatus.notRun;

@@ -11,7 +11,7 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "tree",
-        summary: "Show a znode and everything below it",
+        summary: "Print a subtree",
         load: async () => (await import("../commands/tree.ts")).tree(),
       },
       { name: "get", summary: "Print a znode's data", load: async () => (await import("../commands/get.ts")).get() },
@@ -30,17 +30,17 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "watch",
-        summary: "Follow what happens to a znode and below it",
+        summary: "Print changes to a znode and its descendants",
         load: async () => (await import("../commands/watch.ts")).watch(),
       },
       {
         name: "shell",
-        summary: "Type commands one after the other, in one session",
+        summary: "Run commands interactively in one session",
         load: async () => (await import("../commands/shell/index.ts")).shell(commandGroups),
       },
       {
         name: "export",
-        summary: "Write a subtree as JSON",
+        summary: "Export a subtree as JSON",
         load: async () => (await import("../commands/export.ts")).exportTree(),
       },
       {
@@ -60,22 +60,22 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "locks",
-        summary: "Show who holds a lock and who waits for it",
+        summary: "Show the holders and waiters of locks",
         load: async () => (await import("../commands/locks/index.ts")).locks(),
       },
       {
         name: "lead",
-        summary: "Run a command while being the leader",
+        summary: "Run a command as the elected leader",
         load: async () => (await import("../commands/lead.ts")).lead(),
       },
       {
         name: "leader",
-        summary: "Show who leads and who stands by",
+        summary: "Show the leader and the other candidates of an election",
         load: async () => (await import("../commands/leader.ts")).leader(),
       },
       {
         name: "shards",
-        summary: "Show which member has which shards",
+        summary: "Show the owner of each shard",
         load: async () => (await import("../commands/shards.ts")).shards(),
       },
       {
@@ -90,25 +90,29 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "config",
-        summary: "Configuration: read, change, follow, take back",
+        summary: "Read, write, watch and roll back configuration",
         load: async () => (await import("../commands/config/index.ts")).config(),
       },
       {
         name: "queue",
-        summary: "Share work: put items, run a command for each, see what failed",
+        summary: "Add, process and inspect the items of a work queue",
         load: async () => (await import("../commands/queue/index.ts")).queue(),
       },
       {
         name: "schedule",
-        summary: "Run a command on time, once across all machines; show a schedule",
+        summary: "Run a scheduled command once across all machines, or show a schedule",
         load: async () => (await import("../commands/schedule.ts")).schedule(),
       },
       {
         name: "counter",
-        summary: "A number that many processes change: read, add, set",
+        summary: "Read, increment and set an atomic counter",
         load: async () => (await import("../commands/counter.ts")).counter(),
       },
-      { name: "alive", summary: "Show who is alive", load: async () => (await import("../commands/alive.ts")).alive() },
+      {
+        name: "alive",
+        summary: "List the live members of a group",
+        load: async () => (await import("../commands/alive.ts")).alive(),
+      },
     ],
   },
   {
@@ -116,32 +120,32 @@ export const commandGroups: readonly CommandGroup[] = [
     commands: [
       {
         name: "demo",
-        summary: "See it work: processes that share a lock, a leader, a setting, a service",
+        summary: "Run a demo of locks, leader election, configuration and discovery",
         load: async () => (await import("../commands/demo/index.ts")).demo(),
       },
       {
         name: "dev",
-        summary: "Run a server for development, with nothing but Node.js",
+        summary: "Run an in-memory development server; needs only Node.js",
         load: async () => (await import("../commands/dev.ts")).dev(),
       },
       {
         name: "ui",
-        summary: "Open a live page of locks, leaders, services, queues and configuration",
+        summary: "Open a live dashboard of locks, leaders, services, queues and configuration",
         load: async () => (await import("../commands/ui/index.ts")).ui(),
       },
       {
         name: "status",
-        summary: "Show each server, and whether there is a quorum",
+        summary: "Show the state of each server and of the quorum",
         load: async () => (await import("../commands/status.ts")).status(),
       },
       {
         name: "ensemble",
-        summary: "Set up ZooKeeper servers: on this machine, or files for others",
+        summary: "Run a local ensemble, or generate production configuration",
         load: async () => (await import("../commands/ensemble/index.ts")).ensemble(),
       },
       {
         name: "doctor",
-        summary: "Look for what is wrong between here and the servers",
+        summary: "Diagnose connection, ensemble and data problems",
         load: async () => (await import("../commands/doctor/index.ts")).doctor(),
       },
     ],

@@ -13,15 +13,17 @@ export interface CommonOptions {
   readonly quiet?: true;
 }
 
-/** One call of a command. */
+/** The context of one command invocation. */
 export interface Run {
   readonly out: Output;
-  /** Aborts on Ctrl-C and similar signals. The command then has to release everything that it holds, but not to set the exit status. */
+  /**
+   * Aborts on Ctrl-C and similar signals. The command must then release its resources; the exit status is set for it.
+   */
   readonly signal: AbortSignal;
   readonly interrupt: Interrupt;
 }
 
-/** The exit status; none means success. */
+/** The exit status. `undefined` means success. */
 export type Ended = Promise<number | void>;
 
 export interface CommandText {
@@ -29,12 +31,12 @@ export interface CommandText {
   /** Arguments in commander's syntax: `<path>`, `[path]`. */
   readonly arguments?: readonly (readonly [syntax: string, description: string, parse?: (text: string) => unknown])[];
   readonly summary: string;
-  /** Facts beyond the summary. */
+  /** Help text that follows the summary. */
   readonly details?: string;
   readonly examples: readonly Example[];
 }
 
-/** A command that needs no server. */
+/** Creates a command that does not connect to a server. */
 export function plainCommand(text: CommandText): Command {
   const command = new Command(text.name).summary(text.summary);
   command.description(text.details === undefined ? `${text.summary}.` : `${text.summary}.\n\n${text.details}`);
@@ -45,41 +47,46 @@ export function plainCommand(text: CommandText): Command {
   return addOutputOptions(addExamples(command, text.examples));
 }
 
-/** A command that talks to servers; `configure` adds its own options, which come before those of the connection. */
+/**
+ * Creates a command that connects to a server. `configure` adds its own options, which help lists before the connection
+ * options.
+ */
 export function serverCommand(text: CommandText, configure: (command: Command) => Command = (same) => same): Command {
   return addConnectionOptions(configure(plainCommand(text)), parseDuration);
 }
 
-/** Gives a command its action. */
+/** Sets the action of a command. Call it after all options have been added. */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- commander leaves both untyped: each command names the types it declared
 export function doing<Args extends readonly unknown[], Options extends object = CommonOptions>(
   command: Command,
-  body: (run: Run, args: Args, options: Options & CommonOptions) => Ended,
+  action: (run: Run, args: Args, options: Options & CommonOptions) => Ended,
 ): Command {
   for (const option of command.options) showTyped(option);
   return command.action(async () => {
     const options = command.opts<Options & CommonOptions>();
     const args = command.processedArgs as unknown as Args;
     process.exitCode = await execute(options, async (run) => {
-      // Wrong paths have to fail before anything connects.
+      // Reject invalid paths before connecting.
       await checkPaths(command);
-      return body(run, args, options);
+      return action(run, args, options);
     });
   });
 }
 
 /**
- * Gives a command its action with a client, which is connected before it and closed after it. The output treats the whole action as a wait
- * for the servers' answers. An action that waits for something else says so itself, by `progress()` or `endless()`.
+ * Sets an action that receives a connected client, which is closed afterwards. Progress output reports the action as waiting for
+ * the server. An action that waits for something else overrides this with `progress()` or `withoutProgress()`.
  */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- commander leaves both untyped: each command names the types it declared
 export function doingConnected<Args extends readonly unknown[], Options extends object = CommonOptions>(
   command: Command,
-  body: (run: Run & { readonly client: Client }, args: Args, options: Options & ConnectionOptions) => Ended,
+  action: (run: Run & { readonly client: Client }, args: Args, options: Options & ConnectionOptions) => Ended,
 ): Command {
   return doing<Args, Options & ConnectionOptions>(command, (run, args, options) =>
     withClient(run, options, (client) =>
-      run.out.progress(`waiting for an answer from ${options.connect}`, () => body({ ...run, client }, args, options)),
+      run.out.progress(`waiting for a response from ${options.connect}`, () =>
+        action({ ...run, client }, args, options),
+      ),
     ),
   );
 }
@@ -94,15 +101,15 @@ async function checkPaths({ registeredArguments, processedArgs }: Command): Prom
   }
 }
 
-/** People without a server meet this error first. */
+/** The first error that a new user sees when no server is running. */
 const refusedHere = /ECONNREFUSED (127\.|::1)/;
-const noServerHere = "nothing listens there: quorate dev runs a server, --connect names others";
+const noServerHere = "no server is listening there; start one with 'quorate dev', or use --connect";
 
-async function execute(options: CommonOptions, body: (run: Run) => Ended): Promise<number> {
+async function execute(options: CommonOptions, action: (run: Run) => Ended): Promise<number> {
   const out = new Output(options);
   const interrupt = new Interrupt();
   try {
-    const status = await body({ out, signal: interrupt.signal, interrupt });
+    const status = await action({ out, signal: interrupt.signal, interrupt });
     return status ?? interrupt.status ?? ExitStatus.ok;
   } catch (error) {
     const isUnknown = error instanceof CommandError && error.status === ExitStatus.unknown;
@@ -117,29 +124,31 @@ async function execute(options: CommonOptions, body: (run: Run) => Ended): Promi
   }
 }
 
-/** A line for a shell, and its purpose. The line leaves out the leading `quorate`, unless it sets a variable for it. */
+/**
+ * A command line and its description. Omit the leading `quorate`, unless the line starts with a variable assignment.
+ */
 export type Example = readonly [line: string, meaning: string];
 
-/** Shows the examples at the end of the command's help. */
+/** Appends examples to the command's help. */
 export function addExamples(command: Command, examples: readonly Example[]): Command {
   const lines = examples.map(([line]) => (/^[A-Z_]+=/.test(line) ? line : `quorate ${line}`));
   const width = Math.max(...lines.map((line) => line.length));
-  const shown = lines.map((line, index) => `  $ ${line.padEnd(width)}  # ${examples[index]?.[1]}`);
-  return command.addHelpText("after", `\nExamples:\n${shown.join("\n")}`);
+  const rows = lines.map((line, index) => `  $ ${line.padEnd(width)}  # ${examples[index]?.[1]}`);
+  return command.addHelpText("after", `\nExamples:\n${rows.join("\n")}`);
 }
 
 /**
- * Waits for a write that must not simply be repeated. If its answer was lost, the error says so and has a status of its own.
+ * Awaits a write that is not safe to retry. If the response is lost, fails with the "outcome unknown" exit status.
  *
- * @param doubt the open question, such as `whether it was added`
+ * @param question completes the message, such as `whether it was added`
  * @throws CommandError
  */
-export async function written<T>(writing: Promise<T>, doubt: string): Promise<T> {
+export async function written<T>(writing: Promise<T>, question: string): Promise<T> {
   try {
     return await writing;
   } catch (error) {
     const isUnknown = (error as { readonly outcome?: unknown }).outcome === "unknown";
     if (!isUnknown) throw error;
-    throw new CommandError(`${messageOf(error)}; unknown ${doubt}`, ExitStatus.unknown, { cause: error });
+    throw new CommandError(`${messageOf(error)}; unknown ${question}`, ExitStatus.unknown, { cause: error });
   }
 }

@@ -3,10 +3,10 @@ import { enclosingShell } from "./enclosing-shell.ts";
 
 const defaultServers = "127.0.0.1:2181";
 
-/** The options of all commands that talk to servers. They may also come before the name of the command. */
+/** The options shared by all commands that connect to a server. They are also accepted before the command name. */
 export const commonOptions: readonly Option[] = addConnectionOptions(addOutputOptions(new Command())).options;
 
-/** The position of the command's name; the number of words if there is none. */
+/** Returns the index of the command name, or `words.length` if there is none. */
 export function placeOfName(words: readonly string[]): number {
   let at = 0;
   while (at < words.length) {
@@ -18,10 +18,10 @@ export function placeOfName(words: readonly string[]): number {
 }
 
 /**
- * Moves options from before a command's name to after it, where each command reads its own: `--json config get /x` becomes `config get --json
- * /x`. If an option is given again there, the later one counts.
+ * Moves options from before the command name to after it, where the command parses them: `--json config get /x` becomes
+ * `config get --json /x`. If an option is repeated, the last one wins.
  *
- * @param command has the subcommands that the words can name
+ * @param command the parent of the subcommands that `words` can name
  */
 export function namesFirst(command: Command, words: readonly string[]): readonly string[] {
   const at = placeOfName(words);
@@ -30,7 +30,7 @@ export function namesFirst(command: Command, words: readonly string[]): readonly
   return [called.name(), ...namesFirst(called, [...words.slice(0, at), ...words.slice(at + 1)])];
 }
 
-/** The number of words that an option takes with its value; 0 for a word that is none of the common options. */
+/** Returns how many words an option occupies, including its value, or 0 if the word is not a common option. */
 function widthOf(word: string): 0 | 1 | 2 {
   if (word === "--" || word === "--help" || word === "-h") return 1;
   if (word.startsWith("--")) {
@@ -49,11 +49,16 @@ function widthOf(word: string): 0 | 1 | 2 {
 /** Adds the options that every command has. */
 export function addOutputOptions(command: Command): Command {
   return command
-    .option("--json", "print JSON: one document, or one a line for what goes on")
-    .option("-q, --quiet", "no progress and no notes on stderr");
+    .option("--json", "print JSON; streaming commands print one document per line")
+    .option("-q, --quiet", "suppress progress and informational messages");
 }
 
-/** Commands in a shell have none of these options, because they share the shell's connection. */
+/**
+ * Adds the connection options, except in `quorate shell`, where all commands share one connection.
+ *
+ * @param parseDuration omitted by the top-level program, which only skips these options. The parser loads core, which
+ *   would slow down `quorate --help`.
+ */
 export function addConnectionOptions(command: Command, parseDuration: (text: string) => unknown = String): Command {
   if (enclosingShell.getStore() !== undefined) return command;
   const file = (flags: string, text: string, variable: string): Option => new Option(flags, text).env(variable);
@@ -64,19 +69,21 @@ export function addConnectionOptions(command: Command, parseDuration: (text: str
         .env("QUORATE_CONNECT")
         .default(defaultServers),
     )
-    .option("--session-timeout <duration>", "session timeout to ask for, such as 10s", parseDuration)
-    .option("--connect-timeout <duration>", "how long to try to connect (default: 15s)", parseDuration)
-    .option("--tls", "connect by TLS; so does any other --tls option, and QUORATE_TLS=1")
-    .addOption(file("--tls-ca <file>", "authorities to trust, PEM", "QUORATE_TLS_CA"))
-    .addOption(file("--tls-cert <file>", "own certificate, PEM", "QUORATE_TLS_CERT"))
-    .addOption(file("--tls-key <file>", "its private key, PEM", "QUORATE_TLS_KEY"))
-    .option("--tls-passphrase-file <file>", "passphrase of the key; or in QUORATE_TLS_PASSPHRASE")
-    .addOption(file("--tls-servername <name>", "name to verify the certificate against", "QUORATE_TLS_SERVERNAME"))
-    .option("--tls-insecure", "do not verify the servers' certificates")
+    .option("--session-timeout <duration>", "session timeout to request, such as 10s", parseDuration)
+    .option("--connect-timeout <duration>", "give up connecting after this time (default: 15s)", parseDuration)
+    .option("--tls", "use TLS; implied by any --tls-* option or QUORATE_TLS=1")
+    .addOption(file("--tls-ca <file>", "trusted CA certificates (PEM)", "QUORATE_TLS_CA"))
+    .addOption(file("--tls-cert <file>", "client certificate (PEM)", "QUORATE_TLS_CERT"))
+    .addOption(file("--tls-key <file>", "client private key (PEM)", "QUORATE_TLS_KEY"))
+    .option("--tls-passphrase-file <file>", "passphrase of the private key; or set QUORATE_TLS_PASSPHRASE")
+    .addOption(
+      file("--tls-servername <name>", "host name to verify the server certificate against", "QUORATE_TLS_SERVERNAME"),
+    )
+    .option("--tls-insecure", "do not verify server certificates")
     .addOption(
       file(
         "--auth-file <file>",
-        "identities, a line each: digest:user:password; or in QUORATE_AUTH",
+        "credentials, one per line, such as digest:user:password; or set QUORATE_AUTH",
         "QUORATE_AUTH_FILE",
       ),
     );

@@ -5,7 +5,7 @@ import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
 import type { Output } from "./output.ts";
 import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
 
-/** The options of every command that talks to servers. */
+/** The options of every command that connects to a server. */
 export interface ConnectionOptions extends CommonOptions, TlsFileOptions {
   readonly connect: string;
   readonly sessionTimeout?: number;
@@ -13,7 +13,7 @@ export interface ConnectionOptions extends CommonOptions, TlsFileOptions {
   readonly authFile?: string;
 }
 
-/** @throws UsageError if a file cannot be read or makes no sense */
+/** @throws UsageError if a file is unreadable or invalid */
 export async function connectOptionsOf(options: ConnectionOptions): Promise<ConnectOptions> {
   const tls = await renewableTlsOf(options);
   const auth = await identitiesOf(options);
@@ -25,7 +25,7 @@ export async function connectOptionsOf(options: ConnectionOptions): Promise<Conn
   };
 }
 
-/** Connects. The caller has to close the client. */
+/** Opens a connection. The caller must close the client. */
 export async function connected(
   { out, signal }: Connecting,
   options: ConnectionOptions,
@@ -37,15 +37,15 @@ export async function connected(
 }
 
 /**
- * Connects, and closes the client afterwards in any case, which releases everything that the session still holds. In a shell it uses the
- * shell's client, which stays open.
+ * Runs the callback with a new client and always closes it afterwards, which releases everything that the session still
+ * holds. In `quorate shell`, uses the shell's client and leaves it open.
  *
- * @param extra if given, the action gets a client of its own, in a shell too
+ * @param extra forces a separate client, even in a shell
  */
 export async function withClient<T>(
   run: Run,
   options: ConnectionOptions,
-  body: (client: Client) => Promise<T>,
+  callback: (client: Client) => Promise<T>,
   extra?: ConnectOptions,
 ): Promise<T> {
   const { out } = run;
@@ -54,25 +54,25 @@ export async function withClient<T>(
   const over = new AbortController();
   void tellOutages(out, client, options.connect, over.signal);
   try {
-    const result = await body(client);
-    // If the session is lost, an action that follows something just ends, without an error.
+    const result = await callback(client);
+    // A watching command returns without an error when the session is lost, so check for that here.
     if (shell !== undefined) client.session.signal.throwIfAborted();
     return result;
   } catch (error) {
     const { code, path } = error as { readonly code?: unknown; readonly path?: unknown };
-    // A shell closes its client when the session is lost. So the loss is the error to report.
+    // The shell closes its client when the session is lost. Report the loss, which is the real cause.
     if (shell !== undefined && code === "CLOSED") client.session.signal.throwIfAborted();
-    // Only the root of a chroot can be missing.
+    // "/" can only be missing if it is a chroot.
     if (code !== "NO_NODE" || path !== "/") throw error;
-    const text = `the path in --connect ${options.connect} does not exist there`;
+    const text = `the chroot in --connect ${options.connect} does not exist`;
     throw new CommandError(text, ExitStatus.noNode, { cause: error });
   } finally {
-    if (shell === undefined) await out.progress("ending the session", client.close());
+    if (shell === undefined) await out.progress("closing the session", client.close());
     over.abort();
   }
 }
 
-/** Reports outages. Without that, a command that goes on until somebody ends it looks the same when nothing happens and when no server answers. */
+/** Reports outages. Otherwise a long-running command would look the same whether it is idle or disconnected. */
 async function tellOutages(out: Output, client: Client, servers: string, signal: AbortSignal): Promise<void> {
   let end: (() => void) | undefined;
   for await (const state of client.states({ signal })) {
@@ -83,7 +83,7 @@ async function tellOutages(out: Output, client: Client, servers: string, signal:
       const outage = new Promise<void>((resolve) => {
         end = resolve;
       });
-      void out.progress(`no answer from ${servers}, still trying`, outage);
+      void out.progress(`no response from ${servers}, retrying`, outage);
     }
   }
   end?.();
@@ -94,10 +94,10 @@ async function identitiesOf({ authFile }: ConnectionOptions): Promise<Auth[]> {
   const fromEnvironment = text === undefined ? [] : parseIdentities(text, "QUORATE_AUTH");
   if (authFile === undefined) return fromEnvironment;
   const { readNamedText } = await import("./input-text.ts");
-  return [...fromEnvironment, ...parseIdentities(await readNamedText(authFile, "the identity file"), authFile)];
+  return [...fromEnvironment, ...parseIdentities(await readNamedText(authFile, "the auth file"), authFile)];
 }
 
-/** Each server of a connect string, for commands that talk to all of them. */
+/** Resolves a connect string to its servers, for commands that query each one. */
 export async function namedServers(connectString: string): Promise<readonly ServerAddress[]> {
   const { parseConnectString, serversOfService } = await import("@quorate/core");
   const { servers, service } = parseConnectString(connectString);
@@ -105,10 +105,10 @@ export async function namedServers(connectString: string): Promise<readonly Serv
 }
 
 /**
- * Reads identities, one on each line: `digest:user:password`, `sasl:user:password`, or another scheme with its credential. Empty lines and
- * lines that begin with # do not count.
+ * Parses one identity per line: `digest:user:password`, `sasl:user:password` or `scheme:credential`. Ignores blank
+ * lines and lines that start with `#`.
  *
- * @param source the place where the text is from, for messages, which never show the text itself
+ * @param source names the input in error messages, which never include the input itself
  * @throws UsageError
  */
 export function parseIdentities(text: string, source: string): Auth[] {
@@ -119,10 +119,10 @@ export function parseIdentities(text: string, source: string): Auth[] {
   return lines.map((line, index): Auth => {
     const [, scheme = "", rest = ""] = /^([^:\s]+):(.+)$/.exec(line) ?? [];
     const where = `${source}, identity ${index + 1}`;
-    if (scheme === "") throw new UsageError(`${where}: it has to be scheme:credential`);
+    if (scheme === "") throw new UsageError(`${where}: expected scheme:credential`);
     if (scheme !== "digest" && scheme !== "sasl") return { scheme, credential: rest };
     const [, username = "", password = ""] = /^([^:]+):(.+)$/.exec(rest) ?? [];
-    if (username === "") throw new UsageError(`${where}: it has to be ${scheme}:user:password`);
+    if (username === "") throw new UsageError(`${where}: expected ${scheme}:user:password`);
     return scheme === "sasl" ? { scheme, username, password } : { scheme, username, password };
   });
 }

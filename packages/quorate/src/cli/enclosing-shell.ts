@@ -2,17 +2,17 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Client } from "@quorate/core";
 import type { Work } from "./progress.ts";
 
-/** The parts of a `Run` that connecting needs. */
+/** The part of a `Run` that is needed to connect. */
 export interface Connecting {
   readonly out: { progress<T>(what: string, work: Work<T>): Promise<T> };
   readonly signal: AbortSignal;
 }
 
-/** The state that the commands called in `quorate shell` share. */
+/** The state shared by the commands that run inside `quorate shell`. */
 export interface EnclosingShell {
-  /** The client of the shell. It is a new one after a lost session. */
+  /** Returns the shell's client, or a new one if the session was lost. */
   readonly connected: (by: Connecting) => Promise<Client>;
 }
 
-/** Empty on the command line. */
+/** Has no store outside `quorate shell`. */
 export const enclosingShell: AsyncLocalStorage<EnclosingShell> = new AsyncLocalStorage();

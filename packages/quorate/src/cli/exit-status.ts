@@ -1,21 +1,24 @@
 import type { QuorateError } from "@quorate/core";
 
-/** The exit statuses of the command. The table for people is in docs/operating/command.md. */
+/** The exit statuses, as documented in docs/operating/command.md. */
 export const ExitStatus = {
   ok: 0,
-  /** The answer to the question is no: no quorum, nobody leads, a check failed. */
+  /** A negative result: no quorum, no leader, or a failed check. */
   no: 1,
   usage: 2,
   noNode: 3,
-  /** The znode exists already, has another version, or has children. */
+  /** The znode already exists, has a different version, or has children. */
   conflict: 4,
   denied: 5,
   unreachable: 6,
   timeout: 7,
   failed: 8,
-  /** The answer to a write was lost: the servers have applied the write, or they have not. */
+  /** The response to a write was lost, so the write may or may not have been applied. */
   unknown: 9,
-  /** From here to `notFound`: for commands that run another command, and otherwise pass on its status. The last three are those of `timeout(1)`. */
+  /**
+   * `leaseLost` to `notFound` are for commands that otherwise return a child's status. The last three match
+   * `timeout(1)`.
+   */
   leaseLost: 123,
   notObtained: 124,
   notRun: 125,
@@ -24,7 +27,7 @@ export const ExitStatus = {
   brokenPipe: 141,
 } as const;
 
-/** The status that a shell gives to a process that a signal has ended. */
+/** The status that a shell reports for a process killed by a signal. */
 export function statusOfSignal(signalNumber: number): number {
   return 128 + signalNumber;
 }
@@ -50,25 +53,25 @@ const statuses: Readonly<Record<string, number>> = {
 
 export function statusOfError(error: unknown): number {
   const code = codeOf(error);
-  // If a connect fails for lack of permission, only its cause says so.
+  // An authentication failure during connect is only visible in the cause.
   if (code === "CONNECT" && codeOf((error as QuorateError).cause) === "AUTH_FAILED") return ExitStatus.denied;
   return (code === undefined ? undefined : statuses[code]) ?? ExitStatus.failed;
 }
 
-/** The stable code of any Quorate error, from any copy of the package. */
+/** Returns an error's `code`. Works for errors from any copy of the package. */
 export function codeOf(error: unknown): string | undefined {
   return typeof error === "object" && error !== null && "code" in error && typeof error.code === "string"
     ? error.code
     : undefined;
 }
 
-/** The command was called in a way that can never work. */
+/** The command's arguments or input are invalid. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
   readonly code = "INVALID_ARGUMENT";
 }
 
-/** A failure of the command itself, with the status to end with. */
+/** A command failure with a specific exit status. */
 export class CommandError extends Error {
   override readonly name = "CommandError";
   readonly status: number;

@@ -12,7 +12,7 @@ export interface ExportedNode {
   readonly data: string | null;
   /** The encoding of `data`; undefined for UTF-8 text. */
   readonly encoding?: "base64";
-  /** ACL entries in the form that the command `acl` shows. */
+  /** ACL entries, as `quorate acl` prints them. */
   readonly acl?: readonly string[];
 }
 
@@ -24,27 +24,29 @@ export interface ExportedTree {
 }
 
 const advice = "import it in parts, or raise --max-old-space-size in NODE_OPTIONS";
-/** Below the length of the longest string. */
+/** Stays below V8's maximum string length. */
 const maxTextBytes = 500 * 1024 * 1024;
-/** The client's limit for a request. */
+/** The client's request size limit. */
 const maxZnodeBytes = 1_048_575;
 
-/** An export can be as large as a tree, so its limit follows the heap: an eighth of it. */
+/** An export can be as large as the whole tree, so the limit scales with the heap: one eighth of it. */
 export function exportLimit(): InputLimit {
   return { bytes: Math.min(maxTextBytes, Math.floor(getHeapStatistics().heap_size_limit / 8)), advice };
 }
 
-/** @throws UsageError that names the mistake */
+/** @throws UsageError if the export is invalid */
 export function parseExportedTree(text: string): ExportedTree {
   let tree: Partial<ExportedTree> | null;
   try {
     tree = parseJson(text, Math.floor(getHeapStatistics().heap_size_limit / 6)) as Partial<ExportedTree> | null;
   } catch (cause) {
     if (cause instanceof LimitError) throw new UsageError(`the export ${cause.message}: ${advice}`, { cause });
-    throw new UsageError("what is to be imported is not JSON", { cause });
+    throw new UsageError("the export is not JSON", { cause });
   }
   if (tree?.format !== exportFormat || !Array.isArray(tree.nodes)) {
-    throw new UsageError(`what is to be imported was not written by export: its format is not ${exportFormat}`);
+    throw new UsageError(
+      `the input was not written by 'quorate export': expected format ${exportFormat} and a list of nodes`,
+    );
   }
   for (const [index, node] of tree.nodes.entries()) checkNode(node, index);
   return tree as ExportedTree;
@@ -56,21 +58,21 @@ function checkNode(node: Partial<ExportedNode> | null, index: number): void {
   const isEncoded = node?.encoding === undefined || node.encoding === "base64";
   const isAcl =
     node?.acl === undefined || (Array.isArray(node.acl) && node.acl.every((entry) => typeof entry === "string"));
-  if (!(isPath && isData && isEncoded && isAcl))
-    throw new UsageError(`node ${index} of what is to be imported is malformed`);
+  if (!(isPath && isData && isEncoded && isAcl)) throw new UsageError(`node ${index} of the export is malformed`);
   const dataBytes = Buffer.byteLength(node.data ?? "", node.encoding ?? "utf8");
-  // The length of base64 counts line breaks too. The client applies the exact limit.
+  // The base64 length includes line breaks, so allow some slack. The client enforces the exact limit.
   if ((node.path ?? "").length + dataBytes > (node.encoding === undefined ? 1 : 1.1) * maxZnodeBytes) {
     throw new UsageError(`node ${index} of the export exceeds the size limit of ${maxZnodeBytes} bytes`);
   }
   if (node.encoding === "base64" && typeof node.data === "string" && !isBase64(node.data))
-    throw new UsageError(
-      `node ${index} of what is to be imported (${JSON.stringify(node.path)}): its data are not base64`,
-    );
+    throw new UsageError(`node ${index} of the export (${JSON.stringify(node.path)}): data is not base64`);
   for (const entry of node.acl ?? []) parseAclEntry(entry);
 }
 
-/** Node.js skips characters that are not base64, so this looks for them. Line breaks, padding and the alphabet for URLs are up to the writer. */
+/**
+ * Node.js silently skips invalid base64 characters, so check by round trip. Accepts line breaks, missing padding and
+ * the URL-safe alphabet.
+ */
 function isBase64(text: string): boolean {
   const bare = text.replace(/[\r\n]/g, "").replace(/={0,2}$/, "");
   const urlSafe = bare.replaceAll("+", "-").replaceAll("/", "_");

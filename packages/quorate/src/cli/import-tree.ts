@@ -11,20 +11,21 @@ export type Done = "created" | "updated" | "unchanged" | "skipped";
 export interface PutOptions {
   /** Default: the path from which the tree was exported. */
   readonly root?: string | undefined;
-  /** Overwrites znodes whose data differ. Otherwise they stay as they are (`skip`), or are an error. */
+  /** Overwrite znodes whose data differs. Such znodes are left alone with `skip`, and are an error otherwise. */
   readonly overwrite?: true | undefined;
   readonly skip?: true | undefined;
   readonly dryRun?: true | undefined;
   readonly signal: AbortSignal;
-  /** Receives each difference from the original tree that the user has to know about. */
+  /** Called for each way in which the imported tree behaves differently from the original. */
   readonly warn: (message: string) => void;
 }
 
 /**
  * Creates and updates znodes to match an export.
  *
- * @returns the changes, made or planned, znode by znode
- * @throws InvalidArgumentError on an invalid path, before anything is written; CommandError on a znode with other data
+ * @returns the action taken, or planned in a dry run, for each znode
+ * @throws InvalidArgumentError on an invalid path, before anything is written; CommandError if a znode has different
+ *   data
  */
 export async function putTree(
   client: Client,
@@ -45,7 +46,7 @@ export async function putTree(
   return changes;
 }
 
-/** Znodes of one depth do not depend on each other, only on those above them. */
+/** Groups znodes by depth. Znodes of the same depth are independent and can be written concurrently. */
 function levelsOf(nodes: readonly ExportedNode[]): ExportedNode[][] {
   const levels = new Map<number, ExportedNode[]>();
   for (const node of nodes) {
@@ -79,7 +80,10 @@ async function written(
   if (isSame(current, data)) return "unchanged";
   if (skip === true) return "skipped";
   if (overwrite !== true) {
-    throw new CommandError(`${safeLine(path)} has other data: --overwrite or --skip`, ExitStatus.conflict);
+    throw new CommandError(
+      `${safeLine(path)} exists with different data; use --overwrite or --skip`,
+      ExitStatus.conflict,
+    );
   }
   if (dryRun !== true) await client.set(path, data, { version: stat.version, signal });
   return "updated";
@@ -89,13 +93,9 @@ function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a === null || b === null ? a === b : Buffer.from(a).equals(b);
 }
 
-interface Options {
-  readonly dryRun?: true | undefined;
-  readonly signal: AbortSignal;
-  readonly warn: (message: string) => void;
-}
+type Options = Pick<PutOptions, "dryRun" | "signal" | "warn">;
 
-/** ZooKeeper cannot set a sequence counter, only count creates. Each step costs one create and one delete. */
+/** ZooKeeper cannot set a sequence counter; it only counts creates. Each step costs one create and one delete. */
 const maxSteps = 100_000;
 const stepsPerTransaction = 250;
 /** The names that Quorate, Curator and kazoo give to ephemeral sequential znodes. */
@@ -107,12 +107,12 @@ const contenderName = /^_c_.*\d{10}$|__r?lock__\d{10}$/;
  *
  * @param created the paths that the import has created, or would create
  */
-export async function continueNumbering(client: Client, created: readonly string[], options: Options): Promise<void> {
+async function continueNumbering(client: Client, created: readonly string[], options: Options): Promise<void> {
   const { dryRun, signal, warn } = options;
   const contender = created.find((path) => contenderName.test(nodeName(path)));
   if (contender !== undefined) {
     warn(
-      `${safeLine(contender)} was ephemeral and is persistent now: delete such znodes, or they hold their locks forever`,
+      `${safeLine(contender)} was ephemeral and is now persistent; delete such znodes, or they will hold their locks forever`,
     );
   }
   for (const [parent, next] of nextSequenceNumbers(created)) {
@@ -132,7 +132,7 @@ export async function continueNumbering(client: Client, created: readonly string
   }
 }
 
-/** For each parent of znodes that look sequential, the number after the highest. */
+/** Maps each parent of sequential-looking znodes to its highest sequence number plus one. */
 function nextSequenceNumbers(paths: readonly string[]): Map<string, number> {
   const next = new Map<string, number>();
   for (const path of paths) {
@@ -140,7 +140,7 @@ function nextSequenceNumbers(paths: readonly string[]): Map<string, number> {
     const parent = parentPath(path);
     // A longer number, such as a timestamp, is unlikely to be a prefix and a sequence number.
     const isSequential = /\d{11}$/.test(path) ? number < maxSteps : number < 2 ** 31;
-    // A history numbers its entries itself.
+    // A config history assigns its own numbers.
     if (!isSequential || isHistory(parent)) continue;
     next.set(parent, Math.max(number + 1, next.get(parent) ?? 0));
   }
@@ -150,7 +150,7 @@ function nextSequenceNumbers(paths: readonly string[]): Map<string, number> {
 async function advanceCounter(client: Client, parent: string, next: number, signal: AbortSignal): Promise<boolean> {
   const stat = await client.exists(parent, { signal });
   if (stat === undefined) return true;
-  // The counter counts creates, and `cversion` counts deletes too.
+  // The sequence counter counts creates, but `cversion` also counts deletes.
   const steps = next - ((stat.cversion + stat.numChildren) >>> 0) / 2;
   if (steps > maxSteps) return false;
   const filler = joinPath(parent, ".quorate-import");
@@ -171,7 +171,7 @@ function configsWithHistory(paths: readonly string[]): string[] {
   return paths.filter(isHistory).map((head) => joinPath(parentPath(parentPath(head)), nodeName(head)));
 }
 
-/** The data is imported all the same if an ACL, a quota or another writer prevents this. */
+/** The import still succeeds if an ACL, a quota or a concurrent writer prevents this step. */
 function falseIfRejected(error: unknown): false {
   if (["NO_AUTH", "BAD_VERSION", "NODE_EXISTS", "QUOTA_EXCEEDED"].includes(codeOf(error) ?? "")) return false;
   throw error;

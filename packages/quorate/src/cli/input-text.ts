@@ -3,16 +3,16 @@ import { UsageError } from "./exit-status.ts";
 import { type InputLimit, readNamedFile } from "./input.ts";
 
 /**
- * Reads the text of a file, of stdin or of a znode, in any form in which it was saved: UTF-8 with or without a byte order mark, UTF-16 with
- * one, or either of them compressed by gzip.
+ * Decodes the contents of a file, stdin or a znode: UTF-8 with or without a byte order mark, UTF-16 with one,
+ * optionally gzipped.
  *
- * @param what the name of the text in messages
- * @throws UsageError on anything else, because text that is written again has to be read without loss
+ * @param what names the input in error messages
+ * @throws UsageError on any other encoding, because text that is written back must be decoded losslessly
  */
 export function givenText(bytes: Uint8Array, what: string): string {
   try {
     const data = decompress(bytes);
-    // The bytes are valid UTF-8, but nobody means that: there are zeros between the letters.
+    // Such bytes are valid UTF-8, but the NUL between every two letters is never intended.
     if (isUnmarkedUtf16(data)) throw new TextError("is not UTF-8, but UTF-16 without a byte order mark");
     return utf8(data);
   } catch (cause) {
@@ -21,7 +21,7 @@ export function givenText(bytes: Uint8Array, what: string): string {
   }
 }
 
-/** @throws UsageError if the file cannot be read, or is no text */
+/** @throws UsageError if the file cannot be read or is not text */
 export async function readNamedText(path: string, what: string, limit?: InputLimit): Promise<string> {
   return givenText(await readNamedFile(path, what, limit), `${what} ${path}`);
 }

@@ -16,7 +16,7 @@ export interface InputLimit {
   readonly advice?: string;
 }
 
-/** As much as readers decompress. */
+/** Matches the decompression limit of readers. */
 const defaultLimit: InputLimit = { bytes: 16 * 1024 * 1024 };
 
 /** Reads a file that the user named on the command line. @throws UsageError */
@@ -55,27 +55,27 @@ export interface DataOptions {
   readonly null?: true;
 }
 
-/** The data to write: the argument, a file, no data at all, or stdin. @throws UsageError */
+/** Returns the data to write, from the argument, `--file`, `--null` or stdin. @throws UsageError */
 export async function inputData(
   out: Output,
   argument: string | undefined,
   options: DataOptions,
 ): Promise<Uint8Array | string | null> {
   const given = [argument, options.file, options.null].filter((value) => value !== undefined);
-  if (given.length > 1) throw new UsageError("give the data once: as an argument, by --file or by --null");
+  if (given.length > 1) throw new UsageError("specify only one of a data argument, --file and --null");
   if (options.null === true) return null;
   if (options.file !== undefined && options.file !== "-") return readNamedFile(options.file, "the data");
   if (argument !== undefined) return argument;
   if ((process.stdin.isTTY || enclosingShell.getStore() !== undefined) && options.file === undefined) {
-    throw new UsageError("no data: give it as an argument, by --file, on stdin, or --null for none");
+    throw new UsageError("no data: pass it as an argument, with --file or on stdin, or use --null");
   }
   return readStdin(out);
 }
 
-/** @throws UsageError beyond the limit, and in a shell, whose lines come from stdin */
+/** @throws UsageError if the input exceeds the limit, or inside `quorate shell`, which reads its commands from stdin */
 export async function readStdin(out: Output, limit?: InputLimit): Promise<Buffer> {
-  if (enclosingShell.getStore() !== undefined) throw new UsageError("stdin is read by the shell: name a file");
+  if (enclosingShell.getStore() !== undefined) throw new UsageError("stdin is in use by the shell; specify a file");
   const reading = readUpTo(process.stdin, "stdin", limit);
-  // On a terminal somebody is typing, and nothing may wipe that line.
+  // Progress output would erase the line that the user is typing.
   return process.stdin.isTTY ? out.endless(reading) : out.progress("reading stdin", reading);
 }

@@ -6,18 +6,18 @@ import { statusOfSignal } from "./exit-status.ts";
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * Turns Ctrl-C and similar signals into an AbortSignal, so that every holder can release its locks. A second signal ends the process at once,
- * in case a release hangs; then the servers release everything once the session has expired. That is different in a shell, which lives on:
- * there Ctrl-\\ ends the process.
+ * Turns Ctrl-C and similar signals into an AbortSignal, so that commands can release their locks. A second signal exits
+ * immediately, in case a release hangs; the server then releases everything when the session expires. Inside
+ * `quorate shell`, a second signal is ignored, and Ctrl-\\ ends the process.
  */
 export class Interrupt {
   readonly #controller = new AbortController();
   readonly #handlers: ReadonlyMap<NodeJS.Signals, () => void>;
-  readonly #onReaderGone = (): void => this.#abort(readerGone.reason as number, "nobody reads the output");
+  readonly #onReaderGone = (): void => this.#abort(readerGone.reason as number, "stdout was closed");
   readonly #spared = new Set<NodeJS.Signals>();
   readonly #isInShell = enclosingShell.getStore() !== undefined;
   #status: number | undefined;
-  /** The signal that came. */
+  /** The signal that was received. */
   received: NodeJS.Signals | undefined;
 
   constructor() {
@@ -31,12 +31,15 @@ export class Interrupt {
     return this.#controller.signal;
   }
 
-  /** The exit status; undefined while nothing has happened. */
+  /** The exit status, or undefined if there has been no interruption. */
   get status(): number | undefined {
     return this.#status;
   }
 
-  /** While `work` runs, the signal is meant for another process: terminals send Ctrl-C to every process in their foreground group. */
+  /**
+   * Ignores a signal while `work` runs. Terminals send Ctrl-C to the whole foreground group, even if it is meant for a
+   * child.
+   */
   async sparing<T>(name: NodeJS.Signals, work: Promise<T>): Promise<T> {
     this.#spared.add(name);
     try {
@@ -68,7 +71,7 @@ export class Interrupt {
   }
 }
 
-/** Resolves when the signal aborts. It does not keep the process alive: a connection does that. */
+/** Resolves when the signal aborts. Does not keep the process alive; the caller's connection does. */
 export function untilAborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

@@ -22,62 +22,62 @@ export class Output {
   constructor({ json = false, quiet = false }: { readonly json?: boolean; readonly quiet?: boolean } = {}) {
     this.isJson = json;
     this.#isQuiet = quiet;
-    // Programs that ask for JSON read errors from stderr, and no progress. People still see the progress on their terminal.
+    // With --json, programs parse stderr for errors, so show progress only on a terminal.
     const isTold = !quiet && (!json || isatty(process.stderr.fd));
     this.#progress = isTold ? new Progress(process.stderr) : undefined;
     this.colors = createColors(!json && wantsColors(this.isTerminal));
   }
 
-  /** Prints one line of text. The caller has to make foreign text safe first. */
+  /** Prints one line. The caller must escape untrusted text. */
   line(text = ""): void {
     this.#progress?.wipe();
     process.stdout.write(`${text}\n`);
   }
 
-  /** Prints a line that may be too long to escape at once. */
+  /** Prints a line that may be too long to escape in one piece. */
   longLine(text: string, escape: (part: string) => string): void {
     this.#writeEscaped(text, escape);
     this.line();
   }
 
-  /** Prints exactly these bytes. In a shell, where another command's output follows, they get lines of their own. */
+  /** Prints raw bytes. In `quorate shell`, adds a missing final newline, because more output follows. */
   bytes(bytes: Uint8Array): void {
     this.#progress?.wipe();
     process.stdout.write(bytes);
     if (enclosingShell.getStore() !== undefined && bytes.at(-1) !== lineFeed) process.stdout.write("\n");
   }
 
-  /** Resolves once it is known whether the reader has got all of the output. */
+  /** Flushes stdout, and resolves to whether all output was written. */
   isDelivered(): Promise<boolean> {
-    // The process learns one turn later that nobody reads any more.
+    // EPIPE is reported one event loop iteration after the write.
     return new Promise((resolve) => {
       process.stdout.write("", () => setImmediate(() => resolve(!readerGone.aborted)));
     });
   }
 
-  /** Prints the result as a whole: as a JSON document, or by `print`. */
+  /** Prints a complete result, as a JSON document or by calling `print`. */
   result(value: unknown, print: () => void): void {
     if (this.isJson) this.#json(value, 2);
     else print();
   }
 
-  /** Prints one of many results that come over time: as a JSON document on one line, or as a line of text. */
+  /** Prints one result of a stream, as a single line of JSON or text. */
   event(value: unknown, text: string): void {
     if (this.isJson) this.#json(value);
     else this.line(text);
   }
 
-  /** Prints rows under a heading, in columns. The caller has to make the cells safe. */
+  /** Prints a table. The caller must escape untrusted text in the cells. */
   async table(head: readonly string[], rows: readonly (readonly string[])[]): Promise<void> {
     this.line(await columns([head.map((cell) => this.colors.bold(cell)), ...rows]));
   }
 
-  /** Prints news or advice beside the results. */
+  /** Prints an informational message to stderr, unless `--quiet` is set. */
   note(text: string): void {
     if (!this.#isQuiet) this.#tell(`${text}\n`);
   }
 
-  /** Prints a message that deserves attention, even with `--quiet`. */
+  /** Prints a warning to stderr, even with `--quiet`. */
   warn(text: string): void {
     this.#tell(`warning: ${text}\n`);
   }
@@ -86,12 +86,12 @@ export class Output {
     this.#tell(`${this.isJson ? failureJson(error) : `quorate: ${safeLine(messageOf(error))}`}\n`);
   }
 
-  /** Names a wait on stderr if it takes longer than a second. */
+  /** Shows a progress message on stderr if `work` takes longer than a second. */
   async progress<T>(what: string, work: Work<T>): Promise<T> {
     return this.#progress === undefined ? begun(work) : this.#progress.during(what, work);
   }
 
-  /** Reports no wait while `work` runs, because it lasts until somebody ends it, or because people are doing the work themselves. */
+  /** Suppresses progress messages while `work` runs, for work that lasts until Ctrl-C or waits for the user. */
   async endless<T>(work: Work<T>): Promise<T> {
     return this.#progress === undefined ? begun(work) : this.#progress.during(undefined, work);
   }
@@ -113,9 +113,9 @@ export class Output {
     this.#progress?.wipe();
     for (let start = 0, end = 0; start < text.length; start = end) {
       end = start + partLength;
-      // This keeps a surrogate pair together.
+      // Do not split a surrogate pair.
       if ((text.codePointAt(end - 1) ?? 0) > 0xffff) end++;
-      // A buffer waits for a slow reader outside the heap.
+      // While a slow reader catches up, a Buffer is queued outside the heap.
       process.stdout.write(Buffer.from(escape(text.slice(start, end))));
     }
   }
@@ -126,14 +126,14 @@ export class Output {
   }
 }
 
-/** If the command puts a failure into its own words, the code and the path are those of the original error. */
+/** Formats an error as JSON. A `CommandError` that wraps another error reports the code and path of that cause. */
 export function failureJson(error: unknown): string {
   const known = error instanceof CommandError && codeOf(error.cause) !== undefined ? error.cause : error;
   const path = typeof known === "object" && known !== null && "path" in known ? known.path : undefined;
   return toJson({ error: { code: codeOf(known) ?? "FAILED", message: messageOf(error), path } });
 }
 
-/** https://no-color.org and https://force-color.org: the first one wins. */
+/** See https://no-color.org and https://force-color.org. NO_COLOR takes precedence. */
 function wantsColors(isTerminal: boolean): boolean {
   const { NO_COLOR, FORCE_COLOR, TERM } = process.env;
   if (NO_COLOR !== undefined && NO_COLOR !== "") return false;
@@ -141,7 +141,7 @@ function wantsColors(isTerminal: boolean): boolean {
   return isTerminal && TERM !== "dumb";
 }
 
-/** Aligns the cells of each column, by the width that terminals give to characters. */
+/** Aligns columns by the display width of their cells. */
 export async function columns(rows: readonly (readonly string[])[]): Promise<string> {
   const { default: widthOf } = await import("string-width");
   const widths: number[] = [];
@@ -151,7 +151,7 @@ export async function columns(rows: readonly (readonly string[])[]): Promise<str
   return rows.map((row) => row.map(padded).join("  ").trimEnd()).join("\n");
 }
 
-/** 64-bit values are decimal strings: JSON's numbers cannot hold them. */
+/** Serializes 64-bit integers as decimal strings, because JSON numbers would lose precision. */
 export function toJson(value: unknown, indent?: number, replaceString = (text: string): string => text): string {
   const replacer = (_key: string, part: unknown): unknown => {
     if (typeof part === "string") return replaceString(part);

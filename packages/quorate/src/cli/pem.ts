@@ -5,10 +5,10 @@ import { UsageError } from "./exit-status.ts";
 import type { NamedBytes } from "./input.ts";
 
 /**
- * Reads certificates from a file in PEM or DER, and returns them in PEM, as Node.js takes them. OpenSSL silently skips text that is no
- * certificate, and then trusts nobody.
+ * Converts PEM or DER certificates to PEM, which Node.js requires. They are validated here, because OpenSSL silently
+ * skips invalid input and then trusts no server.
  *
- * @throws UsageError if there is none
+ * @throws UsageError if the file has no certificate
  */
 export function certificatesIn({ name, bytes }: NamedBytes): string {
   try {
@@ -22,9 +22,9 @@ export function certificatesIn({ name, bytes }: NamedBytes): string {
 }
 
 /**
- * Reads a certificate and its key, which are useful only together. Both may be in one file.
+ * Reads a client certificate and its key. Both are required, and may be in the same file.
  *
- * @throws UsageError if one of them is missing or makes no sense
+ * @throws UsageError if either is missing or invalid
  */
 export function identityIn(
   cert: NamedBytes | undefined,
@@ -34,17 +34,19 @@ export function identityIn(
   const [certFile, keyFile] = [cert ?? key, key ?? cert];
   if (certFile === undefined || keyFile === undefined) return {};
   if (key === undefined && !hasPrivateKey(pemIn(certFile.bytes)))
-    throw new UsageError(`${certFile.name} needs its private key: --tls-key, or QUORATE_TLS_KEY`);
+    throw new UsageError(`${certFile.name} requires a private key; set --tls-key or QUORATE_TLS_KEY`);
   if (cert === undefined && !/-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(pemIn(keyFile.bytes)))
-    throw new UsageError(`${keyFile.name} needs its certificate: --tls-cert, or QUORATE_TLS_CERT`);
+    throw new UsageError(`${keyFile.name} requires a certificate; set --tls-cert or QUORATE_TLS_CERT`);
   return { cert: certificatesIn(certFile), key: privateKeyIn(keyFile, passphrase) };
 }
 
-/** Reads a private key in PEM. OpenSSL's own messages name neither the file nor the remedy. @throws UsageError */
+/** Reads a PEM private key. OpenSSL's own errors name neither the file nor the fix. @throws UsageError */
 function privateKeyIn({ name, bytes }: NamedBytes, passphrase: string | undefined): string {
   const key = pemIn(bytes);
   if (!hasPrivateKey(key)) {
-    const derAdvice = isDer(bytes) ? "; if it is one in DER: openssl pkey -inform DER -in FILE -out FILE.pem" : "";
+    const derAdvice = isDer(bytes)
+      ? "; to convert a DER key, run: openssl pkey -inform DER -in FILE -out FILE.pem"
+      : "";
     throw new UsageError(`${name}: no private key in PEM${containerAdvice(bytes) || derAdvice}`);
   }
   try {
@@ -52,9 +54,9 @@ function privateKeyIn({ name, bytes }: NamedBytes, passphrase: string | undefine
     return key;
   } catch (cause) {
     const isMissing = passphrase === undefined;
-    const reason = isMissing ? "needs a passphrase" : "is not opened by this passphrase";
-    const advice = isMissing ? ": QUORATE_TLS_PASSPHRASE, or --tls-passphrase-file" : "";
-    throw new UsageError(`${name} ${reason}, or is damaged${advice}`, { cause });
+    const reason = isMissing ? "needs a passphrase" : "cannot be decrypted with this passphrase";
+    const advice = isMissing ? "; set QUORATE_TLS_PASSPHRASE or --tls-passphrase-file" : "";
+    throw new UsageError(`${name} ${reason} or is corrupt${advice}`, { cause });
   }
 }
 
@@ -62,7 +64,7 @@ function hasPrivateKey(pem: string): boolean {
   return /-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----/.test(pem);
 }
 
-/** The text between the blocks may be in any encoding. */
+/** Text outside the PEM blocks may be in any encoding. */
 function pemIn(bytes: Buffer): string {
   try {
     return utf8(bytes);
@@ -71,18 +73,18 @@ function pemIn(bytes: Buffer): string {
   }
 }
 
-/** DER begins with a sequence. */
+/** DER starts with an ASN.1 SEQUENCE tag. */
 function isDer(bytes: Buffer): boolean {
   return bytes[0] === 0x30;
 }
 
-/** Tells people how to get PEM out of the files in which Java and Windows keep certificates and keys. */
+/** Explains how to convert a Java key store or a PKCS #12 file to PEM. */
 function containerAdvice(bytes: Buffer): string {
   const start = bytes.toString("latin1", 0, 16);
   if (start.startsWith("\xfe\xed\xfe\xed")) {
-    return "; it is a Java key store: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype pkcs12, and then openssl pkcs12 -in FILE.p12 -out FILE.pem";
+    return "; to convert this Java key store, run: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype pkcs12, and then openssl pkcs12 -in FILE.p12 -out FILE.pem";
   }
-  // PKCS #12 is a sequence that begins with its version, which is 3.
+  // PKCS #12 is a SEQUENCE whose first element is the version, 3.
   const isPkcs12 = /^0(?:[^\x81-\x84]|\x81.|\x82..|\x83...|\x84....)\x02\x01\x03/s.test(start);
-  return isPkcs12 ? "; it is a PKCS #12 file: openssl pkcs12 -in FILE -out FILE.pem" : "";
+  return isPkcs12 ? "; to convert this PKCS #12 file, run: openssl pkcs12 -in FILE -out FILE.pem" : "";
 }

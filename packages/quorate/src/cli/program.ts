@@ -16,7 +16,7 @@ export interface CommandGroup {
   readonly commands: readonly CommandEntry[];
 }
 
-/** The settings of a program that reads its words from somewhere else than the command line. */
+/** The commands to offer. The caller passes them in, so that the shell can run the program without an import cycle. */
 export interface ProgramSpec {
   readonly groups: readonly CommandGroup[];
   /** Set when the arguments come from a line of `quorate shell` instead of the command line. */
@@ -40,11 +40,11 @@ export async function run(args: readonly string[], spec: ProgramSpec): Promise<n
   }
 }
 
-/** Makes the program as far as these arguments need it: it loads only the command that they call. */
+/** Builds the program, loading only the command that the arguments invoke. */
 export async function programFor(args: readonly string[], { groups, shell }: ProgramSpec): Promise<Command> {
   const program = new Command("quorate");
   program
-    .description("Coordination on Apache ZooKeeper: look at it, change it, run commands under its locks, set it up.")
+    .description("Inspect and edit Apache ZooKeeper, run commands under its locks, and set up servers.")
     .version(packageVersion(), "-V, --version", "print the version")
     .helpOption("-h, --help", "show help")
     .addHelpText("after", shell?.afterHelp ?? afterHelp)
@@ -55,7 +55,7 @@ export async function programFor(args: readonly string[], { groups, shell }: Pro
     .exitOverride();
   const called = args[placeOfName(args)];
   const isCompleting = called === "complete" && shell === undefined;
-  // The help of each command lists these options. Here they would push the names off the screen.
+  // Each command's help lists these options. In the top-level help they would push the commands off the screen.
   for (const option of commonOptions) program.addOption(option.hideHelp(!isCompleting));
   for (const { title, commands } of groups) {
     for (const entry of commands) {
@@ -73,19 +73,19 @@ export async function programFor(args: readonly string[], { groups, shell }: Pro
     if (next === "bash") process.stdout.write(`${bashPreamble}\n`);
     await addCompletion(program, next === "--" ? words : undefined);
   } else {
-    const summary = "Print the script that completes this command in bash, zsh or fish";
+    const summary = "Print a completion script for bash, zsh or fish";
     program.addCommand(new Command("complete").summary(summary));
   }
   return program;
 }
 
-/** A shell shows one line beside a name. */
+/** Shells show only one line of description next to a completion. */
 function summarised(command: Command): void {
   command.description(command.summary());
   for (const sub of command.commands) summarised(sub);
 }
 
-/** Gives every command the same status for wrong use, and the same look of its help. */
+/** Applies the same usage error handling and help options to a command and its subcommands. */
 function settled(command: Command, args: readonly string[]): Command {
   command
     .configureOutput({ outputError: toldAsFailure(args, command) })
@@ -102,15 +102,15 @@ function settled(command: Command, args: readonly string[]): Command {
 
 type OutputError = NonNullable<OutputConfiguration["outputError"]>;
 
-/** Reports the errors that commander finds like every other failure: in JSON if the user asks for that. */
+/** Formats commander's errors like all other failures, including JSON output. */
 function toldAsFailure(args: readonly string[], { registeredArguments }: Command): OutputError {
   const isJson = args.slice(0, args.indexOf("--") >>> 0).includes("--json");
   const isBefore = args[placeOfName(args)]?.startsWith("-") === true;
   const adviceFor = (text: string): string => {
-    if (isBefore && /unknown option/.test(text)) return ": options of one command go behind it";
+    if (isBefore && /unknown option/.test(text)) return ": put command options after the command name";
     const runsAnother = registeredArguments.some((argument) => argument.variadic && argument.name() === "command");
     const isLineUnclear = runsAnother && !args.includes("--") && /unknown option|argument 'command'/.test(text);
-    return isLineUnclear ? ": the command to run goes behind --" : "";
+    return isLineUnclear ? ": put the command to run after --" : "";
   };
   return (text, write) => {
     const message = `${text.replace(/^error: /, "").trimEnd()}${adviceFor(text)}`;
@@ -124,14 +124,14 @@ function packageVersion(): string {
 }
 
 const afterHelp = `
-Servers are named by --connect or QUORATE_CONNECT (default 127.0.0.1:2181). Options for connecting, --json and --quiet
-stand before the command or behind it. Each command has --help with examples.
+Specify servers with --connect or QUORATE_CONNECT (default 127.0.0.1:2181). Connection options, --json and --quiet
+may come before or after the command. Run 'quorate <command> --help' for details and examples.
 
 Examples:
-  $ quorate demo                                        # see it work, with nothing but Node.js
-  $ quorate dev                                         # a server for development, until Ctrl-C
-  $ quorate ensemble up --nodes 3                       # three servers on this machine
+  $ quorate demo                                        # run a short demo; needs only Node.js
+  $ quorate dev                                         # run a development server until Ctrl-C
+  $ quorate ensemble up --nodes 3                       # start three servers on this machine
   $ export QUORATE_CONNECT=zk1:2181,zk2:2181,zk3:2181
-  $ quorate status                                      # is there a quorum?
-  $ quorate lock /locks/backup -- ./backup.sh           # one at a time across the fleet
-  $ eval "$(quorate complete bash)"                     # completion in this shell; also zsh, fish`;
+  $ quorate status                                      # check for a quorum
+  $ quorate lock /locks/backup -- ./backup.sh           # run on one machine at a time
+  $ eval "$(quorate complete bash)"                     # enable completion; also zsh and fish`;

@@ -13,21 +13,22 @@ export function begun<T>(work: Work<T>): PromiseLike<T> {
   return typeof work === "function" ? work() : work;
 }
 
-/** The place for progress: stderr. */
+/** The stream that shows progress, normally stderr. */
 interface Screen {
   readonly isTTY?: boolean;
   readonly columns?: number;
   write(text: string): unknown;
 }
 
-/** A wait without a text is never reported, because it goes on until somebody ends it. */
+/** A wait without a label is never reported, because it is expected to last indefinitely. */
 interface Wait {
   readonly what: string | undefined;
 }
 
 /**
- * Reports a wait that has taken a second. A terminal shows one line that counts the seconds and disappears afterwards; other outputs get a
- * line for each wait. Of waits within waits the innermost counts, from its own beginning.
+ * Reports waits that last longer than a second. A terminal shows one line that counts the seconds and is erased
+ * afterwards; other outputs get one line per wait. If waits are nested, the innermost one is reported, timed from its
+ * own start.
  */
 export class Progress {
   readonly #screen: Screen;
@@ -41,7 +42,7 @@ export class Progress {
     this.#isTerminal = screen.isTTY === true;
   }
 
-  /** @param work a function if it contains waits of its own, because they have to begin after this one */
+  /** @param work must be a function if it contains nested waits, so that they start after this one */
   async during<T>(what: string | undefined, work: Work<T>): Promise<T> {
     const wait = { what };
     this.#waits.push(wait);
@@ -54,7 +55,7 @@ export class Progress {
     }
   }
 
-  /** Makes room for other output on the terminal. The line of a wait that goes on comes back after it. */
+  /** Erases the progress line before other output. It is redrawn if the wait continues. */
   wipe(): void {
     if (!this.#isOnScreen) return;
     this.#isOnScreen = false;
@@ -76,42 +77,42 @@ export class Progress {
   }
 
   #draw(text: string, count: string): void {
-    // A line that wraps takes two rows, and one of them would stay.
+    // Truncate, because only the last row of a wrapped line could be erased.
     const room = (this.#screen.columns || unknownColumns) - 1 - count.length;
     this.#isOnScreen = true;
     this.#screen.write(`\r\x1b[2K${text.slice(0, Math.max(0, room))}${count}`);
   }
 }
 
-/** Whether the output goes to a place where rows can change. */
+/** Whether stdout is a terminal that can redraw rows in place. */
 export function isLive({ isTerminal, isJson }: Pick<Output, "isTerminal" | "isJson">): boolean {
   return isTerminal && !isJson && process.env["TERM"] !== "dumb";
 }
 
-/** The last rows on the terminal, which change in place. */
+/** Rows at the bottom of the terminal that are redrawn in place. */
 export class LiveRows {
   #shown: readonly string[] = [];
 
-  /** @param happened lines that stay, each with its end; the rows make room for them and follow below */
-  show(rows: readonly string[], happened = ""): void {
-    // A row that wraps would take two lines, and one of them would stay.
+  /** @param permanent newline-terminated lines to print above the rows */
+  show(rows: readonly string[], permanent = ""): void {
+    // Truncate, because a wrapped row takes two lines and only one would be erased.
     const width = (process.stdout.columns || unknownColumns) - 1;
     const fitting = fittingIn((process.stdout.rows || unknownRows) - 1, rows).map((row) => clipped(row, width));
-    if (happened === "" && fitting.join("\n") === this.#shown.join("\n")) return;
+    if (permanent === "" && fitting.join("\n") === this.#shown.join("\n")) return;
     const back = this.#shown.length === 0 ? "" : `\x1b[${this.#shown.length}A\r\x1b[J`;
-    process.stdout.write(`${back}${happened}${fitting.join("\n")}\n`);
+    process.stdout.write(`${back}${permanent}${fitting.join("\n")}\n`);
     this.#shown = fitting;
   }
 }
 
-/** Rows that have left the screen at the top can no longer change. */
+/** Limits the number of rows, because rows that scroll off the screen cannot be redrawn. */
 function fittingIn(height: number, rows: readonly string[]): readonly string[] {
   if (rows.length <= height) return rows;
   const shown = rows.slice(0, Math.max(0, height - 1));
   return [...shown, `... and ${rows.length - shown.length} more`];
 }
 
-/** Colours take no room. */
+/** Truncates a line to a width. Colour escapes have no width. */
 function clipped(line: string, width: number): string {
   let room = width;
   return line.replace(/(\x1b\[[\d;]*m)|./gu, (character, color: string | undefined) => {

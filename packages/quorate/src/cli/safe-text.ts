@@ -6,12 +6,12 @@ function escaped(character: string): string {
   return code < 0x100 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }
 
-/** Makes foreign text safe for one line of a terminal. */
+/** Escapes untrusted text for one line of a terminal. */
 export function safeLine(text: string): string {
   return text.replace(unsafe, escaped);
 }
 
-/** Makes foreign text safe for a terminal; its line ends and tabs stay. */
+/** Escapes untrusted text for a terminal, keeping newlines and tabs. */
 export function safeText(text: string): string {
   return text.replace(unsafe, (character) =>
     character === "\n" || character === "\t" ? character : escaped(character),
@@ -27,7 +27,7 @@ function utf8Text(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Shows sixteen bytes a line: offset, hexadecimal, and the printable ones in ASCII. */
+/** Formats 16 bytes per line: the offset, hexadecimal, and printable ASCII. */
 export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {
@@ -39,13 +39,13 @@ export function hexDump(bytes: Uint8Array): string {
   return lines.join("\n");
 }
 
-/** A znode's data for a terminal. */
+/** Formats a znode's data for a terminal. */
 export function shownData(data: Uint8Array): string {
   const text = utf8Text(data);
   return text === undefined ? hexDump(data) : safeText(text);
 }
 
-/** A znode's data in a few words, for a line that also shows other things. */
+/** Formats a short preview of a znode's data. */
 export function dataInBrief(data: Uint8Array | null, limit = 60): string {
   if (data === null) return "(none)";
   const text = utf8Text(data);
@@ -54,7 +54,7 @@ export function dataInBrief(data: Uint8Array | null, limit = 60): string {
   return safeLine(characters.length <= limit ? text : `${characters.slice(0, limit).join("")}...`);
 }
 
-/** A znode's data in JSON: as text where it is text, in base64 where it is not. */
+/** Formats a znode's data for JSON: as a string if it is valid UTF-8, otherwise as base64. */
 export function jsonData(data: Uint8Array | null): { readonly data: string | null; readonly encoding?: "base64" } {
   if (data === null) return { data: null };
   const text = utf8Text(data);

@@ -5,12 +5,12 @@ import { isoTime } from "./time.ts";
 
 export type NodeKind = "persistent" | "ephemeral";
 
-/** Servers report containers and znodes with a time to live like other persistent ones (DataNode.copyStat). */
+/** The server reports container and TTL znodes as persistent (DataNode.copyStat). */
 export function kindOf({ ephemeralOwner }: Stat): NodeKind {
   return ephemeralOwner === 0n ? "persistent" : "ephemeral";
 }
 
-/** For JSON: zxids as decimal strings, like fencing tokens; session ids as the servers' logs show them. */
+/** Formats zxids as decimal strings, like fencing tokens, and session ids in hexadecimal, as in the server's logs. */
 export function statJson(stat: Stat): Record<string, unknown> {
   const kind = kindOf(stat);
   return {
@@ -32,7 +32,7 @@ export function statJson(stat: Stat): Record<string, unknown> {
 export function statRows(stat: Stat): readonly (readonly [string, string])[] {
   const kind = kindOf(stat);
   return [
-    ["kind", kind === "ephemeral" ? `ephemeral, of session ${hex(stat.ephemeralOwner)}` : kind],
+    ["kind", kind === "ephemeral" ? `ephemeral, session ${hex(stat.ephemeralOwner)}` : kind],
     ["created", `${isoTime(Number(stat.ctime))}  zxid ${hex(stat.czxid)}`],
     ["modified", `${isoTime(Number(stat.mtime))}  zxid ${hex(stat.mzxid)}`],
     ["children changed", `zxid ${hex(stat.pzxid)}`],
@@ -42,7 +42,7 @@ export function statRows(stat: Stat): readonly (readonly [string, string])[] {
   ];
 }
 
-/** Needs no permission to read the znode. @throws NoNodeError */
+/** Returns the stat of a znode that must exist. Needs no read permission. @throws NoNodeError */
 export async function existing(client: Client, path: string, signal: AbortSignal): Promise<Stat> {
   const stat = await client.exists(path, { signal });
   if (stat === undefined) throw new NoNodeError(ErrorCode.NO_NODE, { op: "stat", path });

@@ -8,19 +8,19 @@ export interface SubtreeNode {
 }
 
 export interface SubtreeOptions {
-  /** Levels below the root; default all. */
+  /** The number of levels to read below the root. Default: all. */
   readonly maxDepth?: number | undefined;
-  /** Ends the walk, which then returns the znodes found so far. Default no bound. */
+  /** Stops the walk and returns the znodes found so far. Default: no limit. */
   readonly maxNodes?: number | undefined;
-  /** Gets the path of each znode that may not be read, and the result leaves it out. Default: such a znode is an error. */
+  /** Called for each znode without read permission, which is then skipped. By default such a znode is an error. */
   readonly onForbidden?: ((path: string) => void) | undefined;
   readonly signal: AbortSignal;
 }
 
-/** Number of requests under way at once: enough to hide the round trips, and no burst for the servers. */
+/** The number of concurrent requests: enough to hide latency without flooding the server. */
 const batchSize = 64;
 
-/** Does work that needs a server's answer for each item, many items at a time. */
+/** Maps items with an async function, one batch at a time. */
 export async function inBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const done: R[] = [];
   for (let at = 0; at < items.length; at += batchSize)
@@ -33,8 +33,8 @@ export function childPath(parent: string, name: string): string {
 }
 
 /**
- * Reads a znode and everything below it, parents before their children, siblings by name. It leaves out znodes that go away meanwhile. It
- * reads level by level, so the result is no snapshot.
+ * Reads a subtree, with parents before children and siblings sorted by name. Skips znodes that are deleted during the
+ * walk. The tree is read level by level, so the result is not a snapshot.
  *
  * @throws NoNodeError if the root is missing
  */
@@ -59,7 +59,7 @@ export async function readSubtree(client: Client, root: string, options: Subtree
     const next: string[] = [];
     for (let at = 0; at < level.length && found.size < maxNodes; at += batchSize) {
       const batch = level.slice(at, at + batchSize);
-      // This adds them one by one: as arguments of one call they would be too many.
+      // Spreading the paths into one push() could exceed the argument limit.
       for (const paths of await Promise.all(batch.map((path) => read(path, depth))))
         for (const path of paths) next.push(path);
     }

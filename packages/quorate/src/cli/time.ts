@@ -1,6 +1,6 @@
-// The wall clock is for times that people read, and this file handles nothing else.
+// Times for display. This is the only purpose for which the command uses the wall clock.
 
-/** Now, milliseconds since 1970. */
+/** The current time in milliseconds since the epoch. */
 export function wallClockMs(): number {
   // oxlint-disable-next-line no-restricted-globals
   return Date.now();
@@ -17,14 +17,14 @@ export function timeOfDay(epochMs: number = wallClockMs()): string {
   return isoTime(epochMs).slice(11, 23);
 }
 
-/** Milliseconds since 1970 of an HTTP header; undefined if it makes no sense. */
+/** Parses an HTTP Date header to milliseconds since the epoch. Returns undefined if it is invalid. */
 export function parseHttpDate(text: string | null): number | undefined {
   // oxlint-disable-next-line no-restricted-globals
   const ms = text === null ? Number.NaN : Date.parse(text);
   return Number.isNaN(ms) ? undefined : ms;
 }
 
-/** Writes a duration for people: `340 ms`, `12.3 s`, `5 min 3 s`, `2 h 10 min`, `3 d 4 h`. */
+/** Formats a duration for display: `340 ms`, `12.3 s`, `5 min 3 s`, `2 h 10 min`, `3 d 4 h`. */
 export function shownDuration(durationMs: number): string {
   if (durationMs < 1000) return `${Math.round(durationMs)} ms`;
   if (durationMs < 60_000) return `${(durationMs / 1000).toFixed(1)} s`;

@@ -13,15 +13,18 @@ export interface TlsFileOptions {
 }
 
 /**
- * The TLS options from the command line and the environment; undefined if neither asks for TLS.
+ * Returns the TLS options from the command line and the environment, or undefined if TLS is not enabled.
  *
- * @throws UsageError if a file cannot be read or makes no sense
+ * @throws UsageError if a file is unreadable or invalid
  */
 export async function tlsOptionsOf(options: TlsFileOptions): Promise<TlsOptions | undefined> {
   return (await renewableTlsOf(options))?.();
 }
 
-/** Does the same, but each call after the first reads the files anew, because certificates are renewed while a command runs. */
+/**
+ * Like `tlsOptionsOf`, but returns a function that rereads the files on each later call, to pick up renewed
+ * certificates.
+ */
 export async function renewableTlsOf(options: TlsFileOptions): Promise<(() => TlsOptions) | undefined> {
   const { tlsCa, tlsCert, tlsKey, tlsServername, tlsInsecure } = options;
   const isAsked = options.tls === true || /^(1|true|yes|on)$/i.test(process.env["QUORATE_TLS"] ?? "");
@@ -32,7 +35,7 @@ export async function renewableTlsOf(options: TlsFileOptions): Promise<(() => Tl
   const read = async (path: string | undefined, what: string): Promise<NamedBytes | undefined> =>
     path === undefined ? undefined : { name: `${what} ${path}`, path, bytes: await readNamedFile(path, what) };
   const files = {
-    ca: await read(tlsCa, "the authorities"),
+    ca: await read(tlsCa, "the CA file"),
     cert: await read(tlsCert, "the certificate"),
     key: await read(tlsKey, "the key"),
   };

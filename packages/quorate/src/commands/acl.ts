@@ -15,17 +15,17 @@ export function acl(): Command {
       arguments: [["<path>", ""]],
       summary: "Show or replace a znode's access control list",
       details:
-        "Entries are scheme:id:perms as in ZooKeeper's own command line; perms are c(reate) d(elete) r(ead) w(rite) a(dmin). For --set also: open (anyone, anything), read (anyone, reading), creator (whoever --auth-file names, anything).",
+        "Entries are scheme:id:perms, as in zkCli.sh; perms are c(reate) d(elete) r(ead) w(rite) a(dmin). --set also accepts open (full access for anyone), read (read access for anyone) and creator (full access for the identities in --auth-file).",
       examples: [
-        ["acl /config", "who may do what"],
+        ["acl /config", "print the ACL"],
         ["acl /config --set world:anyone:r,digest:ops:HASH=:cdrwa", "replace it"],
-        ["acl /config --set creator --auth-file ops.auth", "to those identities alone"],
+        ["acl /config --set creator --auth-file ops.auth", "restrict it to these identities"],
       ],
     },
     (own) =>
       own
-        .option("--set <acl>", "replace the list")
-        .option("--version <number>", "only if the list still has this version", parseVersion),
+        .option("--set <acl>", "replace the ACL")
+        .option("--version <number>", "replace only if the ACL version matches", parseVersion),
   );
   return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
     const { aclText, parseAcl } = await import("../cli/acl-text.ts");

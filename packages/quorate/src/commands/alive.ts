@@ -21,20 +21,24 @@ export function alive(): Command {
   const command = serverCommand(
     {
       name: "alive",
-      arguments: [["<path>", "a directory of processes, such as a group, or one process's own znode"]],
-      summary: "Show who is alive",
+      arguments: [["<path>", "a group's directory, or the znode of one process"]],
+      summary: "List the live members of a group",
       details:
-        "Status 1 if nobody is. Shown are the znodes that live with a session: the children of the path, or the path itself.",
+        "Lists the ephemeral children of the path, or the path itself if it is ephemeral. Exits with status 1 if there are none.",
       examples: [
-        ["alive /groups/workers", "the members, longest in first"],
-        ["alive /groups/workers --watch --grace 5s", "who comes and goes; dead after 5 s"],
-        ["alive /alive/worker-1 && echo up", "one process, in a script"],
+        ["alive /groups/workers", "list the members, oldest first"],
+        ["alive /groups/workers --watch --grace 5s", "watch members join and leave; dead after 5 s"],
+        ["alive /alive/worker-1 && echo up", "check one process in a script"],
       ],
     },
     (own) =>
       own
-        .option("-w, --watch", "follow who comes and goes, until Ctrl-C")
-        .option("--grace <duration>", "with --watch: only suspected for so long after it went", parseDuration),
+        .option("-w, --watch", "watch members join and leave until Ctrl-C")
+        .option(
+          "--grace <duration>",
+          "with --watch, report a missing member as suspected for this long",
+          parseDuration,
+        ),
   );
   return doingConnected<[string], Options>(command, (run, [path], options) =>
     options.watch === true ? follow(run, path, options) : show(run, path),
@@ -45,7 +49,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   const { readSubtree } = await import("../cli/subtree.ts");
   await client.sync(path, { signal });
   const isThere = (await client.exists(path, { signal })) !== undefined;
-  const onForbidden = (hidden: string): void => out.warn(`${safeLine(hidden)} may not be read`);
+  const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
   const nodes = isThere ? await readSubtree(client, path, { maxDepth: 1, onForbidden, signal }) : [];
   const living = nodes
     .filter(({ stat }) => kindOf(stat) === "ephemeral")
@@ -60,7 +64,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
     }));
     out.result(shown, () => {});
   } else if (living.length === 0) {
-    out.line("nobody is alive there");
+    out.line("no live members");
   } else {
     const now = wallClockMs();
     const rows = living.map(({ path: at, data, stat }) => [
@@ -69,7 +73,7 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
       hex(stat.ephemeralOwner),
       data === null ? "" : dataInBrief(data, 40),
     ]);
-    await out.table(["WHO", "FOR", "SESSION", "DATA"], rows);
+    await out.table(["ID", "FOR", "SESSION", "DATA"], rows);
   }
   return status;
 }

@@ -18,15 +18,15 @@ type Connected = Run & { readonly client: Client };
 
 export function counter(): Command {
   const command = new Command("counter")
-    .summary("A number that many processes change: read, add, set")
+    .summary("Read, increment and set an atomic counter")
     .description(
-      "A whole number of 64 bits in one znode, as AtomicCounter of @quorate/sync and DistributedAtomicLong of Apache Curator keep it. No change is lost or counted twice, however many are made at the same time.",
+      "A 64-bit integer in one znode, compatible with AtomicCounter in @quorate/sync and Apache Curator's DistributedAtomicLong. Concurrent updates are never lost or applied twice.",
     );
   for (const sub of [get(), add(), set()]) command.addCommand(sub);
   return addExamples(command, [
-    ["counter add /counters/builds", "the next number"],
-    ["counter get /counters/builds", "the present one"],
-    ["counter set /counters/builds 0", "begin anew"],
+    ["counter add /counters/builds", "increment, and print the new value"],
+    ["counter get /counters/builds", "print the current value"],
+    ["counter set /counters/builds 0", "reset to 0"],
   ]);
 }
 
@@ -35,9 +35,9 @@ function get(): Command {
     {
       name: "get",
       arguments: [["<path>", "the counter"]],
-      summary: "Print the number",
-      details: "A counter that nobody has changed yet is 0; a note tells that there is no such znode.",
-      examples: [["counter get /counters/builds", "decimal digits, as they are in JSON too"]],
+      summary: "Print the value",
+      details: "If the znode does not exist, prints 0 and a note on stderr.",
+      examples: [["counter get /counters/builds", "print the value in decimal"]],
     },
     addLayout,
   );
@@ -45,7 +45,7 @@ function get(): Command {
     const { client, out, signal } = run;
     const value = await (await opened(run, path, options)).get({ signal });
     const isThere = value !== 0n || (await client.exists(path, { signal })) !== undefined;
-    if (!isThere) out.note(`there is no ${safeLine(path)} yet`);
+    if (!isThere) out.note(`${safeLine(path)} does not exist yet`);
     out.result({ path, value, exists: isThere }, () => out.line(String(value)));
   });
 }
@@ -55,15 +55,15 @@ function add(): Command {
     {
       name: "add",
       arguments: [
-        ["<path>", "the counter; made if there is none"],
-        ["[amount]", "a whole number, also below 0; default 1", parseWhole],
+        ["<path>", "the counter; created if missing"],
+        ["[amount]", "an integer, possibly negative; default 1", parseWhole],
       ],
-      summary: "Add to the number, and print what it is now",
-      details: `${unknownDetails} What does not fit into the counter is refused with status 8, and nothing is written.`,
+      summary: "Add to the counter and print the new value",
+      details: `${unknownDetails} On overflow, exits with status 8 and writes nothing.`,
       examples: [
-        ["counter add /counters/builds", "a number that nobody else gets"],
-        ["counter add /counters/credit -5", "take away"],
-        ["counter add /counters/ids 100 --json | jq -r .before", "a hundred numbers at once"],
+        ["counter add /counters/builds", "get a unique number"],
+        ["counter add /counters/credit -5", "subtract 5"],
+        ["counter add /counters/ids 100 --json | jq -r .before", "reserve a block of 100 numbers"],
       ],
     },
     addLayout,
@@ -79,17 +79,17 @@ function set(): Command {
     {
       name: "set",
       arguments: [
-        ["<path>", "the counter; made if there is none"],
-        ["<value>", "a whole number", parseWhole],
+        ["<path>", "the counter; created if missing"],
+        ["<value>", "an integer", parseWhole],
       ],
-      summary: "Replace the number, and print it",
+      summary: "Set the counter and print the new value",
       details: unknownDetails,
       examples: [
-        ["counter set /counters/builds 0", "whatever it is"],
-        ["counter set /counters/builds 0 --if 41", "only if it is 41; else status 4"],
+        ["counter set /counters/builds 0", "set unconditionally"],
+        ["counter set /counters/builds 0 --if 41", "only if the value is 41; otherwise status 4"],
       ],
     },
-    (own) => addLayout(own).option("--if <number>", "only if this is the number now", parseWhole),
+    (own) => addLayout(own).option("--if <number>", "set only if the current value matches", parseWhole),
   );
   return doingConnected<[string, bigint], SetOptions>(command, async (run, [path, value], options) => {
     const { signal } = run;
@@ -98,17 +98,17 @@ function set(): Command {
     if (options.if === undefined) return tell(run, path, await written(counted.set(value, { signal }), doubt));
     const { swapped, ...change } = await written(counted.compareAndSet(options.if, value, { signal }), doubt);
     tell(run, path, change);
-    if (!swapped) run.out.note(`not set: it is ${change.before}, not ${options.if}`);
+    if (!swapped) run.out.note(`not set: expected ${options.if}, found ${change.before}`);
     return swapped ? ExitStatus.ok : ExitStatus.conflict;
   });
 }
 
 const unknownDetails =
-  "Status 9 if the answer was lost and nothing tells whether the number was changed: to try again could count twice.";
+  "Exits with status 9 if the response was lost and the outcome is unknown; a retry could apply the change twice.";
 
 function addLayout(command: Command): Command {
   return command.addOption(
-    new Option("--layout <layout>", "how the znode holds the number")
+    new Option("--layout <layout>", "encoding of the value in the znode")
       .choices(["int64", "int32", "text"])
       .default("int64"),
   );
@@ -123,8 +123,8 @@ function tell({ out }: Run, path: string, { before, after, version }: CounterCha
   out.result({ path, before, after, version }, () => out.line(String(after)));
 }
 
-/** @throws InvalidArgumentError of commander */
+/** @throws commander's InvalidArgumentError */
 function parseWhole(text: string): bigint {
   if (/^[+-]?\d+$/.test(text)) return BigInt(text);
-  throw new InvalidArgumentError("It has to be a whole number.");
+  throw new InvalidArgumentError("Expected an integer.");
 }

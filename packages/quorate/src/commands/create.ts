@@ -26,39 +26,38 @@ export function create(): Command {
       name: "create",
       arguments: [
         ["<path>", ""],
-        ["[data]", "text; default none"],
+        ["[data]", "text to store; no data if omitted"],
       ],
       summary: "Create a znode",
-      details: "Prints the path as created. An ephemeral znode is kept until Ctrl-C, and goes then.",
+      details: "Prints the created path. With --ephemeral, keeps running until Ctrl-C, which deletes the znode.",
       examples: [
-        ["create /config/app '{}' --parents", "with the parents it needs"],
+        ["create /config/app '{}' --parents", "also create missing parents"],
         ["create /queue/job- work --sequential", "prints /queue/job-0000000000"],
-        ["create /alive/me --ephemeral", "there until Ctrl-C"],
-        ["create /private --acl creator --auth-file me.auth", "for nobody else"],
+        ["create /alive/me --ephemeral", "exists until Ctrl-C"],
+        ["create /private --acl creator --auth-file me.auth", "accessible only to these identities"],
       ],
     },
     (own) =>
       own
-        .option("-e, --ephemeral", "gone with this command")
-        .option("-s, --sequential", "with a number behind its name")
+        .option("-e, --ephemeral", "delete the znode when the session ends")
+        .option("-s, --sequential", "append a sequence number to the name")
         .addOption(
-          new Option("--container", "deleted by the servers some time after its last child").conflicts([
-            "ephemeral",
-            "sequential",
-            "ttl",
-          ]),
+          new Option(
+            "--container",
+            "let the server delete the znode some time after its last child is deleted",
+          ).conflicts(["ephemeral", "sequential", "ttl"]),
         )
         .addOption(
           new Option(
             "--ttl <duration>",
-            "deleted by the servers when not written for so long; they need extendedTypesEnabled",
+            "let the server delete the znode if it is unmodified for this long; requires extendedTypesEnabled",
           )
             .argParser(parseDuration)
             .conflicts("ephemeral"),
         )
-        .option("-p, --parents", "the parents too, where missing")
+        .option("-p, --parents", "create missing parents")
         .option("--acl <acl>", "open, read, creator, or scheme:id:perms,...")
-        .option("-f, --file <file>", "the data; - for stdin"),
+        .option("-f, --file <file>", "read the data from a file; - for stdin"),
   );
   return doingConnected<[string, string?], Options>(command, async (run, [path, text], options) => {
     const { client, out, signal } = run;
@@ -73,7 +72,7 @@ export function create(): Command {
     const owner = options.ephemeral === true ? { session: hex(session.id) } : {};
     out.result({ path: created.path, ...owner, stat: statJson(created.stat) }, () => out.line(safeLine(created.path)));
     if (options.ephemeral !== true) return;
-    if (enclosingShell.getStore() !== undefined) out.note("kept until the shell ends");
+    if (enclosingShell.getStore() !== undefined) out.note("kept until the shell exits");
     else await out.endless(keepUntilInterrupted(run, session));
   });
 }
@@ -97,14 +96,14 @@ function modeOf(flags: Options): CreateModeName {
 
 function withoutParent(path: string, cause: unknown): CommandError {
   const parent = path.slice(0, path.lastIndexOf("/")) || "/";
-  return new CommandError(`there is no ${parent}: --parents makes it`, ExitStatus.noNode, { cause });
+  return new CommandError(`parent ${parent} does not exist; use --parents to create it`, ExitStatus.noNode, { cause });
 }
 
-/** @throws CommandError when the session ends first, and the znode with it */
+/** @throws CommandError if the session ends first, which deletes the znode */
 async function keepUntilInterrupted({ out, signal }: Run, session: Session): Promise<void> {
   out.note("kept until Ctrl-C");
   await untilAborted(AbortSignal.any([signal, session.signal]));
   if (signal.aborted) return;
   const cause: unknown = session.signal.reason;
-  throw new CommandError("the session was lost, and the znode with it", ExitStatus.unreachable, { cause });
+  throw new CommandError("the session was lost, so the znode has been deleted", ExitStatus.unreachable, { cause });
 }

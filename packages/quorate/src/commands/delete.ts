@@ -19,15 +19,15 @@ export function remove(): Command {
       summary: "Delete a znode",
       examples: [
         ["delete /config/old", "fails with status 4 if it has children"],
-        ["delete /config/old --recursive", "with everything below it"],
-        ["delete /config/old --version 3", "only if nobody wrote since"],
+        ["delete /config/old --recursive", "also delete its descendants"],
+        ["delete /config/old --version 3", "only if the version is still 3"],
       ],
     },
     (own) =>
       own
-        .option("-r, --recursive", "everything below it too, deepest first")
-        .option("--version <number>", "only if the znode still has this version", parseVersion)
-        .option("--if-exists", "no failure when there is none"),
+        .option("-r, --recursive", "also delete all descendants, deepest first")
+        .option("--version <number>", "delete only if the version matches", parseVersion)
+        .option("--if-exists", "succeed if the znode does not exist"),
   );
   return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
     if (path === "/") throw new UsageError("the root cannot be deleted");
@@ -35,17 +35,17 @@ export function remove(): Command {
     let isDeleted = true;
     try {
       const deleting = client.delete(path, { recursive, signal, ...(version === undefined ? {} : { version }) });
-      await (recursive ? out.progress(`deleting ${path} and what is below it`, deleting) : deleting);
+      await (recursive ? out.progress(`deleting ${path} recursively`, deleting) : deleting);
     } catch (error) {
       if (!recursive && codeOf(error) === "NOT_EMPTY") throw withChildren(path, error);
       if (ifExists !== true || !(error instanceof NoNodeError)) throw error;
       isDeleted = false;
     }
-    const text = isDeleted ? "deleted" : "there was no";
-    out.result({ path, deleted: isDeleted }, () => out.line(`${text} ${safeLine(path)}`));
+    const text = isDeleted ? `deleted ${safeLine(path)}` : `${safeLine(path)} does not exist`;
+    out.result({ path, deleted: isDeleted }, () => out.line(text));
   });
 }
 
 function withChildren(path: string, cause: unknown): CommandError {
-  return new CommandError(`${path} has children: --recursive deletes them too`, ExitStatus.conflict, { cause });
+  return new CommandError(`${path} has children; use --recursive to delete them too`, ExitStatus.conflict, { cause });
 }

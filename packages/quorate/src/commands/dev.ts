@@ -23,19 +23,19 @@ const host = "127.0.0.1";
 export function dev(): Command {
   const command = plainCommand({
     name: "dev",
-    arguments: [["[command...]", "after --; without one, the server runs until Ctrl-C"]],
-    summary: "Run a server for development, with nothing but Node.js",
+    arguments: [["[command...]", "a command to run, after --; if omitted, the server runs until Ctrl-C"]],
+    summary: "Run an in-memory development server; needs only Node.js",
     details:
-      "One server embedded in this process, for clients on this machine. It is for development and keeps nothing: all znodes are gone when it ends. A command finds it in QUORATE_CONNECT; the server ends with the command, whose exit status is passed on.",
+      "Runs one embedded server for clients on this machine. Nothing is persisted: all znodes are lost when it stops. A command runs with QUORATE_CONNECT set; the server stops when the command exits, and its exit status is returned.",
     examples: [
       ["dev", "until Ctrl-C"],
-      ["dev --port 0 -- npm test", "on a free port, while the tests run"],
-      ["dev --import tree.json", "with znodes in it, as export wrote them"],
+      ["dev --port 0 -- npm test", "use a free port while the tests run"],
+      ["dev --import tree.json", "preload znodes from an export"],
     ],
   })
-    .option("-p, --port <port>", "where it listens; 0 for any free port", parsePort, 2181)
-    .option("--import <file>", "the znodes to begin with, as export wrote them")
-    .option("--version <release>", "the release of ZooKeeper to behave like", "3.9.6");
+    .option("-p, --port <port>", "port to listen on; 0 for any free port", parsePort, 2181)
+    .option("--import <file>", "preload znodes from a file written by 'quorate export'")
+    .option("--version <release>", "ZooKeeper release to emulate", "3.9.6");
   return doing<[string[]], Options>(command, async (run, [line], options) => {
     const { out, interrupt, signal } = run;
     const tree =
@@ -45,13 +45,13 @@ export function dev(): Command {
     try {
       await using server = await started(run, options, tree);
       const { connectString, port } = server;
-      out.note(`a server for development at ${connectString}, in memory: nothing is kept`);
+      out.note(`development server listening on ${connectString} (in memory; nothing is persisted)`);
       if (line.length > 0) {
         const right = new AbortController().signal;
         return await runChild(line, { env: { QUORATE_CONNECT: connectString }, right, killAfterMs: 0, interrupt });
       }
       out.event({ connectString, port }, `export QUORATE_CONNECT=${connectString}`);
-      out.note("Ctrl-C ends it");
+      out.note("press Ctrl-C to stop");
       await untilAborted(signal);
       return undefined;
     } catch (error) {
@@ -60,29 +60,29 @@ export function dev(): Command {
   });
 }
 
-/** @throws UsageError on a release that the server cannot behave like, EmbeddedServerError if the port is not available */
+/** @throws UsageError if the release is not supported, EmbeddedServerError if the port is unavailable */
 async function started(run: Run, { port, version }: Options, tree: ExportedTree | undefined): Promise<EmbeddedServer> {
   const { EmbeddedServer: Server, EmbeddedServerError } = await loadTesting();
   const snapshot = tree === undefined ? undefined : await run.out.progress("importing", snapshotOf(tree, run));
   try {
     const server = await Server.start({ port, version });
-    // No client has come yet, so none sees the tree without these znodes.
+    // This runs before the first connection is accepted, so no client sees the tree without these znodes.
     if (snapshot !== undefined) server.load(snapshot);
     return server;
   } catch (error) {
     if (!(error instanceof EmbeddedServerError)) throw error;
-    // An error without a cause from the system means that an option makes no sense.
+    // An error without a system cause means that an option is invalid.
     if (error.cause === undefined) throw new UsageError(error.message, { cause: error });
     const text = codeOf(error.cause) === "EADDRINUSE" ? await takenBy(port, run.signal) : `: ${codeOf(error.cause)}`;
     throw new EmbeddedServerError(`cannot listen on ${host}:${port}${text}`, { cause: error.cause });
   }
 }
 
-/** Another server makes the znodes, because this one must have them before anybody can reach it. */
+/** Imports into a temporary server, because the real one must have the znodes before it accepts clients. */
 async function snapshotOf(tree: ExportedTree, { out, signal }: Run): Promise<ReturnType<EmbeddedServer["snapshot"]>> {
   const { EmbeddedServer: Server } = await loadTesting();
   const { connect, digestAcl, wireDriver } = await import("@quorate/core");
-  // ACLs of the export may close znodes to everyone else, and their children come later. So the superuser makes them all.
+  // Import as the superuser, because a parent's ACL could otherwise prevent creating its children.
   const [username, password] = ["super", "of this process"];
   const superDigest = digestAcl(username, password).id.id;
   await using server = await Server.start({ listen: false, superDigest });
@@ -98,5 +98,5 @@ async function snapshotOf(tree: ExportedTree, { out, signal }: Run): Promise<Ret
 async function takenBy(port: number, signal: AbortSignal): Promise<string> {
   const { version } = await reportOf({ server: { host, port }, tls: undefined, timeoutMs: 1000, signal });
   const who = version === undefined ? "another program" : `a ZooKeeper server (${version})`;
-  return `: ${who} has the port. Give another one by --port, or 0 for any free one`;
+  return `: the port is in use by ${who}. Choose another with --port, or 0 for any free port`;
 }

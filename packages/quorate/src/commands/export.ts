@@ -17,19 +17,19 @@ export function exportTree(): Command {
     {
       name: "export",
       arguments: [["[path]", "default /"]],
-      summary: "Write a subtree as JSON",
+      summary: "Export a subtree as JSON",
       details:
-        "Paths are relative to the one exported, so that import can put them elsewhere. Ephemeral znodes are left out unless asked for, and ZooKeeper's own below /zookeeper always. Containers and times to live are not told by the servers: import makes persistent znodes. Not a snapshot: what changes meanwhile may be in or not.",
+        "Paths are relative to the exported root, so import can place them elsewhere. Skips /zookeeper, and ephemeral znodes unless --ephemeral is set. Container and TTL znodes are imported as persistent, because servers do not report their type. The export is not a snapshot: concurrent changes may or may not be included.",
       examples: [
-        ["export /config -o config.json", "for import"],
-        ["export /config | jq '.nodes[].path'", "on stdout"],
+        ["export /config -o config.json", "write to a file"],
+        ["export /config | jq '.nodes[].path'", "write to stdout"],
       ],
     },
     (own) =>
       own
-        .option("-o, --output <file>", "a file of this machine; without it, stdout")
-        .option("--acl", "with the access control lists")
-        .option("--ephemeral", "ephemeral znodes too; import makes them persistent"),
+        .option("-o, --output <file>", "write to a file instead of stdout")
+        .option("--acl", "include ACLs")
+        .option("--ephemeral", "include ephemeral znodes, which import makes persistent"),
   );
   return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [root = "/"], options) => {
     const { inBatches, readSubtree } = await import("../cli/subtree.ts");

@@ -15,17 +15,17 @@ export function get(): Command {
       arguments: [["<path>", ""]],
       summary: "Print a znode's data",
       details:
-        'To a file or a pipe the very bytes are written. On a terminal control characters are escaped and what is not UTF-8 is shown in hexadecimal; --raw writes the bytes there too. In JSON what is not UTF-8 is base64, with "encoding": "base64".',
+        'Writes raw bytes to a file or pipe. On a terminal, escapes control characters and shows binary data in hexadecimal, unless --raw is set. In JSON, data that is not UTF-8 is base64, with "encoding": "base64".',
       examples: [
-        ["get /config/app", "the data"],
-        ["get /config/app --stat", "and the metadata"],
-        ["get /blobs/logo > logo.png", "the very bytes"],
+        ["get /config/app", "print the data"],
+        ["get /config/app --stat", "also print the metadata"],
+        ["get /blobs/logo > logo.png", "save the raw bytes"],
       ],
     },
     (own) =>
       own
-        .option("--raw", "the bytes as they are, on a terminal too")
-        .option("-s, --stat", "the metadata as well, before the data"),
+        .option("--raw", "write raw bytes, even to a terminal")
+        .option("-s, --stat", "print the metadata before the data"),
   );
   return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
     const { data, stat } = await client.get(path, { signal });

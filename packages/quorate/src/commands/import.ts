@@ -17,23 +17,23 @@ export function importTree(): Command {
     {
       name: "import",
       arguments: [
-        ["<file>", "what export wrote; - for stdin"],
-        ["[path]", "where to; default where it was exported from"],
+        ["<file>", "a file written by 'quorate export'; - for stdin"],
+        ["[path]", "the destination; the original path if omitted"],
       ],
       summary: "Create or update a subtree from JSON",
       details:
-        "Makes what is missing, parents included. A znode with other data stops it (status 4) unless --overwrite or --skip is given; nothing is ever deleted. Not atomic: what was done before a failure stays done. Sequence counters and the versions of configurations with a history continue, or a warning says that they restart. Other versions restart at 0, and containers become persistent.",
+        "Creates missing znodes and their parents, and never deletes anything. Stops with status 4 at a znode with different data, unless --overwrite or --skip is set. The import is not atomic: changes made before a failure remain. Sequence counters and the versions of configurations with a history are restored, with a warning if that fails. Other versions restart at 0, and containers become persistent.",
       examples: [
-        ["import config.json", "to where it was"],
-        ["import config.json /staging/config --dry-run", "what would be done elsewhere"],
+        ["import config.json", "import to the original path"],
+        ["import config.json /staging/config --dry-run", "preview an import to another path"],
         ["export /a | quorate import - /b --overwrite", "copy a subtree"],
       ],
     },
     (own) =>
       own
-        .option("--overwrite", "write znodes whose data differ")
-        .addOption(new Option("--skip", "leave znodes alone whose data differ").conflicts("overwrite"))
-        .option("-n, --dry-run", "change nothing, say what would be done"),
+        .option("--overwrite", "overwrite znodes whose data differs")
+        .addOption(new Option("--skip", "skip znodes whose data differs").conflicts("overwrite"))
+        .option("-n, --dry-run", "print the planned changes without making them"),
   );
   return doingConnected<[string, string?], Options>(command, async (run, [file, target], options) => {
     const { out } = run;

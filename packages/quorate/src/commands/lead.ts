@@ -19,20 +19,20 @@ export function lead(): Command {
       name: "lead",
       arguments: [
         ["<path>", "the election"],
-        ["<command...>", "after --"],
+        ["<command...>", "the command to run, after --"],
       ],
-      summary: "Run a command while being the leader",
-      details: `Waits until this candidate leads, then runs the command. When the command ends, leadership is given up. ${holdingDetails}`,
+      summary: "Run a command as the elected leader",
+      details: `Waits to be elected, runs the command, and resigns when it exits. ${holdingDetails}`,
       examples: [
-        ["lead /leaders/scheduler -- node scheduler.js", "on every machine: runs on one of them"],
-        ["lead /leaders/scheduler --again -- node scheduler.js", "stands for election again when it was lost"],
-        ["leader /leaders/scheduler", "who it is"],
+        ["lead /leaders/scheduler -- node scheduler.js", "start on every machine; only the leader runs it"],
+        ["lead /leaders/scheduler --again -- node scheduler.js", "rejoin the election after losing leadership"],
+        ["leader /leaders/scheduler", "show the current leader"],
       ],
     },
     (own) =>
       addHoldingOptions(own)
-        .option("-t, --timeout <duration>", "how long to wait for leadership; without it, for ever", parseDuration)
-        .option("--again", "when leadership is lost, stand for election again and run the command anew"),
+        .option("-t, --timeout <duration>", "how long to wait for leadership; forever if omitted", parseDuration)
+        .option("--again", "after losing leadership, rejoin the election and rerun the command"),
   );
   return doing<[string, string[]], Options>(command, async (run, [path, line], options) => {
     try {
@@ -43,7 +43,7 @@ export function lead(): Command {
           } catch (error) {
             const isLost = error instanceof CommandError && error.status === ExitStatus.leaseLost;
             if (options.again !== true || !isLost || run.signal.aborted) throw error;
-            run.out.note(`${error.message}; standing for election again`);
+            run.out.note(`${error.message}; rejoining the election`);
           }
         }
       });
@@ -62,13 +62,13 @@ async function oneTerm(
 ): Promise<number> {
   const { LeaderLatch } = await import("@quorate/leader");
   const latch = new LeaderLatch(client, path, options.id === undefined ? {} : { id: options.id });
-  // Timeout and interruption end the wait, but not the term, which lasts until the command has ended.
+  // A timeout or a signal only ends the wait. The term lasts until the command exits.
   const waiting = new AbortController();
   const onInterrupt = (): void => waiting.abort(run.signal.reason);
   run.signal.addEventListener("abort", onInterrupt, { once: true });
   if (run.signal.aborted) onInterrupt();
   const onLate = (): void =>
-    waiting.abort(new TimeoutError(`not the leader of ${path} within the time given`, { op: "lead", path }));
+    waiting.abort(new TimeoutError(`timed out waiting for leadership of ${path}`, { op: "lead", path }));
   const timer = options.timeout === undefined ? undefined : setTimeout(onLate, options.timeout);
   const terms = latch.terms({ signal: waiting.signal });
   try {
@@ -77,7 +77,7 @@ async function oneTerm(
     run.signal.removeEventListener("abort", onInterrupt);
     if (term === undefined) {
       waiting.signal.throwIfAborted();
-      // Something has closed the client, as happens when the servers refuse its credentials.
+      // The client was closed, for example because the server rejected its credentials.
       throw new CommandError(`gave up waiting for ${safeLine(path)}`, ExitStatus.notRun);
     }
     run.out.note(`leading ${safeLine(path)}, fencing token ${term.fencingToken}`);
@@ -85,6 +85,6 @@ async function oneTerm(
   } finally {
     clearTimeout(timer);
     run.signal.removeEventListener("abort", onInterrupt);
-    await run.out.progress(`giving ${path} up`, Promise.resolve(terms.return?.()));
+    await run.out.progress(`resigning from ${path}`, Promise.resolve(terms.return?.()));
   }
 }

@@ -15,14 +15,14 @@ export function leader(): Command {
     {
       name: "leader",
       arguments: [["<path>", "the election"]],
-      summary: "Show who leads and who stands by",
-      details: "Status 1 if nobody leads. Elections of Apache Curator's LeaderLatch are shown as well.",
+      summary: "Show the leader and the other candidates of an election",
+      details: "Exits with status 1 if there is no leader. Also works with Apache Curator's LeaderLatch.",
       examples: [
-        ["leader /leaders/scheduler", "who leads, who would be next"],
-        ["leader /leaders/scheduler --watch", "every change, until Ctrl-C"],
+        ["leader /leaders/scheduler", "list the leader and its successors"],
+        ["leader /leaders/scheduler --watch", "print each change until Ctrl-C"],
       ],
     },
-    (own) => own.option("-w, --watch", "follow who leads, until Ctrl-C"),
+    (own) => own.option("-w, --watch", "watch for leader changes until Ctrl-C"),
   );
   return doingConnected<[string], Options>(command, async (run, [path], options) => {
     const { LeaderLatch } = await import("@quorate/leader");
@@ -38,7 +38,7 @@ async function show({ out, signal }: Run, latch: LeaderLatch): Promise<number> {
     const shown = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
     out.result({ path: latch.path, leader: shown ?? null, participants }, () => {});
   } else if (leading === undefined) {
-    out.line("nobody leads");
+    out.line("no leader");
   } else {
     const rows = participants.map(({ id, fencingToken, isLeader, priority }) => [
       isLeader ? "leads" : "stands by",
@@ -46,7 +46,7 @@ async function show({ out, signal }: Run, latch: LeaderLatch): Promise<number> {
       fencingToken.toString(),
       priority === 0 ? "" : String(priority),
     ]);
-    await out.table(["STATE", "WHO", "FENCING TOKEN", "PRIORITY"], rows);
+    await out.table(["STATE", "ID", "FENCING TOKEN", "PRIORITY"], rows);
     if (leading.data !== null) out.line(`proclaimed: ${dataInBrief(leading.data)}`);
   }
   return status;
@@ -56,7 +56,7 @@ async function follow({ out, signal }: Run, latch: LeaderLatch): Promise<void> {
   for await (const leading of latch.observe({ signal })) {
     const now = wallClockMs();
     const who =
-      leading === undefined ? "nobody leads" : `${safeLine(leading.id)} leads, fencing token ${leading.fencingToken}`;
+      leading === undefined ? "no leader" : `${safeLine(leading.id)} leads, fencing token ${leading.fencingToken}`;
     const shown = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
     out.event({ time: isoTime(now), leader: shown ?? null }, `${out.colors.dim(timeOfDay(now))}  ${who}`);
   }

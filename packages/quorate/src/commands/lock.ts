@@ -21,25 +21,25 @@ export function lock(): Command {
       name: "lock",
       arguments: [
         ["<path>", "the lock"],
-        ["<command...>", "after --"],
+        ["<command...>", "the command to run, after --"],
       ],
       summary: "Run a command while holding a lock",
-      details: `One holder at a time among everyone who uses the path, first come, first served; with -n so many. Use a path with -n always, or never: those with it do not wait for those without it. ${holdingDetails}`,
+      details: `Grants the lock to one holder at a time, in FIFO order, or to several with -n. Do not mix invocations with and without -n on one path: they do not exclude each other. ${holdingDetails}`,
       examples: [
-        ["lock /locks/backup -- ./backup.sh --full", "waits for its turn"],
-        ["lock /locks/backup --timeout 30s -- ./backup.sh", "not longer than that; else status 124"],
-        ["lock /locks/nightly --try -- ./nightly.sh", "only if nobody holds it; else status 124"],
-        ["lock /locks/catalogue --shared -- ./read.sh", "beside other readers"],
-        ["lock /limits/exports -n 3 -- ./export.sh", "at most three of them run at a time"],
+        ["lock /locks/backup -- ./backup.sh --full", "wait for the lock"],
+        ["lock /locks/backup --timeout 30s -- ./backup.sh", "wait at most 30 s; otherwise status 124"],
+        ["lock /locks/nightly --try -- ./nightly.sh", "only if the lock is free; otherwise status 124"],
+        ["lock /locks/catalogue --shared -- ./read.sh", "share it with other readers"],
+        ["lock /limits/exports -n 3 -- ./export.sh", "run at most three at a time"],
       ],
     },
     (own) =>
       addHoldingOptions(own)
-        .option("-t, --timeout <duration>", "how long to wait for the lock; without it, for ever", parseDuration)
-        .option("--try", "do not wait for a holder")
-        .option("--shared", "as a reader of a read-write lock")
+        .option("-t, --timeout <duration>", "how long to wait for the lock; forever if omitted", parseDuration)
+        .option("--try", "fail instead of waiting if the lock is held")
+        .option("--shared", "acquire the read lock of a read-write lock")
         .addOption(
-          new Option("-n, --holders <number>", "how many may hold it at a time; the same number for everyone")
+          new Option("-n, --holders <number>", "number of concurrent holders; all clients must use the same value")
             .argParser(parsePositive)
             .conflicts("shared"),
         ),
@@ -52,7 +52,7 @@ export function lock(): Command {
           run.out.note(`holding ${safeLine(path)}, fencing token ${lease.fencingToken}`);
           return await runHolding(run, lease, path, line, options.killAfter);
         } finally {
-          await run.out.progress(`giving ${path} back`, lease[Symbol.asyncDispose]());
+          await run.out.progress(`releasing ${path}`, lease[Symbol.asyncDispose]());
         }
       });
     } catch (error) {
@@ -74,8 +74,8 @@ async function wantedLock(client: Client, path: string, { id, shared, holders }:
 
 async function obtained({ out, signal }: Run, wanted: Obtainable, path: string, options: Options): Promise<Lease> {
   if (options.try === true) {
-    const lease = await out.progress(`asking for ${path}`, wanted.tryAcquire({ signal }));
-    const others = options.holders === undefined ? "someone else" : "others";
+    const lease = await out.progress(`trying to acquire ${path}`, wanted.tryAcquire({ signal }));
+    const others = options.holders === undefined ? "another client" : "other clients";
     if (lease === undefined) throw new CommandError(`${safeLine(path)} is held by ${others}`, ExitStatus.notObtained);
     return lease;
   }

@@ -21,16 +21,16 @@ export function ls(): Command {
       arguments: [["[path]", "default /"]],
       summary: "List the children of a znode",
       examples: [
-        ["ls /services", "names, one a line"],
-        ["ls -l /services", "with kind, version, size, children and time"],
-        ["ls -R /services", "the paths of everything below, too"],
-        ["ls /services --json | jq -r '.[]'", "for programs"],
+        ["ls /services", "one name per line"],
+        ["ls -l /services", "with kind, version, size, child count and modification time"],
+        ["ls -R /services", "the paths of all descendants"],
+        ["ls /services --json | jq -r '.[]'", "machine-readable output"],
       ],
     },
     (own) =>
       own
-        .option("-l, --long", "what each of them is")
-        .option("-R, --recursive", "the znode and everything below it, by their paths"),
+        .option("-l, --long", "show each znode's metadata")
+        .option("-R, --recursive", "list the paths of the znode and all its descendants"),
   );
   return doingConnected<[string?], Options>(command, async (run, [path = "/"], { long, recursive }) => {
     const { out } = run;
@@ -83,7 +83,7 @@ async function childrenOf({ client, signal }: Connected, path: string): Promise<
 }
 
 async function everythingBelow({ client, out, signal }: Connected, path: string): Promise<readonly Listed[]> {
-  const onForbidden = (hidden: string): void => out.warn(`${safeLine(hidden)} may not be read`);
+  const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
   const nodes = await readSubtree(client, path, { onForbidden, signal });
   return nodes.map(({ path: name, stat }) => ({ name, stat }));
 }

@@ -24,36 +24,39 @@ export function register(): Command {
     {
       name: "register",
       arguments: [
-        ["<name>", "of the service"],
-        ["[command...]", "after --; without one, registered until Ctrl-C"],
+        ["<name>", "the service name"],
+        ["[command...]", "a command to run, after --; if omitted, stays registered until Ctrl-C"],
       ],
       summary: "Register a service while a command runs",
       details:
-        "Registered just before the command starts, or with --health-url only while that answers; in the layout of Apache Curator's ServiceDiscovery; over lost sessions, too. Taken out before the command is asked to end, so that nobody calls it while it shuts down. The command finds QUORATE_PATH in its environment, and its exit status is passed on.",
+        "Registers an instance just before the command starts, in the format of Apache Curator's ServiceDiscovery, and registers it again after a session loss. With --health-url, it is registered only while the check passes. On a signal, it is unregistered before the command is stopped, so that it gets no new requests during shutdown. The command runs with QUORATE_PATH set, and its exit status is returned.",
       examples: [
         ["register orders --port 8080 -- node server.js", "while the server runs"],
-        ["register orders --port 8080 --health-url http://127.0.0.1:8080/health -- node server.js", "and is healthy"],
-        ["register orders --port 8080 --spring-cloud -- node server.js", "for callers with Spring Cloud"],
-        ["register legacy --address 10.0.0.7 --port 80", "for someone else, until Ctrl-C"],
+        [
+          "register orders --port 8080 --health-url http://127.0.0.1:8080/health -- node server.js",
+          "only while it is healthy",
+        ],
+        ["register orders --port 8080 --spring-cloud -- node server.js", "for Spring Cloud clients"],
+        ["register legacy --address 10.0.0.7 --port 80", "register another host until Ctrl-C"],
       ],
     },
     (own) =>
       own
-        .option("-p, --port <port>", "where it is reached", parsePort)
-        .option("--address <host>", "without it, that of the interface which reaches the servers")
-        .option("--id <text>", "of the instance; without it, a new UUID")
-        .option("--payload <json>", "more about it")
-        .option("--spring-cloud", "write the payload as Spring Cloud Zookeeper does, whose callers find it in metadata")
-        .option("--base <path>", "where the services are", "/services")
-        .option("--health-url <url>", "registered only while a GET of it succeeds")
-        .option("--health-interval <duration>", "between two checks (default: 5s)", parseDuration),
+        .option("-p, --port <port>", "port of the instance", parsePort)
+        .option("--address <host>", "address of the instance; if omitted, that of the interface that reaches ZooKeeper")
+        .option("--id <text>", "instance id; a new UUID if omitted")
+        .option("--payload <json>", "metadata about the instance")
+        .option("--spring-cloud", "write the payload as Spring Cloud Zookeeper metadata")
+        .option("--base <path>", "base path of the registry", "/services")
+        .option("--health-url <url>", "stay registered only while a GET of this URL succeeds")
+        .option("--health-interval <duration>", "interval between health checks (default: 5s)", parseDuration),
   );
   return doing<[string, string[]], Options>(command, async (run, [name, line], options) => {
     const { out, interrupt, signal } = run;
     try {
       const registered = async (client: Client): Promise<number | undefined> => {
         const { ServiceRegistry } = await import("@quorate/registry");
-        // Nothing closes the registry: the instance ends with the session, and the health checks end with the client.
+        // The registry needs no close: the instance ends with the session, and the health checks end with the client.
         const registry = new ServiceRegistry(client, { basePath: options.base });
         const registering = registry.register({ name, ...detailsOf(options), signal });
         const registration = await out.progress(`registering ${name}`, registering);
@@ -71,7 +74,7 @@ export function register(): Command {
           beforePassingOn: () => registration.unregister(),
         });
       };
-      // The empty options make a session of its own, in a shell too.
+      // Passing options forces a separate session, even in a shell.
       return await withClient(run, options, registered, {});
     } catch (error) {
       throw asNotRun(error);

@@ -19,34 +19,34 @@ export function schedule(): Command {
       name: "schedule",
       arguments: [
         ["<path>", "the schedule"],
-        ["[command...]", "after --; without it the schedule is shown"],
+        ["[command...]", "a command to run, after --; if omitted, shows the schedule"],
       ],
-      summary: "Run a command on time, once across all machines; show a schedule",
+      summary: "Run a scheduled command once across all machines, or show a schedule",
       details:
-        "Run the same line on every machine: each fire runs on one of them, until Ctrl-C, which is passed on to a command that runs. The command finds QUORATE_PATH, QUORATE_FIRE (the scheduled time) and QUORATE_FENCING_TOKEN in its environment. If the fire is lost, as with the session, it gets SIGTERM, and SIGKILL after --kill-after. A command that ends with anything but 0 has failed, and the next fire comes as ever.",
+        "Start the same command line on every machine; each scheduled run executes on one of them. Continues until Ctrl-C, which is forwarded to a running command. The command runs with QUORATE_PATH, QUORATE_FIRE (the scheduled time) and QUORATE_FENCING_TOKEN set. If the lease is lost, for example with the session, it receives SIGTERM, then SIGKILL after --kill-after. A non-zero exit status marks the run as failed, and the schedule continues.",
       examples: [
         ['schedule /schedules/backup --cron "0 3 * * *" --time-zone Europe/Berlin -- ./backup.sh', "every night"],
-        ["schedule /schedules/clean-up --every 15m -- ./clean-up.sh", "every quarter of an hour"],
-        ["schedule /schedules/backup", "the next fires, and what became of the last ones"],
+        ["schedule /schedules/clean-up --every 15m -- ./clean-up.sh", "every 15 minutes"],
+        ["schedule /schedules/backup", "show upcoming and recent runs"],
       ],
     },
     (own) =>
       addHoldingOptions(own)
-        .option("--cron <expression>", "when: minute, hour, day, month and weekday")
-        .option("--time-zone <name>", "of the cron expression; default UTC")
-        .option("--every <interval>", "when, in place of --cron: 30s, 15m, 2h, 1d")
+        .option("--cron <expression>", "cron expression: minute, hour, day, month, weekday")
+        .option("--time-zone <name>", "time zone of the cron expression; default UTC")
+        .option("--every <interval>", "fixed interval instead of --cron, such as 30s, 15m, 2h or 1d")
         .addOption(
-          new Option("--catch-up <which>", "fires that nobody was there for")
+          new Option("--catch-up <which>", "which missed runs to execute")
             .choices(["none", "latest", "all"])
             .default("latest"),
         )
         .addOption(
-          new Option("--on-overlap <what>", "fires that come while the last one runs")
+          new Option("--on-overlap <what>", "what to do if the previous run is still in progress")
             .choices(["wait", "skip"])
             .default("wait"),
         )
         .addOption(
-          new Option("--on-interrupted <what>", "a fire whose machine died in the middle")
+          new Option("--on-interrupted <what>", "what to do if a machine died during a run")
             .choices(["skip", "rerun"])
             .default("skip"),
         ),
@@ -54,7 +54,7 @@ export function schedule(): Command {
   return doingConnected<[string, string[]], Options>(command, async (run, [path, line], options) => {
     if (line.length > 0) return runOnTime(run, path, line, options);
     if (options.cron === undefined && options.every === undefined) return show(run, path);
-    throw new UsageError("there is no command to run: it stands after --");
+    throw new UsageError("no command to run; put it after --");
   });
 }
 
@@ -68,13 +68,13 @@ async function runOnTime(run: Connected, path: string, line: readonly string[], 
   const broken = new AbortController();
   const work = async (fire: ScheduledRun): Promise<void> => {
     const at = fire.at.toISOString();
-    out.note(`running the fire of ${at}`);
+    out.note(`starting the run scheduled for ${at}`);
     try {
       const status = await runHolding(run, fire, path, line, killAfter, { env: { QUORATE_FIRE: at } });
-      if (status !== 0) throw new CommandError(`the command ended with ${status}`, status);
+      if (status !== 0) throw new CommandError(`the command exited with status ${status}`, status);
     } catch (error) {
-      out.warn(`fire of ${at}: ${messageOf(error)}`);
-      // The system would not find the program next time either.
+      out.warn(`run scheduled for ${at}: ${messageOf(error)}`);
+      // Stop if the program cannot be started, because later runs would fail too.
       const isBroken = error instanceof CommandError && error.cause !== undefined && cannotRun.has(error.status);
       if (isBroken) broken.abort(error);
       throw error;
@@ -89,19 +89,19 @@ const cannotRun: ReadonlySet<number> = new Set([ExitStatus.notExecutable, ExitSt
 async function show({ client, out, signal }: Connected, path: string): Promise<number | void> {
   const { nextRuns, readSchedule } = await import("@quorate/schedule");
   const stored = await readSchedule(client, path, { signal });
-  if (stored === undefined) throw new CommandError(`there is no schedule at ${safeLine(path)}`, ExitStatus.noNode);
+  if (stored === undefined) throw new CommandError(`no schedule at ${safeLine(path)}`, ExitStatus.noNode);
   const { timetable, history } = stored;
   const next = timetable === undefined ? [] : nextRuns(timetable, shownFires);
   if (out.isJson) return out.result({ path, timetable, next, history }, () => {});
   const { cron, timeZone, every } = timetable ?? {};
   if (timetable !== undefined) out.line(cron === undefined ? `every ${every}` : `${safeLine(cron)}, ${timeZone}`);
-  const comes = next.toReversed().map((at) => [at.toISOString(), "comes"]);
+  const comes = next.toReversed().map((at) => [at.toISOString(), "upcoming"]);
   const was = history.map(({ at, outcome, by, startedAt, endedAt }) => {
     const took = startedAt && endedAt ? shownDuration(endedAt.getTime() - startedAt.getTime()) : "";
     return [at.toISOString(), outcome, safeLine(by), took];
   });
-  await out.table(["FIRE", "WHAT", "WHO", "TOOK"], [...comes, ...was]);
+  await out.table(["SCHEDULED", "STATE", "BY", "DURATION"], [...comes, ...was]);
 }
 
-/** Number of coming fires in the table. */
+/** The number of upcoming runs to show. */
 const shownFires = 3;

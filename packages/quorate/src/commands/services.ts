@@ -19,31 +19,31 @@ export function services(): Command {
   const command = serverCommand(
     {
       name: "services",
-      arguments: [["[name]", "one of them; default all"]],
+      arguments: [["[name]", "a service; all if omitted"]],
       summary: "Show services and their instances",
       details:
-        "Those of Apache Curator's ServiceDiscovery are shown as well. Status 1 if the one named has no instance.",
+        "Also lists services registered by Apache Curator's ServiceDiscovery. Exits with status 1 if the named service has no instances.",
       examples: [
-        ["services", "names, and how many instances each has"],
-        ["services orders", "its instances"],
-        ["services orders --watch", "instances coming and going, until Ctrl-C"],
+        ["services", "list services with their instance counts"],
+        ["services orders", "list the instances of one service"],
+        ["services orders --watch", "watch instances join and leave until Ctrl-C"],
       ],
     },
     (own) =>
       own
-        .option("-w, --watch", "follow what comes and goes, until Ctrl-C")
-        .option("--base <path>", "where the services are", "/services"),
+        .option("-w, --watch", "watch for changes until Ctrl-C")
+        .option("--base <path>", "base path of the registry", "/services"),
   );
   return doingConnected<[string?], Options>(command, async (run, [name], { watch, base }) => {
     const { ServiceRegistry } = await import("@quorate/registry");
     const onInvalid = ({ path }: { readonly path: string }): void =>
-      run.out.warn(`${safeLine(path)} is not an instance: passed over`);
+      run.out.warn(`${safeLine(path)} is not a valid instance; skipped`);
     await using registry = new ServiceRegistry(run.client, { basePath: base, onInvalid });
     if (name === undefined)
       return await (watch === true ? run.out.endless(followNames(run, registry)) : showNames(run, registry));
     await using service = await registry.discover(name, { signal: run.signal });
     if (watch !== true) return await showInstances(run, service.instances);
-    run.out.note(`watching ${safeLine(name)}; Ctrl-C ends it`);
+    run.out.note(`watching ${safeLine(name)}; press Ctrl-C to stop`);
     return await run.out.endless(followInstances(run, service));
   });
 }

@@ -15,21 +15,21 @@ export function set(): Command {
       name: "set",
       arguments: [
         ["<path>", ""],
-        ["[data]", "text; without it --file, --null or stdin"],
+        ["[data]", "text to store; omit to use --file, --null or stdin"],
       ],
       summary: "Write a znode's data",
       examples: [
-        ["set /config/limit 10", "whatever its version"],
-        ["set /config/limit 10 --version 3", "only if nobody wrote since; else status 4"],
+        ["set /config/limit 10", "write unconditionally"],
+        ["set /config/limit 10 --version 3", "only if the version is still 3; otherwise status 4"],
         ["set /config/app --file app.json", "from a file"],
         ["set /blobs/logo < logo.png", "from stdin"],
       ],
     },
     (own) =>
       own
-        .option("--version <number>", "only if the znode still has this version", parseVersion)
-        .option("-f, --file <file>", "the data; - for stdin")
-        .option("--null", "no data at all"),
+        .option("--version <number>", "write only if the version matches", parseVersion)
+        .option("-f, --file <file>", "read the data from a file; - for stdin")
+        .option("--null", "store null data"),
   );
   return doingConnected<[string, string?], Options>(command, async ({ client, out, signal }, [path, text], options) => {
     const data = await inputData(out, text, options);

@@ -14,21 +14,21 @@ export function shards(): Command {
   const command = serverCommand(
     {
       name: "shards",
-      arguments: [["<path>", "where the members meet"]],
-      summary: "Show which member has which shards",
-      details: "By the leases that the members hold. Status 1 if nobody has a shard.",
+      arguments: [["<path>", "the shard group"]],
+      summary: "Show the owner of each shard",
+      details: "Ownership is read from the members' leases. Exits with status 1 if no shard has an owner.",
       examples: [
-        ["shards /shards/orders", "the members with their shards, and the shards that nobody has"],
-        ["shards /shards/orders --watch", "every change, until Ctrl-C"],
+        ["shards /shards/orders", "list each member's shards, and unassigned shards"],
+        ["shards /shards/orders --watch", "print each change until Ctrl-C"],
       ],
     },
-    (own) => own.option("-w, --watch", "follow who has what, until Ctrl-C"),
+    (own) => own.option("-w, --watch", "watch ownership changes until Ctrl-C"),
   );
   return doingConnected<[string], Options>(command, async (run, [path], { watch }) => {
     const { readOwnership, watchOwnership } = await import("@quorate/shards");
     const { client, out, signal } = run;
     if (watch !== true) return await show(run, path, await readOwnership(client, path, { signal }));
-    out.note(`watching the shards of ${safeLine(path)}; Ctrl-C ends it`);
+    out.note(`watching the shards of ${safeLine(path)}; press Ctrl-C to stop`);
     return await out.endless(follow(run, watchOwnership(client, path, { signal })));
   });
 }
@@ -41,16 +41,16 @@ async function show({ out }: Run, path: string, ownership: Ownership): Promise<n
   if (out.isJson) {
     out.result({ path, count: count ?? null, owners, free }, () => {});
   } else if (owners.length === 0) {
-    out.line("nobody has a shard");
+    out.line("no shards are assigned");
   } else {
     const rows = [...shares].map(([id, own]) => [safeLine(id as string), String(own.length), inRanges(own)]);
-    await out.table(["WHO", "SHARDS", "WHICH"], rows);
-    if (free.length > 0) out.line(`nobody has ${inRanges(free)}`);
+    await out.table(["MEMBER", "COUNT", "SHARDS"], rows);
+    if (free.length > 0) out.line(`unassigned: ${inRanges(free)}`);
   }
   return owners.length === 0 ? ExitStatus.no : ExitStatus.ok;
 }
 
-/** Reports each member whose share has changed. */
+/** Prints a line for each member whose shards have changed. */
 async function follow({ out }: Run, ownerships: AsyncIterable<Ownership>): Promise<void> {
   let before: ReadonlyMap<string | undefined, readonly number[]> = new Map();
   for await (const ownership of ownerships) {
@@ -59,19 +59,21 @@ async function follow({ out }: Run, ownerships: AsyncIterable<Ownership>): Promi
     for (const id of new Set([...before.keys(), ...shares.keys()])) {
       const own = shares.get(id) ?? [];
       if (inRanges(own) === inRanges(before.get(id) ?? [])) continue;
-      const who = id === undefined ? "nobody" : safeLine(id);
-      const text = own.length === 0 ? `${who} has no shard any more` : `${who} has ${inRanges(own)}`;
-      // It is good news that no shard lacks a member, but an empty list reads badly.
-      const told = id === undefined && own.length === 0 ? "every shard has a member" : text;
-      out.event({ time: isoTime(time), id: id ?? null, shards: own }, `${out.colors.dim(timeOfDay(time))}  ${told}`);
+      const text = describeShare(id, own);
+      out.event({ time: isoTime(time), id: id ?? null, shards: own }, `${out.colors.dim(timeOfDay(time))}  ${text}`);
     }
     before = shares;
   }
 }
 
+function describeShare(id: string | undefined, own: readonly number[]): string {
+  if (id === undefined) return own.length === 0 ? "all shards are assigned" : `unassigned: ${inRanges(own)}`;
+  return `${safeLine(id)} has ${own.length === 0 ? "no shards" : inRanges(own)}`;
+}
+
 const nobody = undefined;
 
-/** The shards of each member; those without a member are under `undefined`. */
+/** Groups shards by owner. Unassigned shards are under `undefined`. */
 function sharesIn({ count = 0, owners }: Ownership): Map<string | undefined, number[]> {
   const ids = new Map(owners.map(({ shard, id }) => [shard, id]));
   const all = new Set([...ids.keys(), ...Array.from({ length: count }, (_, shard) => shard)]);
@@ -83,7 +85,7 @@ function sharesIn({ count = 0, owners }: Ownership): Map<string | undefined, num
   return shares;
 }
 
-/** Writes shards as ranges, such as `0-3, 7`. */
+/** Formats shards as ranges, such as `0-3, 7`. */
 function inRanges(ids: readonly number[]): string {
   const ranges: [number, number][] = [];
   for (const shard of ids) {

@@ -8,10 +8,10 @@ export function stat(): Command {
     name: "stat",
     arguments: [["<path>", ""]],
     summary: "Show a znode's metadata",
-    details: "Needs no permission to read the znode. Status 3 if there is none.",
+    details: "Needs no read permission. Exits with status 3 if the znode does not exist.",
     examples: [
       ["stat /config/app", "kind, times, versions, sizes"],
-      ["stat /config/app --quiet > /dev/null && echo there", "in a script"],
+      ["stat /config/app --quiet > /dev/null && echo there", "test for existence in a script"],
     ],
   });
   return doingConnected<[string]>(command, async ({ client, out, signal }, [path]) => {

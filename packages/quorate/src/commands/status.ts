@@ -14,16 +14,16 @@ interface Options extends ConnectionOptions, CommonOptions {
 }
 
 export function status(): Command {
-  const timeout = new Option("-t, --timeout <duration>", "how long to wait for a server's answer");
+  const timeout = new Option("-t, --timeout <duration>", "how long to wait for each server's response");
   const command = serverCommand(
     {
       name: "status",
-      summary: "Show each server, and whether there is a quorum",
+      summary: "Show the state of each server and of the quorum",
       details:
-        "Asks each server of --connect by the four-letter words srvr and mntr; what the latter tells (sessions, watches) is missing where 4lw.commands.whitelist does not allow it. Status 1 if there is no quorum.",
+        "Queries each server in --connect with the four-letter words srvr and mntr. Session and watch counts are missing if 4lw.commands.whitelist does not allow mntr. Exits with status 1 if there is no quorum.",
       examples: [
-        ["status --connect zk1:2181,zk2:2181,zk3:2181", "name every server"],
-        ["status --json | jq -r '.servers[] | select(.mode == \"leader\").server'", "which one leads"],
+        ["status --connect zk1:2181,zk2:2181,zk3:2181", "list every server in --connect"],
+        ["status --json | jq -r '.servers[] | select(.mode == \"leader\").server'", "print the leader"],
       ],
     },
     (own) => own.addOption(timeout.argParser(parseDuration).default(3000)),
@@ -34,7 +34,7 @@ export function status(): Command {
     const servers = await namedServers(options.connect);
     const tls = await tlsOptionsOf(options);
     const asking = servers.map((server) => reportOf({ server, tls, timeoutMs: options.timeout, signal }));
-    const reports = await out.progress("asking the servers", Promise.all(asking));
+    const reports = await out.progress("querying the servers", Promise.all(asking));
     const told = quorumOf(reports);
     const quorum = told === "unknown" ? await tryQuorum(run, options) : told;
     if (out.isJson) out.result({ quorum: quorum === "yes", servers: reports.map(json) }, () => {});
@@ -43,12 +43,12 @@ export function status(): Command {
   });
 }
 
-/** The servers may not report whether there is a quorum, but only a quorum can answer a sync. */
+/** Probes for a quorum when the servers do not report one: only a quorum can complete a sync. */
 async function tryQuorum(run: Run, options: Options): Promise<QuorumState> {
   try {
     await withClient(run, options, (client) => {
       const syncing = client.sync("/", { signal: run.signal, timeoutMs: options.timeout });
-      return run.out.progress("trying whether a quorum answers", syncing);
+      return run.out.progress("probing for a quorum", syncing);
     });
     return "yes";
   } catch {

@@ -14,21 +14,21 @@ export function tree(): Command {
     {
       name: "tree",
       arguments: [["[path]", "default /"]],
-      summary: "Show a znode and everything below it",
-      details: "Ephemeral znodes are marked *. What may not be read is left out, with a warning.",
+      summary: "Print a subtree",
+      details: "Ephemeral znodes are marked with *. Znodes without read permission are skipped with a warning.",
       examples: [
-        ["tree /", "everything"],
-        ["tree /services --depth 2 --data", "two levels, with the beginning of the data"],
+        ["tree /", "the whole tree"],
+        ["tree /services --depth 2 --data", "two levels, with a preview of the data"],
       ],
     },
     (own) =>
       own
-        .option("-d, --depth <levels>", "levels below the path; without it, all", parseCount)
-        .option("--data", "the beginning of each znode's data"),
+        .option("-d, --depth <levels>", "number of levels to show; all if omitted", parseCount)
+        .option("--data", "show a preview of each znode's data"),
   );
   return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
     const { readSubtree } = await import("../cli/subtree.ts");
-    const onForbidden = (hidden: string): void => out.warn(`${safeLine(hidden)} may not be read`);
+    const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
     const reading = readSubtree(client, path, { maxDepth: options.depth, onForbidden, signal });
     const nodes = await out.progress(`reading ${path}`, reading);
     if (out.isJson) {
@@ -51,9 +51,9 @@ export function tree(): Command {
   });
 }
 
-/** Makes the lines that come before each name, from the depths of the nodes in the order of the tree. */
+/** Returns the branch prefix of each line, given the depths of the nodes in tree order. */
 export function branchesOf(depths: readonly number[]): string[] {
-  /** The depths at which a sibling follows further down, seen from the last line up. */
+  /** The depths at which a later sibling exists. Built from the last line upwards. */
   const goesOn = new Set<number>();
   const branches: string[] = [];
   for (const depth of depths.toReversed()) {

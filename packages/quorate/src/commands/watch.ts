@@ -14,30 +14,30 @@ export function watch(): Command {
   const command = serverCommand(
     {
       name: "watch",
-      arguments: [["<path>", "need not exist yet"]],
-      summary: "Follow what happens to a znode and below it",
+      arguments: [["<path>", "the znode; need not exist yet"]],
+      summary: "Print changes to a znode and its descendants",
       details:
-        "Until Ctrl-C, over reconnects and lost sessions. resync tells that something may have been missed while the connection was away.",
+        "Runs until Ctrl-C, across reconnects and session expiry. A resync event means that changes may have been missed while disconnected.",
       examples: [
-        ["watch /services", "the whole subtree, live"],
-        ["watch /config/app --mode node --data", "one znode, with what it holds now"],
-        ["watch / --json | jq .path", "for programs: one document a line"],
+        ["watch /services", "watch the whole subtree"],
+        ["watch /config/app --mode node --data", "watch one znode and print its data"],
+        ["watch / --json | jq .path", "one JSON document per line"],
       ],
     },
     (own) =>
       own
         .addOption(
-          new Option("-m, --mode <mode>", "what to follow")
+          new Option("-m, --mode <mode>", "what to watch")
             .choices(["node", "children", "recursive"])
             .default("recursive"),
         )
-        .option("--data", "read what was created or changed, and show it"),
+        .option("--data", "read and print the data of created and changed znodes"),
   );
   return doingConnected<[string], Options>(command, async (run, [path], { mode, data }) => {
     const { client, out, signal } = run;
     const events = client.watch(path, { mode, signal });
     await events.ready;
-    out.note(`watching ${safeLine(path)}; Ctrl-C ends it`);
+    out.note(`watching ${safeLine(path)}; press Ctrl-C to stop`);
     await out.endless(tellAll(run, events, data === true));
   });
 }
@@ -62,7 +62,10 @@ async function tellAll(
   }
 }
 
-/** The znode went before the client could read it, or the client may not read it: older servers report such znodes too. */
+/**
+ * Ignores a znode that was deleted before the read, or that lacks read permission. Older servers send events for such
+ * znodes.
+ */
 export function unlessHidden(error: unknown): Znode | undefined {
   if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
   throw error;

@@ -23,7 +23,7 @@ afterEach(() => {
   syncBuiltinESMExports();
 });
 
-test("what was interrupted before it began is not run", async () => {
+test("runChild() does not start the command after an interruption", async () => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-child-"));
   try {
     process.emit("SIGINT");
@@ -34,7 +34,7 @@ test("what was interrupted before it began is not run", async () => {
   }
 });
 
-test("on a terminal Ctrl-C is not passed on to a command that has had it from there", async () => {
+test("runChild() does not forward Ctrl-C on a terminal, which has already delivered it", async () => {
   const kill = vi.spyOn(process, "kill");
   const right = new AbortController();
   const running = runChild(["sleep", "600"], { ...options, right: right.signal });
@@ -46,9 +46,9 @@ test("on a terminal Ctrl-C is not passed on to a command that has had it from th
   expect(await running).toBe(143);
 });
 
-test("one that came while the command was being started is passed on, as the terminal could not", async () => {
+test("runChild() forwards a Ctrl-C that arrived while the child was starting", async () => {
   const running = runChild(["sleep", "600"], options);
-  // The event loop hears of signals between two rounds of these.
+  // The event loop delivers signals between two rounds of setImmediate().
   await new Promise(setImmediate);
   process.emit("SIGINT");
   expect(await running).toBe(130);

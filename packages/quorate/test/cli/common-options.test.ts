@@ -31,15 +31,15 @@ test.each([
   ["--json config get /x", "config get --json /x"],
   ["--auth-file ids config --json get /x", "config get --auth-file ids --json /x"],
   ["--help ls", "ls --help"],
-  // A value may read like a command, and what stands behind the name is the command's own.
+  // An option value may look like a command, and words after the command name stay in place.
   ["--connect get ls /", "ls --connect get /"],
   ["lock /x --json -- ls -l", "lock /x --json -- ls -l"],
   ["--version set /x 1", "--version set /x 1"],
-])("%s is read as %s", async (typed, read) => {
+])("%s is reordered to %s", async (typed, read) => {
   expect(await arranged(typed)).toBe(read);
 });
 
-test("options of all commands work before the command, and the later one of two counts", async () => {
+test("common options work before the command name, and the last occurrence wins", async () => {
   await using nobody = await refusingPort();
   const { connectString } = server;
   expect(await call(["--connect", connectString, "ls", "/config"], nobody)).toMatchObject({ stdout: "app\n" });
@@ -49,27 +49,30 @@ test("options of all commands work before the command, and the later one of two 
   expect(await call(["--connect", connectString, "config", "get", "/config/app"], nobody)).toMatchObject({ status: 0 });
   const twice = await call(["--connect", nobody.connectString, "ls", "/config", "--connect", connectString], nobody);
   expect(twice).toMatchObject({ status: 0, stdout: "app\n" });
-  // Given once, it counts before the environment.
+  // The option overrides the environment.
   expect(await call(["--connect", "a b", "ls"], server)).toMatchObject({ status: 2 });
 });
 
 test.each([
-  [["--timeout", "5s", "lock", "/x", "--", "true"], "unknown option '--timeout': options of one command go behind it"],
+  [
+    ["--timeout", "5s", "lock", "/x", "--", "true"],
+    "unknown option '--timeout': put command options after the command name",
+  ],
   [["--connect", "zk:2181", "ensemble", "status"], "unknown option '--connect'"],
-  [["lock", "/x", "bash", "--norc"], "unknown option '--norc': the command to run goes behind --\n"],
-  [["lock", "/x"], "missing required argument 'command': the command to run goes behind --\n"],
+  [["lock", "/x", "bash", "--norc"], "unknown option '--norc': put the command to run after --\n"],
+  [["lock", "/x"], "missing required argument 'command': put the command to run after --\n"],
   [["lock", "/x", "--bogus", "--", "true"], "unknown option '--bogus'\n"],
   [["--connect", "zk:2181", "bogus"], "unknown command 'bogus'"],
   [["--connect", "zk:2181", "config", "bogus"], "unknown command 'bogus'"],
   [["--connect"], "option '-c, --connect <servers>' argument missing"],
   [["--connect-timeout", "10", "ls"], "a number with a unit"],
-])("%j is wrong use", async (args, message) => {
+])("%j is a usage error", async (args, message) => {
   const { status, stdout, stderr } = await call(args, server);
   expect({ status, stdout }).toEqual({ status: 2, stdout: "" });
   expect(stderr).toContain(message);
 });
 
-test("help is that of the command, wherever --help stands", async () => {
+test("--help shows the command's help before or after the command name", async () => {
   const behind = await call(["ls", "--help"], server);
   expect(behind).toMatchObject({ status: 0, stdout: expect.stringMatching(/^Usage: quorate ls /) });
   expect(await call(["--help", "ls"], server)).toEqual(behind);

@@ -6,29 +6,29 @@ import { Interrupt } from "../../src/cli/interrupt.ts";
 import { Output } from "../../src/cli/output.ts";
 import { Call } from "../support/call.ts";
 
-test("what goes on for long tells when no server answers", async () => {
+test("watch reports an outage while the server is down", async () => {
   await using server = await EmbeddedServer.start();
   const watching = new Call(["watch", "/"], server);
   await watching.says("watching /");
   await server.close();
-  await watching.says(`no answer from ${server.connectString}, still trying ...`);
+  await watching.says(`no response from ${server.connectString}, retrying ...`);
   watching.interrupt();
   expect(await watching.result).toMatchObject({ status: 130 });
 });
 
-test("the client is closed when the command is done, and when it has failed", async () => {
+test("withClient() closes the client after success and after failure", async () => {
   await using server = await EmbeddedServer.start();
   const interrupt = new Interrupt();
   const run = { out: new Output({ quiet: true }), signal: interrupt.signal, interrupt };
   const used: Client[] = [];
   try {
     for (const failure of [undefined, new Error("of the command")]) {
-      const body = async (client: Client): Promise<void> => {
+      const callback = async (client: Client): Promise<void> => {
         used.push(client);
         expect(server.stats.sessions).toBe(1);
         if (failure !== undefined) throw failure;
       };
-      const done = withClient(run, { connect: server.connectString }, body);
+      const done = withClient(run, { connect: server.connectString }, callback);
       if (failure === undefined) await done;
       else await expect(done).rejects.toBe(failure);
       expect(server.stats.sessions).toBe(0);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { typedDuration } from "../../src/cli/option-values.ts";
 import { allCommands, fullName } from "../support/all-commands.ts";
 
-/** Every default that the help shows, behind an option or in the words about it. */
+/** Every default that the help shows, whether added by commander or written in the description. */
 const shown = (await allCommands()).flatMap((command) =>
   command.options.flatMap((option) => {
     const text = command.createHelp().optionDescription(option);
@@ -12,7 +12,7 @@ const shown = (await allCommands()).flatMap((command) =>
   }),
 );
 
-test.each(shown)("$name takes its default $typed as it is shown", ({ typed, command, option }) => {
+test.each(shown)("$name accepts its default $typed as the help shows it", ({ typed, command, option }) => {
   const name = option.attributeName();
   const before: unknown = option.defaultValue;
   command.configureOutput({ outputError: () => {} });
@@ -21,7 +21,7 @@ test.each(shown)("$name takes its default $typed as it is shown", ({ typed, comm
   if (before !== undefined) expect(command.getOptionValue(name)).toEqual(before);
 });
 
-test("a duration is shown in the largest unit that needs no fraction", () => {
+test("help shows a default duration in the largest unit that needs no fraction", () => {
   expect([1, 1500, 2000, 60_000, 90_000, 7_200_000].map(typedDuration)).toEqual([
     "1ms",
     "1500ms",

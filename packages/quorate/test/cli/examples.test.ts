@@ -12,18 +12,18 @@ function helpOf(command: Command): string {
   return text;
 }
 
-/** The lines of the examples, without what is said about them. */
+/** Returns the example command lines, without their comments. */
 function examplesIn(help: string): string[] {
   return [...help.matchAll(/^ {2}\$ (.+)$/gm)].map(([, line = ""]) => line.replace(/\s+# .*$/, ""));
 }
 
-/** Which command the arguments call. Everything is as in `run()`, but nothing is done. @throws CommanderError */
+/** Parses the arguments as `run()` does and returns the command's name, without running it. @throws CommanderError */
 async function called(args: readonly string[]): Promise<string> {
   const program = await programFor(args, { groups: commandGroups });
   let reached: string | undefined;
   for (const command of family(program)) {
     command.configureOutput({ writeErr: () => {}, writeOut: () => {} });
-    // Those that only hold others have no action: called by themselves they show their help.
+    // Parent commands have no action; on their own they print help.
     if (command.commands.length === 0) command.action(() => void (reached = fullName(command)));
   }
   await program.parseAsync(args, { from: "user" });
@@ -41,7 +41,7 @@ async function expectCalled(args: readonly string[]): Promise<string> {
   return reached;
 }
 
-test.each(helps)("the help of $name shows how to call it", async ({ name, examples }) => {
+test.each(helps)("the help of $name has examples that parse and invoke it", async ({ name, examples }) => {
   expect(examples).not.toEqual([]);
   const reached: string[] = [];
   for (const example of examples) {
@@ -52,8 +52,8 @@ test.each(helps)("the help of $name shows how to call it", async ({ name, exampl
   expect(reached.some((one) => `${one} `.startsWith(`${name} `))).toBe(true);
 });
 
-test("so does the help of the whole", async () => {
-  // The lines for the shell itself are run by the tests of completion.
+test("the examples in the top-level help parse", async () => {
+  // The completion tests cover the eval line.
   const examples = examplesIn(helpOf(await programFor(["--help"], { groups: commandGroups }))).filter(
     (line) => !/^(export|eval) /.test(line),
   );
@@ -61,7 +61,7 @@ test("so does the help of the whole", async () => {
   for (const args of examples.flatMap(quorateCalls)) await expectCalled(args);
 });
 
-test("an example that is wrong does not pass", async () => {
+test("the example check rejects an invalid command line", async () => {
   await expect(called(["ls", "--bogus"])).rejects.toThrow("unknown option");
   await expect(called(["get"])).rejects.toThrow("missing required argument");
   await expect(called(["ensemble", "bogus"])).rejects.toThrow("unknown command");

@@ -24,11 +24,11 @@ test.each([
   [new ConnectError("x", { attempts: [], cause: new AuthFailedError(ErrorCode.AUTH_FAILED) }), ExitStatus.denied],
   [new Error("x"), ExitStatus.failed],
   ["thrown", ExitStatus.failed],
-])("%o ends the command with its status", (error, status) => {
+])("statusOfError() maps %o to its exit status", (error, status) => {
   expect(statusOfError(error)).toBe(status);
 });
 
-test("the table of docs/operating/command.md has every status, and no other", async () => {
+test("docs/operating/command.md lists exactly the exit statuses in use", async () => {
   const text = await readFile(new URL("../../../../docs/operating/command.md", import.meta.url), "utf8");
   const cells = [...text.matchAll(/^\| (\d+(?:, \d+)*) +\|/gm)].flatMap(([, cell = ""]) => cell.split(", "));
   const ofSignals = ["SIGHUP", "SIGINT", "SIGTERM"].map((name) => 128 + constants.signals[name as NodeJS.Signals]);

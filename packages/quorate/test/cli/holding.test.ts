@@ -6,7 +6,7 @@ import { runHolding } from "../../src/cli/child.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 import { failureJson, Output } from "../../src/cli/output.ts";
 
-test("a command is not begun under what is lost already, and why is told", async () => {
+test("runHolding() fails with status 123 and does not start the command if the lease is already lost", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   const lease = await new Mutex(client, "/l").acquire();
@@ -14,7 +14,7 @@ test("a command is not begun under what is lost already, and why is told", async
   const interrupt = new Interrupt();
   try {
     const run = { out: new Output({ quiet: true }), signal: interrupt.signal, interrupt };
-    // Which would end with another status.
+    // Starting this command would fail with a different status.
     const failure: unknown = await runHolding(run, lease, "/l", ["no-such-command"], 0).catch(
       (error: unknown) => error,
     );

@@ -6,7 +6,7 @@ import { Interrupt } from "../../src/cli/interrupt.ts";
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 let arrived: string[];
 
-/** Also keeps a signal from ending this process, whatever becomes of the listeners under test. */
+/** Also prevents the signal from killing this process if the listeners under test are missing. */
 const onArrival = (name: string): void => void arrived.push(name);
 
 beforeEach(() => {
@@ -18,7 +18,7 @@ afterEach(() => {
   for (const name of signals) process.off(name, onArrival);
 });
 
-test.each(signals)("%s aborts, with the status that shells know it by", async (name) => {
+test.each(signals)("Interrupt aborts on %s with status 128 plus the signal number", async (name) => {
   const interrupt = new Interrupt();
   try {
     expect(interrupt.signal.aborted).toBe(false);
@@ -33,7 +33,7 @@ test.each(signals)("%s aborts, with the status that shells know it by", async (n
   }
 });
 
-test("a closed one leaves signals to others", async () => {
+test("Interrupt ignores signals after close()", async () => {
   const interrupt = new Interrupt();
   interrupt.close();
   process.kill(process.pid, "SIGHUP");

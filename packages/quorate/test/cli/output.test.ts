@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { CommandError, UsageError } from "../../src/cli/exit-status.ts";
 import { columns, failureJson } from "../../src/cli/output.ts";
 
-test("columns stand also where characters are wide, or of colours alone, and below each other in the longest list", async () => {
+test("columns() aligns wide characters and coloured text, and handles 100,000 rows", async () => {
   expect(
     await columns([
       ["\x1b[1mWHO\x1b[22m", "N"],
@@ -12,7 +12,7 @@ test("columns stand also where characters are wide, or of colours alone, and bel
       ["me", ""],
     ]),
   ).toBe("\x1b[1mWHO\x1b[22m   N\n日本  1\nme");
-  // Of a library that takes the square of their number this would be minutes.
+  // A quadratic implementation would take minutes here.
   const rows = Array.from({ length: 100_000 }, (_, index) => ["znode", String(index)]);
   expect((await columns(rows)).split("\n")).toHaveLength(rows.length);
 });
@@ -21,10 +21,10 @@ const gone = new NoNodeError(ErrorCode.NO_NODE, { op: "get", path: "/x" });
 
 test.each([
   [gone, "NO_NODE", "/x"],
-  // The command's own words for it.
+  // The command has replaced the message.
   [new CommandError("said otherwise", 3, { cause: gone }), "NO_NODE", "/x"],
   [new CommandError("of the command", 4), "FAILED", undefined],
   [new UsageError("wrong", { cause: new Error("inner") }), "INVALID_ARGUMENT", undefined],
-])("in JSON %o has its code", (error, code, path) => {
+])("failureJson() reports the code of %o", (error, code, path) => {
   expect(JSON.parse(failureJson(error))).toEqual({ error: { code, message: error.message, ...(path && { path }) } });
 });

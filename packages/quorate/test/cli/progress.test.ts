@@ -4,7 +4,7 @@ import { Progress } from "../../src/cli/progress.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** What is written there, piece by piece, since it was read last. */
+/** A fake stream. `read()` returns the writes since the previous call. */
 function screen(about: { readonly isTTY: boolean; readonly columns?: number }) {
   const written: string[] = [];
   return { ...about, write: (text: string) => void written.push(text), read: () => written.splice(0) };
@@ -18,7 +18,7 @@ function work(): { readonly done: Promise<void>; end(): void; fail(error: Error)
   return { done, end, fail };
 }
 
-test("off a terminal a line for each wait, only when it has taken a second", async () => {
+test("Progress prints one line per wait after a second when stderr is not a terminal", async () => {
   const out = screen({ isTTY: false });
   const progress = new Progress(out);
   const [short, long] = [work(), work()];
@@ -37,13 +37,13 @@ test("off a terminal a line for each wait, only when it has taken a second", asy
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("on a terminal one line that counts the seconds, makes room for others and is wiped", async () => {
+test("Progress counts seconds on one terminal line, and erases it for other output and at the end", async () => {
   const out = screen({ isTTY: true, columns: 20 });
   const progress = new Progress(out);
   const one = work();
   const waiting = progress.during("waiting for somebody", one.done);
   await vi.advanceTimersByTimeAsync(2000);
-  // It never fills the row, from which it could not be wiped.
+  // The line must not fill the row, or it would wrap and could not be erased.
   expect(out.read()).toEqual(["\r\x1b[2Kwaiting for s (1 s)", "\r\x1b[2Kwaiting for s (2 s)"]);
   progress.wipe();
   progress.wipe();
@@ -56,7 +56,7 @@ test("on a terminal one line that counts the seconds, makes room for others and 
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("a terminal that does not know its width is told all", async () => {
+test("Progress does not truncate a short line if the terminal reports a width of 0", async () => {
   const out = screen({ isTTY: true, columns: 0 });
   const one = work();
   const waiting = new Progress(out).during("waiting for somebody", one.done);
@@ -66,7 +66,7 @@ test("a terminal that does not know its width is told all", async () => {
   await waiting;
 });
 
-test("a wait that begins at once within another counts as the inner one", async () => {
+test("Progress reports the inner wait if two nested waits start together", async () => {
   const out = screen({ isTTY: false });
   const progress = new Progress(out);
   const inner = work();
@@ -77,7 +77,7 @@ test("a wait that begins at once within another counts as the inner one", async 
   await all;
 });
 
-test("of waits within waits the innermost is told, from its own beginning", async () => {
+test("Progress times the innermost wait from its own start", async () => {
   const out = screen({ isTTY: false });
   const progress = new Progress(out);
   const [outer, inner, endless] = [work(), work(), work()];
@@ -90,7 +90,7 @@ test("of waits within waits the innermost is told, from its own beginning", asyn
   expect(out.read()).toEqual(["inner ...\n"]);
   inner.end();
   await within;
-  // That goes on until somebody ends it: nobody has to be told.
+  // A wait without a label is never reported.
   const silent = progress.during(undefined, endless.done);
   await vi.advanceTimersByTimeAsync(60_000);
   endless.end();

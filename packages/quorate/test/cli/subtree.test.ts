@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { expect, test } from "vitest";
 import { inBatches, readSubtree } from "../../src/cli/subtree.ts";
 
-test("a znode may have more children than a call may have arguments", async () => {
+test("readSubtree() handles a znode with 200,000 children", async () => {
   const names = Array.from({ length: 200_000 }, (_, index) => String(index));
   const client = {
     get: async () => ({ data: null, stat: { numChildren: names.length } }),
@@ -12,7 +12,7 @@ test("a znode may have more children than a call may have arguments", async () =
   expect(await readSubtree(client, "/", { maxNodes: 1, signal })).toHaveLength(1);
 });
 
-test("what is done in batches comes back in order, a bounded number at a time", async () => {
+test("inBatches() preserves order and runs at most 64 calls concurrently", async () => {
   const items = Array.from({ length: 200 }, (_, index) => index);
   let [now, most] = [0, 0];
   const doubled = await inBatches(items, async (item) => {

@@ -9,12 +9,12 @@ import { toJson } from "../../src/cli/output.ts";
 import { dataInBrief, hexDump, jsonData, safeLine, safeText, shownData } from "../../src/cli/safe-text.ts";
 import { shownDuration } from "../../src/cli/time.ts";
 
-test("control characters and those that turn the direction of text are escaped", () => {
+test("safeLine() and safeText() escape control and bidirectional characters", () => {
   expect(safeLine("a\x1b[31m\u0007\n\u009b\u202e\u2028é✓")).toBe("a\\x1b[31m\\x07\\x0a\\x9b\\u202e\\u2028é✓");
   expect(safeText("a\n\tb\r")).toBe("a\n\tb\\x0d");
 });
 
-test("what is no UTF-8 is dumped", () => {
+test("data is shown as escaped text, or as a hex dump or size if it is not UTF-8", () => {
   expect(shownData(Buffer.from("text\x1b"))).toBe("text\\x1b");
   expect(hexDump(Buffer.from([0xff, 0x41]))).toBe(`00000000  ff 41${" ".repeat(42)}  .A`);
   expect(hexDump(Buffer.alloc(17)).split("\n")).toHaveLength(2);
@@ -23,7 +23,7 @@ test("what is no UTF-8 is dumped", () => {
   expect(dataInBrief(null)).toBe("(none)");
 });
 
-test("JSON keeps every byte and all 64 bits", () => {
+test("JSON output preserves binary data and 64-bit integers", () => {
   expect(jsonData(Buffer.from("é"))).toEqual({ data: "é" });
   expect(jsonData(Buffer.from([0xc3]))).toEqual({ data: "ww==", encoding: "base64" });
   expect(jsonData(null)).toEqual({ data: null });
@@ -35,15 +35,15 @@ test.each([
   ["1.5s", 1500],
   ["5m", 300_000],
   ["2h", 7_200_000],
-])("%s is a duration", (text, durationMs) => {
+])("parseDuration() accepts %s", (text, durationMs) => {
   expect(parseDuration(text)).toBe(durationMs);
 });
 
-test.each(["10", "s", "-1s", "0s", "1d", "1e3s", "999h", ""])("%j is none", (text) => {
+test.each(["10", "s", "-1s", "0s", "1d", "1e3s", "999h", ""])("parseDuration() rejects %j", (text) => {
   expect(() => parseDuration(text)).toThrow(/a number with a unit/);
 });
 
-test("durations for people", () => {
+test("formatDuration() picks units that suit the magnitude", () => {
   expect([340, 12_345, 303_000, 7_800_000, 273_600_000].map(shownDuration)).toEqual([
     "340 ms",
     "12.3 s",
@@ -58,22 +58,22 @@ test.each([
   ["digest:me:Jt7wd+hjbuE2mnzvHfjmbvD4nsc=:rw,world:anyone:r"],
   ["x509:CN=me,O=us:cdrwa,world:anyone:r"],
   ["ip:10.0.0.0/8:r"],
-])("the list %s is read as it is shown", (text) => {
+])("the ACL %s round-trips through parseAcl() and aclText()", (text) => {
   expect(parseAcl(text).map(aclText).join(",")).toBe(text);
 });
 
-test("spaces stand around the entries of a list as people type them", () => {
+test("parseAcl() ignores whitespace around entries", () => {
   const typed = " world:anyone:r, ip:10.0.0.0/8:cdrwa ,\n x509:CN=me, O=us:r ";
   expect(parseAcl(typed).map(aclText)).toEqual(["world:anyone:r", "ip:10.0.0.0/8:cdrwa", "x509:CN=me, O=us:r"]);
   expect(parseAcl(" open ").map(aclText)).toEqual(["world:anyone:cdrwa"]);
 });
 
-test("a password in place of its hash is refused without showing it, and the way to the hash is told", async () => {
+test("parseAcl() rejects a password in place of its hash, hides it, and shows how to compute the hash", async () => {
   const { id, perms } = digestAcl("me", "hunter2");
-  // The last one is 16 random bytes, as password generators make them.
+  // The last one is 16 random bytes in base64, as password generators produce.
   for (const secret of ["hunter2:cdrwa", "hunter2", "card", "", "a:b:r", "hunter2=:r", "q83vEjRWeJCrze8SNFZ4kA==:r"]) {
     const refusal = thrownBy(() => parseAcl(`world:anyone:r, digest:me:${secret}`));
-    expect(refusal).toMatch(/^the acl entry digest:me:\.\.\. is not digest:user:hash:perms/);
+    expect(refusal).toMatch(/^ACL entry digest:me:\.\.\. must be digest:user:hash:perms/);
     if (secret !== "" && secret !== "a:b:r") expect(refusal).not.toContain(secret.split(":")[0]);
     const line = /printf .* \| base64/.exec(refusal)?.[0].replace("PASSWORD", "hunter2") ?? "";
     if (secret === "card") expect(`me:${execFileSync("sh", ["-c", line]).toString().trim()}`).toBe(id.id);
@@ -93,11 +93,11 @@ function thrownBy(body: () => unknown): string {
   return "";
 }
 
-test.each(["world:anyone:x", "world:anyone", "", "bogus"])("%j is no access control list", (text) => {
-  expect(() => parseAcl(text)).toThrow(/is not scheme:id:perms/);
+test.each(["world:anyone:x", "world:anyone", "", "bogus"])("parseAcl() rejects %j", (text) => {
+  expect(() => parseAcl(text)).toThrow(/must be scheme:id:perms/);
 });
 
-test("identities are read a line each, and what is wrong with one is told without showing it", () => {
+test("parseIdentities() reads one identity per line, and reports errors without showing secrets", () => {
   const text = "# comment\r\ndigest:me:pa:ss\n\nsasl:you:word\nx-token:abc:def\n";
   expect(parseIdentities(text, "f")).toEqual([
     { scheme: "digest", username: "me", password: "pa:ss" },
@@ -105,12 +105,12 @@ test("identities are read a line each, and what is wrong with one is told withou
     { scheme: "x-token", credential: "abc:def" },
   ]);
   for (const bad of ["hush", "digest:hush", "digest::hush", ":hush"]) {
-    expect(() => parseIdentities(`digest:a:b\n${bad}`, "f")).toThrow(/^f, identity 2: it has to be/);
+    expect(() => parseIdentities(`digest:a:b\n${bad}`, "f")).toThrow(/^f, identity 2: expected/);
     expect(() => parseIdentities(bad, "f")).not.toThrow(/hush/);
   }
 });
 
-test("only what export wrote can be imported", () => {
+test("parseExportedTree() rejects input that export did not write", () => {
   const tree = { format: "quorate-tree-1", root: "/a", nodes: [{ path: "", data: "ww==", encoding: "base64" }] };
   const [node] = parseExportedTree(JSON.stringify(tree)).nodes;
   expect(node && dataOf(node)).toEqual(Buffer.from([0xc3]));
@@ -121,6 +121,9 @@ test("only what export wrote can be imported", () => {
     { ...tree, nodes: [{ path: "/x", data: null }] },
     { ...tree, nodes: [{ path: "x" }] },
   ];
-  for (const one of bad) expect(() => parseExportedTree(JSON.stringify(one))).toThrow(/imported/);
+  for (const one of bad)
+    expect(() => parseExportedTree(JSON.stringify(one))).toThrow(
+      /not written by 'quorate export'|of the export is malformed/,
+    );
   expect(() => parseExportedTree("{")).toThrow(/not JSON/);
 });

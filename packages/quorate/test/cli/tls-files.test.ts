@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { makeCertificates } from "../../../../test/support/certificates.ts";
 import { renewableTlsOf } from "../../src/cli/tls-files.ts";
 
-test("files are read anew for each connection, pipes only once", async () => {
+test("renewableTlsOf() rereads files for each connection, but reads a pipe only once", async () => {
   const [first, second] = [await makeCertificates(), await makeCertificates()];
   const directory = await mkdtemp(join(tmpdir(), "quorate-renewed-"));
   try {

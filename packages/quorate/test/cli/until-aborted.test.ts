@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { untilAborted } from "../../src/cli/interrupt.ts";
 
-test("what is over before anybody waits for it, as a session may be, is not waited for", async () => {
+test("untilAborted() resolves whether the signal aborts before or after the call", async () => {
   const session = new AbortController();
   const either = (): AbortSignal => AbortSignal.any([session.signal, new AbortController().signal]);
   const waiting = untilAborted(either());

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { branchesOf } from "../../src/commands/tree.ts";
 
-test("a bar goes on down to the last sibling, and no farther", () => {
+test("branchesOf() extends each vertical line to the last sibling only", () => {
   expect(branchesOf([0, 1, 2, 3, 2, 1, 2])).toEqual([
     "",
     "├── ",

@@ -11,7 +11,7 @@ import { Call, call } from "../support/call.ts";
 let server: EmbeddedServer;
 let client: Client;
 let directory: string;
-/** Where files being edited are. */
+/** The temporary directory for edited files. */
 let temporary: string;
 
 beforeAll(async () => {
@@ -46,26 +46,26 @@ async function textNow(): Promise<string> {
 }
 
 test.each([
-  ["it was written", "printf 2 >", 0],
+  ["the edit was written", "printf 2 >", 0],
   ["nothing was changed", "true", 0],
   ["the editor failed", "false", 8],
   ["the editor is missing", "no-such-editor", 8],
   ["the editor removed the file", "rm", 8],
-])("config edit leaves no file behind when %s", async (_when, editor, status) => {
+])("config edit deletes its temporary file when %s", async (_when, editor, status) => {
   vi.stubEnv("EDITOR", editor);
   expect(await call(edit, server)).toMatchObject({ status });
   expect(await readdir(temporary)).toEqual([]);
 });
 
-test("what was edited is kept where the editor failed after it", async () => {
+test("config edit keeps the edited file if the editor fails after saving", async () => {
   vi.stubEnv("EDITOR", "f() { printf 2 > $1; return 1; }; f");
   const { status, stderr } = await call(edit, server);
   expect(status).toBe(8);
-  expect(await readFile(/what you edited is in (\S+)/.exec(stderr)?.[1] ?? "", "utf8")).toBe("2");
+  expect(await readFile(/your edits are saved in (\S+)/.exec(stderr)?.[1] ?? "", "utf8")).toBe("2");
   expect(await textNow()).toBe("1");
 });
 
-test("$VISUAL goes before $EDITOR, unless it is empty", async () => {
+test("config edit prefers $VISUAL to $EDITOR unless it is empty", async () => {
   vi.stubEnv("EDITOR", "printf 2 >");
   vi.stubEnv("VISUAL", "printf 3 >");
   await call(edit, server);
@@ -75,7 +75,7 @@ test("$VISUAL goes before $EDITOR, unless it is empty", async () => {
   expect(await textNow()).toBe("2");
 });
 
-test("Ctrl-C is the editor's while that is open", async () => {
+test("config edit ignores Ctrl-C while the editor is open", async () => {
   const mayEnd = join(directory, "may-end");
   const script = `echo > ${directory}/open; until [ -e ${mayEnd} ]; do sleep 0.05; done; printf 2 >`;
   vi.stubEnv("EDITOR", script);
@@ -87,7 +87,7 @@ test("Ctrl-C is the editor's while that is open", async () => {
   expect(await textNow()).toBe("2");
 });
 
-test("text that is not UTF-8 is neither written nor edited, as that would change it", async () => {
+test("config set and config edit reject text that is not UTF-8", async () => {
   const file = join(directory, "latin-1");
   await writeFile(file, Buffer.from('"é"', "latin1"));
   const refused = { status: 2, stderr: "quorate: the text is not UTF-8 at byte 2, line 1\n" };
@@ -98,7 +98,7 @@ test("text that is not UTF-8 is neither written nor edited, as that would change
   expect(await call(edit, server)).toMatchObject(refused);
 });
 
-test("config history tells which version a rollback took up", async () => {
+test("config history shows which version a rollback restored", async () => {
   for (const text of ["2", "3"]) await call(["config", "set", "/app", text, "--author", "ann"], server);
   await call(["config", "rollback", "/app", "1", "--author", "bob"], server);
   const { stdout } = await call(["config", "history", "/app"], server);
@@ -106,10 +106,10 @@ test("config history tells which version a rollback took up", async () => {
   expect(lines.slice(0, 3)).toEqual(["VERSION TIME AUTHOR ROLLBACK TEXT", "3 bob as 1 2", "2 ann 3"]);
 });
 
-test("config watch goes on over what does not parse, also where it begins with that", async () => {
+test("config watch skips a version that does not parse, even the first one", async () => {
   await client.set("/app", "{");
   const watching = new Call(["config", "watch", "/app"], server);
-  await watching.says("warning: version 1 of /app does not parse: not taken");
+  await watching.says("warning: version 1 of /app does not parse; skipped");
   await client.set("/app", "2");
   await watching.says(/version 2 {2}2\n/);
   expect(watching.stdout.split("\n")).toHaveLength(2);
@@ -117,7 +117,7 @@ test("config watch goes on over what does not parse, also where it begins with t
   expect(await watching.result).toMatchObject({ status: 130 });
 });
 
-test("config set takes YAML with merge keys, as a watcher reads it, and no other value for them", async () => {
+test("config set accepts YAML merge keys as ConfigWatcher does, and rejects merging a scalar", async () => {
   const set = (text: string) => call(["config", "set", "/app", text, "--format", "yaml"], server);
   expect(await set("d: &d\n  x: 1\ne:\n  <<: *d\n")).toMatchObject({ status: 0 });
   await using watcher = await ConfigWatcher.open(client, "/app", { codec: "yaml" });
@@ -125,7 +125,7 @@ test("config set takes YAML with merge keys, as a watcher reads it, and no other
   expect((await set("e:\n  <<: 5\n")).status).not.toBe(0);
 });
 
-test("config set checks what stands behind a lone CR, which ends a line of YAML", async () => {
+test("config set treats a lone CR as a YAML line break", async () => {
   const set = (text: string) => call(["config", "set", "/app", text, "--format", "yaml"], server);
   expect(await set("a: 1 # one\rb: [\r")).toMatchObject({
     status: 2,
@@ -134,14 +134,11 @@ test("config set checks what stands behind a lone CR, which ends a line of YAML"
   expect(await set("a: 1 # one\rb: 2\r")).toMatchObject({ status: 0 });
 });
 
-test.each(["json", "yaml", "toml", "properties"])(
-  "config set refuses an empty text as %s: no reader would take it",
-  async (format) => {
-    const { status, stderr } = await call(["config", "set", "/app", "", "--format", format], server);
-    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining("the text is empty") });
-    expect(Buffer.from((await client.get("/app")).data ?? []).toString()).toBe("1");
-  },
-);
+test.each(["json", "yaml", "toml", "properties"])("config set rejects empty text in format %s", async (format) => {
+  const { status, stderr } = await call(["config", "set", "/app", "", "--format", format], server);
+  expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining("the text is empty") });
+  expect(Buffer.from((await client.get("/app")).data ?? []).toString()).toBe("1");
+});
 
 test("config set accepts YAML with 120 aliases, and rejects aliases that expand exponentially", async () => {
   const set = (text: string) => call(["config", "set", "/app", text, "--format", "yaml"], server);

@@ -13,7 +13,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-test("numbers of 64 bits come and go exactly", async () => {
+test("counter get, set and add handle 64-bit values exactly", async () => {
   await using client = await connect(server.connectString);
   const largest = "9223372036854775807";
   expect(await call(["counter", "set", "/exact", largest], server)).toMatchObject({
@@ -27,26 +27,26 @@ test("numbers of 64 bits come and go exactly", async () => {
   expect(await call(["counter", "get", "/exact"], server)).toMatchObject({ stdout: "9214364837600034814\n" });
 });
 
-test("without an amount one is added, and the number is nobody else's", async () => {
+test("counter add increments by 1 by default", async () => {
   expect(await call(["counter", "add", "/builds"], server)).toMatchObject({ status: 0, stdout: "1\n", stderr: "" });
   expect(await call(["counter", "add", "/builds"], server)).toMatchObject({ status: 0, stdout: "2\n" });
 });
 
-test("a counter that is not there counts as 0, and that is said", async () => {
+test("counter get prints 0 and a note if the znode does not exist", async () => {
   const { status, stdout, stderr } = await call(["counter", "get", "/none"], server);
-  expect({ status, stdout, stderr }).toEqual({ status: 0, stdout: "0\n", stderr: "there is no /none yet\n" });
+  expect({ status, stdout, stderr }).toEqual({ status: 0, stdout: "0\n", stderr: "/none does not exist yet\n" });
   const shown = await call(["counter", "get", "/none", "--json", "--quiet"], server);
   expect(JSON.parse(shown.stdout)).toEqual({ path: "/none", value: "0", exists: false });
 });
 
-test("set --if replaces the number that is expected, and no other", async () => {
+test("counter set --if writes only if the current value matches", async () => {
   await call(["counter", "set", "/if", "41"], server);
   const refused = await call(["counter", "set", "/if", "0", "--if", "40"], server);
-  expect(refused).toMatchObject({ status: 4, stdout: "41\n", stderr: "not set: it is 41, not 40\n" });
+  expect(refused).toMatchObject({ status: 4, stdout: "41\n", stderr: "not set: expected 40, found 41\n" });
   expect(await call(["counter", "set", "/if", "0", "--if", "41"], server)).toMatchObject({ status: 0, stdout: "0\n" });
 });
 
-test("what is no number is refused, on the line and in the znode", async () => {
+test("counter add rejects a non-integer amount, and a znode in a different layout", async () => {
   await using client = await connect(server.connectString);
   await client.create("/text", "7");
   expect(await call(["counter", "add", "/text", "1.5"], server)).toMatchObject({ status: 2 });
@@ -57,7 +57,7 @@ test("what is no number is refused, on the line and in the znode", async () => {
 test.each([
   ["add", ["1"], "whether it was added"],
   ["set", ["5"], "whether it was set"],
-])("%s whose answer is lost says that nobody knows, by a status of its own", async (command, rest, doubt) => {
+])("counter %s exits with status 9 if the response is lost", async (command, rest, doubt) => {
   await call(["counter", "set", "/doubt", "0"], server);
   const failure = server.failNext({ op: "setData", path: "/doubt", when: "after" });
   const { status, stdout, stderr } = await call(["counter", command, "/doubt", ...rest, "--json"], server);
@@ -67,7 +67,7 @@ test.each([
   expect(error).toMatchObject({ code: "CONNECTION_LOSS", message: expect.stringContaining(`unknown ${doubt}`) });
 });
 
-test("Ctrl-C while a write is on its way does not hide that", async () => {
+test("Ctrl-C during a write still reports that the outcome is unknown", async () => {
   const command = doing(plainCommand({ name: "write", summary: "Write", examples: [] }), async ({ signal }) => {
     process.emit("SIGINT");
     await written(

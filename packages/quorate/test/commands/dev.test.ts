@@ -10,7 +10,7 @@ import { type RefusingPort, refusingPort } from "../../../../test/support/refusi
 import { Call, call } from "../support/call.ts";
 
 let directory: string;
-/** In the environment of each call, for it to be overruled. */
+/** Set as QUORATE_CONNECT for each call; dev must override it. */
 let nobody: RefusingPort;
 
 beforeAll(async () => {
@@ -23,19 +23,19 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test("dev serves until Ctrl-C, says how to reach it, and leaves the port free", async () => {
+test("dev prints its address, serves until Ctrl-C, and frees the port", async () => {
   const serving = new Call(["dev", "--port", "0"], nobody);
   await serving.says(/^export QUORATE_CONNECT=127\.0\.0\.1:\d+$/m);
   const connectString = serving.stdout.trim().split("=")[1] ?? "";
   await using client = await connect(connectString);
   await client.create("/kept-nowhere", "x");
   serving.interrupt();
-  expect(await serving.result).toMatchObject({ status: 130, stderr: expect.stringContaining("nothing is kept") });
+  expect(await serving.result).toMatchObject({ status: 130, stderr: expect.stringContaining("nothing is persisted") });
   await using next = await EmbeddedServer.start({ port: Number(connectString.split(":")[1]) });
   expect(next.stats.znodes).toBe(4);
 });
 
-test("dev runs a command that finds the server, and ends with its status", async () => {
+test("dev runs a command with QUORATE_CONNECT set and returns its exit status", async () => {
   const file = join(directory, "connect");
   const script = `printf %s "$QUORATE_CONNECT" > ${file}; exit 42`;
   expect(await call(["dev", "--port", "0", "--", "sh", "-c", script], nobody)).toMatchObject({
@@ -48,25 +48,25 @@ test("dev runs a command that finds the server, and ends with its status", async
   expect(await call(["dev", "--port", "0", "--", "no-such-command"], nobody)).toMatchObject({ status: 127 });
 });
 
-test("dev says that the port is taken, and by a ZooKeeper server if it is one", async () => {
+test("dev reports a port in use, and whether a ZooKeeper server has it", async () => {
   await using other = await EmbeddedServer.start({ version: "3.8.4" });
   const port = String(other.port);
   const taken = await call(["dev", "--port", port], nobody);
   expect(taken).toMatchObject({ status: 8, stdout: "" });
   expect(taken.stderr).toContain(
-    `127.0.0.1:${port}: a ZooKeeper server (3.8.4) has the port. Give another one by --port`,
+    `127.0.0.1:${port}: the port is in use by a ZooKeeper server (3.8.4). Choose another with --port`,
   );
-  // Its status cannot be taken for the command's.
+  // With a child command, the status must be distinct from the child's.
   expect(await call(["dev", "--port", port, "--", "true"], nobody)).toMatchObject({ status: 125 });
 
   const web = createServer((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n")).listen(0, "127.0.0.1");
   await once(web, "listening");
   const atWeb = await call(["dev", "--port", String((web.address() as AddressInfo).port)], nobody);
-  expect(atWeb.stderr).toContain("another program has the port");
+  expect(atWeb.stderr).toContain("the port is in use by another program");
   web.close();
 });
 
-test("dev begins with the znodes of an export, those that their ACL closes included", async () => {
+test("dev --import preloads an export, including znodes under a restrictive ACL", async () => {
   const file = join(directory, "tree.json");
   const closed = digestAcl("jane", "secret");
   {
@@ -92,14 +92,18 @@ test.each([
   [["--version", "2.0"], "is not a release of 3.4 to 3.9"],
   [["--port", "65536"], "up to 65535"],
   [["--import", "/no/such/file"], "cannot read the export"],
-])("dev %j is wrong use, with a command too", async (args, message) => {
+])("dev %j is a usage error, even with a command", async (args, message) => {
   const wrong = await call(["dev", "--port", "0", ...args, "--", "true"], nobody);
   expect(wrong).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
 });
 
-test("an import that is none ends dev before it listens", async () => {
+test("dev exits before listening if the --import file is invalid", async () => {
   const file = join(directory, "none.json");
   await writeFile(file, "{}");
   const wrong = await call(["dev", "--port", "0", "--import", file], nobody);
-  expect(wrong).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining("not written by export") });
+  expect(wrong).toMatchObject({
+    status: 2,
+    stdout: "",
+    stderr: expect.stringContaining("not written by 'quorate export'"),
+  });
 });

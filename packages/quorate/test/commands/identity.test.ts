@@ -32,7 +32,7 @@ async function copy(...exportFlags: readonly string[]): Promise<Called> {
   return call(["import", file, "/new"], server);
 }
 
-test("a sequential znode that is created after an import sorts after the imported ones", async () => {
+test("a sequential znode created after an import sorts after the imported ones", async () => {
   await client.create("/old");
   server.setSequenceCounter("/old", 600);
   await client.create("/old/job-", "a", { mode: "persistent-sequential" });
@@ -54,7 +54,7 @@ test.each([5_000_000, 2 ** 31 - 1])("import warns that a sequence counter at %i 
 
 test("import warns that an exported contender would hold its lock forever", async () => {
   await using _lease = await new Mutex(client, "/old").acquire();
-  expect((await copy("--ephemeral")).stderr).toContain("was ephemeral and is persistent now");
+  expect((await copy("--ephemeral")).stderr).toContain("was ephemeral and is now persistent");
 });
 
 test.each([
@@ -72,7 +72,7 @@ test.each([
   expect((await config.rollback(4)).value).toBe(4);
 });
 
-test("config edit does not write over a znode that was recreated with the same version", async () => {
+test("config edit does not overwrite a znode that was recreated with the same version", async () => {
   await client.create("/app", "1");
   const mayEnd = join(directory, "may-end");
   vi.stubEnv("TMPDIR", directory);

@@ -38,7 +38,7 @@ async function textOf(path: string): Promise<string> {
   return Buffer.from((await client.get(path)).data ?? []).toString();
 }
 
-/** As an editor, PowerShell's `>` and gzip write a text. */
+/** The encodings that editors, PowerShell's `>` and gzip produce. */
 const saved: readonly (readonly [string, (text: string) => Uint8Array])[] = [
   ["UTF-8 with a byte order mark", (text) => Buffer.from(`\ufeff${text}`)],
   ["UTF-16, little-endian", (text) => Buffer.from(`\ufeff${text}`, "utf16le")],
@@ -56,20 +56,20 @@ describe.each(saved)("a file in %s", (_form, as) => {
     ["toml", 'city = "Zürich"\r\n'],
     ["properties", "city=Zürich\r\n"],
     ["text", "Zürich\r\n"],
-  ])("is taken by config set as %s, and written in UTF-8 without a mark", async (format, text) => {
+  ])("is accepted by config set as %s and stored as UTF-8 without a byte order mark", async (format, text) => {
     const path = `/set-${count++}`;
     const args = ["config", "set", path, "--format", format, "--file", await file(as(text))];
     expect(await call(args, server)).toMatchObject({ status: 0, stderr: "" });
     expect(await textOf(path)).toBe(text);
   });
 
-  test("is taken by import", async () => {
+  test("is accepted by import", async () => {
     const path = `/import-${count++}`;
     expect(await call(["import", await file(as(exported())), path], server)).toMatchObject({ status: 0 });
     expect(await textOf(path)).toBe("Zürich");
   });
 
-  test("is taken as identities", async () => {
+  test("is accepted by --auth-file", async () => {
     const path = `/closed-${count++}`;
     const auth = { scheme: "digest", username: "zoë", password: "pässword" } as const;
     await using owner = await connect(server.connectString, { auth: [auth] });
@@ -79,7 +79,7 @@ describe.each(saved)("a file in %s", (_form, as) => {
   });
 });
 
-test("text in an encoding that nothing tells is refused with the place, and nothing is written", async () => {
+test("input in an undetectable encoding is rejected with its position, and nothing is written", async () => {
   const latin = await file(Buffer.from('{\r\n"city": "Zürich"}', "latin1"));
   const refused = { status: 2, stdout: "", stderr: "quorate: the text is not UTF-8 at byte 14, line 2\n" };
   for (const format of ["json", "yaml", "properties", "text"])
@@ -98,22 +98,22 @@ test("text in an encoding that nothing tells is refused with the place, and noth
   const identities = await file(Buffer.from("digest:me:x\ndigest:zoe:pässword", "latin1"));
   expect(await call(["ls", "--auth-file", identities], server)).toMatchObject({
     status: 2,
-    stderr: `quorate: the identity file ${identities} is not UTF-8 at byte 25, line 2\n`,
+    stderr: `quorate: the auth file ${identities} is not UTF-8 at byte 25, line 2\n`,
   });
 });
 
 test.each([
-  ["data that are no base64", { path: "a", data: "hello world!", encoding: "base64" }, /node 1 .*"a".* not base64/],
-  ["a path that is none", { path: "a//b", data: null }, /a\/\/b/],
-  ["an access control list that is none", { path: "a", data: null, acl: ["world:anyone"] }, /scheme:id:perms/],
-])("import writes nothing at all where there is %s", async (_what, node, says) => {
+  ["invalid base64", { path: "a", data: "hello world!", encoding: "base64" }, /node 1 .*"a".* not base64/],
+  ["an invalid path", { path: "a//b", data: null }, /a\/\/b/],
+  ["an invalid ACL", { path: "a", data: null, acl: ["world:anyone"] }, /scheme:id:perms/],
+])("import writes nothing if the export contains %s", async (_what, node, says) => {
   const tree = await file(exported(node));
   const refused = { status: 2, stdout: "", stderr: expect.stringMatching(says) };
   expect(await call(["import", tree, "/refused"], server)).toEqual(refused);
   expect(await client.exists("/refused")).toBeUndefined();
 });
 
-test("a configuration that Curator has compressed is read, edited, and stays compressed", async () => {
+test("config get, edit and set keep a configuration that Curator compressed in gzip", async () => {
   await client.create("/zipped", gzipSync("1"));
   expect(await call(["config", "get", "/zipped"], server)).toMatchObject({ status: 0, stdout: "1" });
   vi.stubEnv("VISUAL", "printf 2 >");
@@ -121,7 +121,7 @@ test("a configuration that Curator has compressed is read, edited, and stays com
   expect(gunzipSync((await client.get("/zipped")).data ?? "").toString()).toBe("2");
   expect(await call(["config", "set", "/zipped", "3"], server)).toMatchObject({ status: 0 });
   expect(gunzipSync((await client.get("/zipped")).data ?? "").toString()).toBe("3");
-  // What is broken can be replaced.
+  // Corrupt data can be replaced.
   await client.set("/zipped", gzipSync("4").subarray(0, 12));
   expect(await call(["config", "set", "/zipped", "5"], server)).toMatchObject({ status: 0 });
   expect(await textOf("/zipped")).toBe("5");

@@ -34,7 +34,7 @@ async function listed(path: string): Promise<Listed> {
   return JSON.parse(stdout) as Listed;
 }
 
-test("what is put is what applications read, to the last digit", async () => {
+test("queue put stores JSON unchanged, including large integers", async () => {
   await using client = await connect(server.connectString);
   const item = '{"id":9007199254740993}';
   const { status, stdout } = await call(["queue", "put", "/exact", item], server);
@@ -44,17 +44,17 @@ test("what is put is what applications read, to the last digit", async () => {
   await taken.ack();
 });
 
-test("what applications could not read is refused, unless it is meant", async () => {
+test("queue put rejects an item that is not JSON unless --format allows it", async () => {
   const { status, stderr } = await call(["queue", "put", "/text", "hello"], server);
   expect({ status, stderr }).toEqual({
     status: 2,
-    stderr: "quorate: the item is not JSON: --format text puts it as it is\n",
+    stderr: "quorate: the item is not JSON; use --format text to add it unchanged\n",
   });
   expect(await call(["queue", "put", "/text", "hello", "--format", "text"], server)).toMatchObject({ status: 0 });
   expect((await listed("/text")).items).toMatchObject([{ data: "hello" }]);
 });
 
-test("lines are items, all of them or none", async () => {
+test("queue put --lines adds all lines or none", async () => {
   const file = join(directory, "lines");
   await writeFile(file, "1\r\n\r\n2\nthree\n");
   const refused = await call(["queue", "put", "/lines", "--lines", "--file", file], server);
@@ -65,7 +65,7 @@ test("lines are items, all of them or none", async () => {
   expect((await listed("/lines")).items.map(({ data }) => data)).toEqual(["1", "2", "three"]);
 });
 
-test("bytes stay what they are", async () => {
+test("queue put --format bytes stores binary data unchanged", async () => {
   const file = join(directory, "bytes");
   await writeFile(file, Buffer.from([0xff, 0x00, 0x0a]));
   expect(await call(["queue", "put", "/bytes", "--file", file], server)).toMatchObject({ status: 2 });
@@ -74,7 +74,7 @@ test("bytes stay what they are", async () => {
   expect(JSON.parse(stdout)).toMatchObject({ data: "/wAK", encoding: "base64", attempts: 1 });
 });
 
-test("list tells who has an item in hand, what is delayed, and names made safe", async () => {
+test("queue list shows claimed and delayed items, and escapes control characters", async () => {
   await using client = await connect(server.connectString);
   const queue = new Queue<string>(client, "/who", { codec: "text", id: "ada\u001b[2J" });
   await queue.put("first");
@@ -84,46 +84,46 @@ test("list tells who has an item in hand, what is delayed, and names made safe",
   const { stdout } = await call(["queue", "list", "/who"], server);
   expect(stdout).not.toContain("\u001b");
   const lines = stdout.split("\n");
-  expect(lines[0]).toBe("1 to be had, 1 delayed, 1 in hand, 0 failed");
-  expect(lines[2]).toMatch(/^ada\\x1b\[2J has it, \d.* 1 +q0-\S+ +first$/);
-  expect(lines[3]).toMatch(/^waits +0 .* second\\x1b\[2J$/);
+  expect(lines[0]).toBe("1 ready, 1 delayed, 1 claimed, 0 failed");
+  expect(lines[2]).toMatch(/^claimed by ada\\x1b\[2J, \d.* 1 +q0-\S+ +first$/);
+  expect(lines[3]).toMatch(/^ready +0 .* second\\x1b\[2J$/);
   expect(lines[4]).toMatch(/^in (59 min|1 h)/);
   expect((await listed("/who")).items[0]?.holder).toMatchObject({ id: "ada\u001b[2J", session: expect.any(String) });
   item.assertHeld();
 });
 
-test("a queue that is not there is empty, and that is said", async () => {
+test("queue list shows a missing queue as empty and prints a note", async () => {
   const { status, stdout, stderr } = await call(["queue", "list", "/nowhere"], server);
-  expect({ status, stdout }).toEqual({ status: 0, stdout: "0 to be had, 0 delayed, 0 in hand, 0 failed\n" });
-  expect(stderr).toContain("there is no /nowhere");
+  expect({ status, stdout }).toEqual({ status: 0, stdout: "0 ready, 0 delayed, 0 claimed, 0 failed\n" });
+  expect(stderr).toContain("/nowhere does not exist");
 });
 
-test("take ends with 7 when nothing comes in time", async () => {
+test("queue take exits with status 7 on timeout", async () => {
   expect(await call(["queue", "take", "/empty", "--timeout", "50ms"], server)).toMatchObject({ status: 7, stdout: "" });
 });
 
-test("work hands each item to its command, and sets aside what fails too often; retry puts it back", async () => {
+test("queue work dead-letters an item after --max-attempts, and queue retry requeues it", async () => {
   const log = join(directory, "log");
   for (const item of ["1", "2"]) await call(["queue", "put", "/work", item], server);
   const script = `item=$(cat); echo "$item $QUORATE_ATTEMPT $QUORATE_PATH" >> ${log}; test "$item" = 2`;
   const work = ["queue", "work", "/work", "--max-attempts", "2", "--retry-after", "1ms", "--until-idle", "2s"];
   const { status, stderr } = await call([...work, "--", "sh", "-c", script], server);
   expect(status).toBe(1);
-  expect(stderr).toMatch(/ended with 1; given back after attempt 1\n/);
-  expect(stderr).toMatch(/ended with 1; set aside after attempt 2\n/);
+  expect(stderr).toMatch(/exited with status 1; requeued after attempt 1\n/);
+  expect(stderr).toMatch(/exited with status 1; dead-lettered after attempt 2\n/);
   expect((await readFile(log, "utf8")).trim().split("\n").sort()).toEqual(["1 1 /work", "1 2 /work", "2 1 /work"]);
   const { stats, failed } = await listed("/work");
   expect(stats).toEqual({ ready: 0, delayed: 0, claimed: 0, failed: 1 });
 
   expect(await call(["queue", "retry", "/work"], server)).toMatchObject({ status: 2 });
   const retried = await call(["queue", "retry", "/work", failed[0]?.id ?? ""], server);
-  expect(retried).toMatchObject({ status: 0, stdout: "1 item put back\n" });
+  expect(retried).toMatchObject({ status: 0, stdout: "1 item requeued\n" });
   expect(await call(["queue", "retry", "/work", failed[0]?.id ?? ""], server)).toMatchObject({ status: 3 });
   expect(await call([...work, "--", "true"], server)).toMatchObject({ status: 0 });
   expect((await listed("/work")).stats).toEqual({ ready: 0, delayed: 0, claimed: 0, failed: 0 });
 });
 
-test("discard deletes failed items, and no others", async () => {
+test("queue discard deletes only dead-lettered items", async () => {
   await using client = await connect(server.connectString);
   const queue = new Queue<number>(client, "/discard");
   await queue.put(1);
@@ -133,31 +133,34 @@ test("discard deletes failed items, and no others", async () => {
   expect((await listed("/discard")).stats).toMatchObject({ ready: 1, failed: 0 });
 });
 
-test.each(["retry", "discard"])("%s does nothing if an item is not there, and says which", async (command) => {
-  await using client = await connect(server.connectString);
-  const path = `/mistyped-${command}`;
-  const queue = new Queue<number>(client, path);
-  await queue.put(1);
-  await (await queue.take()).deadLetter();
-  const id = (await queue.failed.list())[0]?.id ?? "";
-  const gone = id.replace(/\d$/, "9");
-  const result = await call(["queue", command, path, id, gone], server);
-  expect(result).toMatchObject({
-    status: 3,
-    stdout: "",
-    stderr: expect.stringContaining(`no item ${gone} has failed`),
-  });
-  expect((await listed(path)).stats).toMatchObject({ failed: 1 });
-  const nowhere = await call(["queue", command, "/nowhere", "--all"], server);
-  expect(nowhere).toMatchObject({ status: 0, stderr: expect.stringContaining("there is no /nowhere") });
-});
+test.each(["retry", "discard"])(
+  "queue %s changes nothing if an item is missing, and names that item",
+  async (command) => {
+    await using client = await connect(server.connectString);
+    const path = `/mistyped-${command}`;
+    const queue = new Queue<number>(client, path);
+    await queue.put(1);
+    await (await queue.take()).deadLetter();
+    const id = (await queue.failed.list())[0]?.id ?? "";
+    const gone = id.replace(/\d$/, "9");
+    const result = await call(["queue", command, path, id, gone], server);
+    expect(result).toMatchObject({
+      status: 3,
+      stdout: "",
+      stderr: expect.stringContaining(`no dead-lettered item ${gone} in`),
+    });
+    expect((await listed(path)).stats).toMatchObject({ failed: 1 });
+    const nowhere = await call(["queue", command, "/nowhere", "--all"], server);
+    expect(nowhere).toMatchObject({ status: 0, stderr: expect.stringContaining("/nowhere does not exist") });
+  },
+);
 
 test.each([
   ["put", "--priority", "high"],
   ["put", "--priority", ""],
   ["put", "--max-items", "0"],
   ["work", "--max-attempts", "0"],
-])("queue %s %s '%s' is refused by the option's name, before anything is connected", async (command, option, value) => {
+])("queue %s %s '%s' is rejected before connecting, naming the option", async (command, option, value) => {
   await using unused = await EmbeddedServer.start();
   const received = (): string | undefined => /^zk_packets_received\t\d+$/m.exec(unused.fourLetterWord("mntr"))?.[0];
   expect(received()).toBe("zk_packets_received\t0");
@@ -166,14 +169,14 @@ test.each([
   expect(received()).toBe("zk_packets_received\t0");
 });
 
-test("an item is given back when its command cannot be run", async () => {
+test("queue work requeues the item if the command cannot be started", async () => {
   await call(["queue", "put", "/unrunnable", "1"], server);
   const result = await call(["queue", "work", "/unrunnable", "--", join(directory, "missing")], server);
   expect(result).toMatchObject({ status: 127 });
   expect((await listed("/unrunnable")).stats).toMatchObject({ ready: 1, claimed: 0 });
 });
 
-/** Loses the answer to the next transaction, and the session before anybody can look what became of it. */
+/** Drops the response to the next transaction, then expires the session before the client can check the outcome. */
 async function losingAnswer(meanwhile: () => Promise<unknown>): Promise<void> {
   const lost = server.failNext({ op: "multi", when: "after" });
   await meanwhile();
@@ -181,7 +184,7 @@ async function losingAnswer(meanwhile: () => Promise<unknown>): Promise<void> {
   for (const id of server.leaks().sessions) server.expireSession(id);
 }
 
-test("work whose ack may have come to nothing says that nobody knows, and goes on", async () => {
+test("queue work warns and continues if the outcome of an ack is unknown", async () => {
   const [ready, go] = [join(directory, "ready"), join(directory, "go")];
   await call(["queue", "put", "/doubt", "1"], server);
   const script = `touch ${ready}; while ! test -e ${go}; do sleep 0.05; done`;
@@ -190,11 +193,11 @@ test("work whose ack may have come to nothing says that nobody knows, and goes o
   await losingAnswer(() => writeFile(go, ""));
   expect(await working.result).toMatchObject({
     status: 1,
-    stderr: expect.stringMatching(/: unknown whether it is out of the queue: it may be handed out again\n/),
+    stderr: expect.stringMatching(/: unknown whether the item was acknowledged; it may be delivered again\n/),
   });
 });
 
-test("a put whose answer is lost ends with a status of its own", async () => {
+test("queue put exits with status 9 if the response is lost", async () => {
   await call(["queue", "put", "/doubtful-put", "1"], server);
   const putting = new Call(["queue", "put", "/doubtful-put", "2"], server);
   await losingAnswer(() => Promise.resolve());

@@ -23,26 +23,23 @@ test.each([
   ["lock", ["/of-lock"], "/of-lock"],
   ["lead", ["/of-lead"], "/of-lead"],
   ["register", ["svc", "--port", "1", "--id", "one"], "/services/svc/one"],
-])("%s tells its command the path", async (command, args, path) => {
+])("%s sets QUORATE_PATH for its command", async (command, args, path) => {
   const file = join(directory, command);
   const script = `printf %s "$QUORATE_PATH" > ${file}`;
   expect(await call([command, ...args, "--", "sh", "-c", script], server)).toMatchObject({ status: 0 });
   expect(await readFile(file, "utf8")).toBe(path);
 });
 
-test.each(["lock", "lead"])(
-  "%s gives back what it held when its command ends, not by its session's end",
-  async (command) => {
-    const deletion = server.failNext({ op: ["delete", "multi"], path: /^\/given-back\/.*\d{10}$/, when: "after" });
-    expect(await call([command, "/given-back", "--", "true"], server)).toMatchObject({ status: 0 });
-    expect(deletion.state).toBe("dropped");
-  },
-);
+test.each(["lock", "lead"])("%s releases its lease explicitly when the command exits", async (command) => {
+  const deletion = server.failNext({ op: ["delete", "multi"], path: /^\/given-back\/.*\d{10}$/, when: "after" });
+  expect(await call([command, "/given-back", "--", "true"], server)).toMatchObject({ status: 0 });
+  expect(deletion.state).toBe("dropped");
+});
 
 test.each([
   ["lock", "lock"],
   ["lead", "latch"],
-])("%s tells in JSON that its time was up", async (command, kind) => {
+])("%s --json reports a timeout with code TIMEOUT", async (command, kind) => {
   await using client = await connect(server.connectString);
   const path = `/taken-${command}`;
   await client.create(`${path}/x-${kind}-0000000000`, null, { mode: "ephemeral", parents: true });
@@ -54,7 +51,7 @@ test.each([
 test.each([
   [[], { "@class": "java.lang.Void", zone: "a" }],
   [["--spring-cloud"], { "@class": expect.stringContaining("springframework"), metadata: { zone: "a" } }],
-])("register %j writes the payload for its readers on the JVM", async (flags, payload) => {
+])("register %j writes the payload in the format that its JVM clients expect", async (flags, payload) => {
   const args = ["register", "jvm", "--port", "1", "--id", "one", "--payload", '{"zone":"a"}', ...flags];
   const registering = new Call(args, server);
   await registering.says("registered");
@@ -64,7 +61,7 @@ test.each([
   expect(JSON.parse(Buffer.from(entry?.data ?? "", "base64").toString())).toMatchObject({ payload });
 });
 
-test("register takes the instance out before its command is asked to end", async () => {
+test("register unregisters the instance before it signals the command", async () => {
   const isThere = (): boolean => server.snapshot().znodes.some(({ path }) => path === "/services/leaving/one");
   const registering = new Call(["register", "leaving", "--port", "1", "--id", "one", "--", "sleep", "600"], server);
   await registering.says("registered");

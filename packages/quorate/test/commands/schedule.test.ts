@@ -19,7 +19,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test("a command runs on time until Ctrl-C, is told its fire, and is found in the history", async () => {
+test("schedule runs the command with QUORATE_FIRE set until Ctrl-C, and records each run", async () => {
   const file = join(directory, "fires");
   const script = `echo "$QUORATE_PATH $QUORATE_FIRE $QUORATE_FENCING_TOKEN" >> ${file}; test $(wc -l < ${file}) != 2`;
   const args = ["schedule", "/of-a", "--every", "200ms", "--catch-up", "all", "--id", "a", "--", "sh", "-c", script];
@@ -31,7 +31,7 @@ test("a command runs on time until Ctrl-C, is told its fire, and is found in the
   running.interrupt();
   const { status, stderr } = await running.result;
   expect(status).toBe(130);
-  expect(stderr).toContain(`fire of ${fires[1]?.[1]}: the command ended with 1`);
+  expect(stderr).toContain(`run scheduled for ${fires[1]?.[1]}: the command exited with status 1`);
   expect(new Set(fires.map(([path]) => path))).toEqual(new Set(["/of-a"]));
   expect(new Set(fires.map(([, , token]) => token)).size).toBe(fires.length);
 
@@ -41,20 +41,22 @@ test("a command runs on time until Ctrl-C, is told its fire, and is found in the
   expect(first).toMatchObject({ at: fires[0]?.[1], by: "a", outcome: "done" });
   expect(second).toMatchObject({ at: fires[1]?.[1], by: "a", outcome: "failed" });
   const { stdout } = await call(["schedule", "/of-a"], server);
-  expect(stdout).toMatch(/^every 200ms\nFIRE +WHAT +WHO +TOOK\n(\S+Z +comes\n){3}(\S+Z +\w+ +a( +[\d.]+ m?s)?\n)+$/);
+  expect(stdout).toMatch(
+    /^every 200ms\nSCHEDULED +STATE +BY +DURATION\n(\S+Z +upcoming\n){3}(\S+Z +\w+ +a( +[\d.]+ m?s)?\n)+$/,
+  );
 });
 
-test("a command that cannot be found ends it at its first fire", async () => {
+test("schedule exits with status 127 on the first run if the command is not found", async () => {
   const args = ["schedule", "/missing", "--every", "200ms", "--", join(directory, "no-such-program")];
-  expect(await call(args, server)).toMatchObject({ status: 127, stderr: expect.stringContaining("no such program") });
+  expect(await call(args, server)).toMatchObject({ status: 127, stderr: expect.stringContaining("command not found") });
 });
 
 test.each([
-  [["/none"], 3, "there is no schedule at /none"],
-  [["/none", "--every", "1h"], 2, "there is no command to run"],
+  [["/none"], 3, "no schedule at /none"],
+  [["/none", "--every", "1h"], 2, "no command to run"],
   [["/none", "--", "true"], 2, 'either "cron" or "every"'],
   [["/none", "--cron", "0 25 * * *", "--", "true"], 2, "25"],
-])("schedule %j ends with %i", async (args, status, message) => {
+])("schedule %j exits with status %i", async (args, status, message) => {
   const called = await call(["schedule", ...args], server);
   expect(called).toMatchObject({ status, stderr: expect.stringContaining(message) });
 });

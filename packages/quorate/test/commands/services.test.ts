@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-test("services tells an address of IPv6 from its port, and --watch begins with what is there", async () => {
+test("services brackets IPv6 addresses, and --watch starts with the current state", async () => {
   await using client = await connect(server.connectString);
   await using registry = new ServiceRegistry(client, { basePath: "/services" });
   await registry.register({ name: "six", id: "one", address: "2001:db8::7", port: 80 });

@@ -37,15 +37,15 @@ async function flags(as: (pem: string) => Uint8Array | string): Promise<string[]
 }
 
 test.each<[string, (pem: string) => Uint8Array | string]>([
-  ["with the line ends of Windows", (pem) => pem.replaceAll("\n", "\r\n")],
+  ["with CRLF line endings", (pem) => pem.replaceAll("\n", "\r\n")],
   ["with a byte order mark", (pem) => `\ufeff${pem}`],
   ["in UTF-16", (pem) => Buffer.from(`\ufeff${pem}`, "utf16le")],
-  ["below a comment in another encoding", (pem) => Buffer.from(`# Zürich\n${pem}`, "latin1")],
-])("PEM files are taken %s", async (_how, as) => {
+  ["after a comment in another encoding", (pem) => Buffer.from(`# Zürich\n${pem}`, "latin1")],
+])("the TLS options accept PEM files %s", async (_how, as) => {
   expect(await call(["ls", ...(await flags(as))], server)).toMatchObject({ status: 0, stdout: "zookeeper\n" });
 });
 
-test("certificates are taken in DER, and a key in it with the way to PEM", async () => {
+test("the TLS options accept DER certificates, and explain how to convert a DER key", async () => {
   const { ca, client } = trusted;
   const der = (pem: string): Promise<string> => file(new X509Certificate(pem).raw);
   const common = ["ls", "--tls-ca", await der(ca), "--tls-cert", await der(client.cert), "--tls-key"];
@@ -57,17 +57,17 @@ test("certificates are taken in DER, and a key in it with the way to PEM", async
   });
 });
 
-test("a certificate without its key is refused, and a key without its certificate; one file may hold both", async () => {
+test("the TLS options require both a certificate and a key, which may be in one file", async () => {
   const { ca, client } = trusted;
   const common = ["ls", "--tls-ca", await file(ca)];
   const refused = (says: string): object => ({ status: 2, stdout: "", stderr: expect.stringContaining(says) });
   const cert = await file(client.cert);
   expect(await call([...common, "--tls-cert", cert], server)).toEqual(
-    refused(`the certificate ${cert} needs its private key: --tls-key`),
+    refused(`the certificate ${cert} requires a private key; set --tls-key`),
   );
   const key = await file(client.key);
   expect(await call([...common, "--tls-key", key], server)).toEqual(
-    refused(`the key ${key} needs its certificate: --tls-cert`),
+    refused(`the key ${key} requires a certificate; set --tls-cert`),
   );
   const both = await file(client.key + client.cert);
   for (const flag of ["--tls-cert", "--tls-key"])
@@ -77,7 +77,7 @@ test("a certificate without its key is refused, and a key without its certificat
 test.each([
   ["a Java key store", Buffer.from("feedfeed0000000200000001", "hex"), "keytool -importkeystore"],
   ["a PKCS #12 file", Buffer.from("308209d10201033082", "hex"), "openssl pkcs12 -in"],
-])("%s is named, with the way to PEM", async (_what, bytes, says) => {
+])("--tls-ca recognizes %s and explains how to convert it", async (_what, bytes, says) => {
   const refused = { status: 2, stderr: expect.stringMatching(new RegExp(`no certificate in PEM.*${says}`)) };
   expect(await call(["ls", "--tls-ca", await file(bytes)], server)).toMatchObject(refused);
 });

@@ -25,7 +25,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test("the root cannot be deleted, nor anything below it by that", async () => {
+test("delete / --recursive is rejected and deletes nothing", async () => {
   await client.create("/stays");
   expect(await call(["delete", "/", "--recursive"], server)).toMatchObject({
     status: 2,
@@ -34,28 +34,28 @@ test("the root cannot be deleted, nor anything below it by that", async () => {
   expect(await client.exists("/stays")).toBeDefined();
 });
 
-test("what is missing above a new znode is named, and a path in --connect that does not exist", async () => {
+test("errors name a missing parent and a missing chroot", async () => {
   const missing = await call(["create", "/above/it", "--json"], server);
   expect(missing.status).toBe(3);
   expect(JSON.parse(missing.stderr)).toEqual({
-    error: { code: "NO_NODE", message: "there is no /above: --parents makes it", path: "/above/it" },
+    error: { code: "NO_NODE", message: "parent /above does not exist; use --parents to create it", path: "/above/it" },
   });
   const connectString = `${server.connectString}/no-chroot`;
   expect(await call(["ls"], { connectString })).toMatchObject({
     status: 3,
-    stderr: `quorate: the path in --connect ${connectString} does not exist there\n`,
+    stderr: `quorate: the chroot in --connect ${connectString} does not exist\n`,
   });
 });
 
-test("advice comes with what a beginner meets first: no server, and children in the way", async () => {
+test("errors suggest a fix if a znode has children or no server is running", async () => {
   await client.create("/full/inside", null, { parents: true });
   expect(await call(["delete", "/full"], server)).toMatchObject({
     status: 4,
-    stderr: "quorate: /full has children: --recursive deletes them too\n",
+    stderr: "quorate: /full has children; use --recursive to delete them too\n",
   });
   await using nobody = await refusingPort();
   const { status, stderr } = await call(["ls", "--connect-timeout", "100ms"], nobody);
-  expect({ status, stderr }).toEqual({ status: 6, stderr: expect.stringContaining("quorate dev runs a server") });
+  expect({ status, stderr }).toEqual({ status: 6, stderr: expect.stringContaining("start one with 'quorate dev'") });
 });
 
 async function exported(root: string, nodes: readonly object[]): Promise<string> {
@@ -64,7 +64,7 @@ async function exported(root: string, nodes: readonly object[]): Promise<string>
   return file;
 }
 
-test("import --dry-run tells of what is missing, and makes nothing", async () => {
+test("import --dry-run lists missing znodes without creating them", async () => {
   const file = await exported("/dry", [
     { path: "", data: null },
     { path: "a", data: "1" },
@@ -82,7 +82,7 @@ test("import --dry-run tells of what is missing, and makes nothing", async () =>
   expect(await client.exists("/dry")).toBeUndefined();
 });
 
-test("import tells no data from empty data", async () => {
+test("import distinguishes null data from empty data", async () => {
   await client.create("/none", null);
   await client.create("/none/empty", "");
   const file = await exported("/none", [
@@ -98,7 +98,7 @@ test("import tells no data from empty data", async () => {
   expect((await client.get("/none/empty")).data).toBeNull();
 });
 
-test("wrong use is told in JSON too, unless it is the command's that is run", async () => {
+test("usage errors are JSON with --json, unless --json belongs to the child command", async () => {
   const wrong = await call(["ls", "--bogus", "--json"], server);
   expect(wrong).toMatchObject({ status: 2, stdout: "" });
   expect(JSON.parse(wrong.stderr)).toEqual({
@@ -108,7 +108,7 @@ test("wrong use is told in JSON too, unless it is the command's that is run", as
   expect(stderr).toBe("quorate: unknown option '--bogus'\n");
 });
 
-test("import makes parents before their children, in whatever order the file has them", async () => {
+test("import creates parents before children, whatever their order in the file", async () => {
   const file = await exported("/turned", [
     { path: "a/b", data: "3" },
     { path: "a", data: "2" },
@@ -120,14 +120,14 @@ test("import makes parents before their children, in whatever order the file has
   expect(Buffer.from((await client.get("/turned/a")).data ?? []).toString()).toBe("2");
 });
 
-test("watch --data goes on where a znode is gone or may not be read", () => {
+test("watch --data continues if a znode was deleted or has no read permission", () => {
   expect(unlessHidden(new NoNodeError(ErrorCode.NO_NODE))).toBeUndefined();
   expect(unlessHidden(new NoAuthError(ErrorCode.NO_AUTH))).toBeUndefined();
   const lost = new Error("of the connection");
   expect(() => unlessHidden(lost)).toThrow(lost);
 });
 
-test("alive shows the living beside one that may not be read", async () => {
+test("alive lists the readable members and warns about an unreadable one", async () => {
   const acl = [{ perms: Permission.admin, id: { scheme: "world", id: "anyone" } }];
   await client.create("/crew");
   await client.create("/crew/hidden", null, { mode: "ephemeral", acl });
@@ -135,6 +135,6 @@ test("alive shows the living beside one that may not be read", async () => {
   expect(await call(["alive", "/crew"], server)).toMatchObject({
     status: 0,
     stdout: expect.stringMatching(/^seen /m),
-    stderr: "warning: /crew/hidden may not be read\n",
+    stderr: "warning: no permission to read /crew/hidden\n",
   });
 });

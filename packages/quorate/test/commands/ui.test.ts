@@ -29,14 +29,14 @@ async function ask(address: string, headers: Readonly<Record<string, string>> = 
   return { status: response.statusCode, cookie };
 }
 
-/** Starts it, and waits for its address. */
+/** Starts `quorate ui` and waits for its URL. */
 async function opened(...args: readonly string[]): Promise<{ readonly serving: Call; readonly address: URL }> {
   const serving = new Call(["ui", ...args], server);
   await serving.says(/^http:.*$/m);
   return { serving, address: new URL(serving.stdout.trim()) };
 }
 
-test("ui answers only who has its address, under its own name, until Ctrl-C", async () => {
+test("ui serves only requests with its token cookie, host and origin, until Ctrl-C", async () => {
   const { serving, address } = await opened("--no-open");
   const page = address.origin;
   expect(await ask(page)).toMatchObject({ status: 403 });
@@ -46,7 +46,7 @@ test("ui answers only who has its address, under its own name, until Ctrl-C", as
   const known = { cookie: cookie.split(";")[0] ?? "" };
   expect(await ask(page, known)).toMatchObject({ status: 200 });
   expect(await ask(page, { ...known, host: `localhost:${address.port}` })).toMatchObject({ status: 200 });
-  // A name that somebody else's server says is this machine's, and another page in the same browser.
+  // DNS rebinding, and a request from another page in the same browser.
   expect(await ask(page, { ...known, host: `rebound.example:${address.port}` })).toMatchObject({ status: 403 });
   expect(await ask(page, { ...known, host: "localhost" })).toMatchObject({ status: 403 });
   expect(await ask(page, { ...known, origin: "http://localhost:1" })).toMatchObject({ status: 403 });
@@ -55,7 +55,7 @@ test("ui answers only who has its address, under its own name, until Ctrl-C", as
   await expect(ask(page)).rejects.toMatchObject({ code: "ECONNREFUSED" });
 });
 
-test.skipIf(process.platform !== "linux")("ui opens the browser, whose address is good for one visit", async () => {
+test.skipIf(process.platform !== "linux")("ui opens the browser with a single-use URL", async () => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-ui-"));
   const [opener, visited] = [join(directory, "xdg-open"), join(directory, "visited")];
   await writeFile(opener, `#!/bin/sh\nprintf %s "$1" > ${visited}.new && mv ${visited}.new ${visited}\n`);
@@ -72,11 +72,11 @@ test.skipIf(process.platform !== "linux")("ui opens the browser, whose address i
   await rm(directory, { recursive: true });
 });
 
-test("ui says that the port is taken", async () => {
+test("ui reports a port in use", async () => {
   const taken = await call(["ui", "--no-open", "--port", String(server.port)], server);
   expect(taken).toMatchObject({
     status: 8,
     stdout: "",
-    stderr: expect.stringContaining("another program has the port"),
+    stderr: expect.stringContaining("address already in use"),
   });
 });

@@ -2,7 +2,7 @@ import { Command } from "commander";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { programFor } from "../../src/cli/program.ts";
 
-/** A command with all commands below it. */
+/** Returns a command and all its descendants. */
 export function family(command: Command): Command[] {
   return [command, ...command.commands.flatMap(family)];
 }
@@ -11,7 +11,7 @@ export function fullName(command: Command): string {
   return command.parent === null ? "" : `${fullName(command.parent)} ${command.name()}`.trim();
 }
 
-/** All commands there are, as they are when they are called. */
+/** Returns every command, fully loaded. */
 export async function allCommands(): Promise<Command[]> {
   const names = commandGroups.flatMap(({ commands }) => commands.map(({ name }) => name));
   const called = names.map(async (name) => {

@@ -4,17 +4,17 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
 import { run } from "../../src/cli/program.ts";
 
-/** Told of what takes longer than a second, which on a busy machine anything may. */
+/** Progress lines appear after a second, which any step can take on a busy machine. */
 const progressLines = /^.* \.\.\.\n/gm;
 
 export interface Called {
   readonly status: number;
   readonly stdout: string;
-  /** But for what was waited for. */
+  /** Without progress lines. */
   readonly stderr: string;
 }
 
-/** A call of the command within this process, from its sources. One at a time, as there is one stdout. */
+/** Runs the command in this process, from source. Only one call can run at a time, because they share stdout. */
 export class Call {
   readonly result: Promise<Called>;
   stdout = "";
@@ -34,16 +34,16 @@ export class Call {
       });
   }
 
-  /** Resolves once this has come out. */
+  /** Resolves once stdout or stderr contains the text. */
   async says(text: string | RegExp): Promise<void> {
     await eventually(() => {
       const all = `${this.stdout}\n${this.stderr}`;
       if (all.search(text) >= 0) return true;
-      throw new Error(`${String(text)} did not come out, but:\n${all}`);
+      throw new Error(`${String(text)} did not appear in the output:\n${all}`);
     });
   }
 
-  /** As Ctrl-C does, without a signal that others in this process would hear of. */
+  /** Simulates Ctrl-C without sending a real signal to this process. */
   interrupt(signal: NodeJS.Signals = "SIGINT"): void {
     process.emit(signal);
   }

@@ -2,8 +2,8 @@ const word = /(?:'[^']*'|"[^"]*"|[^\s'"|&;<>])+/;
 const token = new RegExp(`${word.source}|[|&;<>]+`, "g");
 
 /**
- * The calls of `quorate` in a line for a shell, each by its arguments. Of shells it knows what examples have: quotes, pipes, `&&`,
- * redirections, and variables set for one command.
+ * Returns the arguments of each `quorate` invocation in a shell line. Supports only the syntax that the examples use:
+ * quotes, pipes, `&&`, redirections and variable assignments.
  */
 export function quorateCalls(line: string): string[][] {
   const tokens = line.match(token) ?? [];

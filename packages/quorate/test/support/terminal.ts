@@ -1,6 +1,6 @@
 import { vi } from "vitest";
 
-/** As much of a terminal as tables that change in place ask for: lines that wrap, the cursor going up, and erasing from there. */
+/** A minimal terminal emulator for live tables: line wrapping, cursor up, and erase below. */
 export class Terminal {
   readonly columns: number;
   readonly #lines: string[] = [""];

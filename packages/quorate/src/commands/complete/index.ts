@@ -5,10 +5,10 @@ import { calledBy } from "./called-command.ts";
 import { znodePaths } from "./znode-paths.ts";
 
 /**
- * Adds the command `complete`, which prints scripts for shells and answers their questions: commands, options, choices, and znodes of the
- * servers.
+ * Adds the `complete` command, which prints completion scripts and serves their requests for commands, options, choices
+ * and znode paths.
  *
- * @param words the words of the line to complete, the unfinished one last; undefined if there is no line to complete
+ * @param words the line to complete, ending with the incomplete word, or undefined if this is not a completion request
  */
 export async function addCompletion(program: Command, words: readonly string[] | undefined): Promise<void> {
   const completion = addCommands(program);
@@ -16,14 +16,17 @@ export async function addCompletion(program: Command, words: readonly string[] |
   const { command, names, rest } = calledBy(program, [...namesFirst(program, words.slice(0, -1)), ...words.slice(-1)]);
   const path = command.registeredArguments.find((argument) => argument.name() === "path");
   if (path === undefined) return;
-  // The library takes its answers synchronously.
+  // The completion library needs its candidates synchronously, so fetch them first.
   const paths = await znodePaths(command, rest);
   completion.commands.get(names.join(" "))?.argument("path", (offer) => {
     for (const one of paths) offer(one, "");
   });
 }
 
-/** The script for bash calls a function of the package bash-completion. This one replaces it if that package is not loaded. */
+/**
+ * The bash script calls a function from the bash-completion package. This is a fallback for when that package is not
+ * loaded.
+ */
 export const bashPreamble: string = `if ! declare -F _get_comp_words_by_ref > /dev/null; then
   _get_comp_words_by_ref() {
     words=("\${COMP_WORDS[@]}")

@@ -3,22 +3,22 @@ import { type ConnectionOptions, connectOptionsOf } from "../../cli/connection.t
 import { childPath } from "../../cli/subtree.ts";
 import { optionBefore } from "./called-command.ts";
 
-/** The user has pressed a key and waits. */
+/** Short, because the user is waiting after pressing Tab. */
 const boundMs = 1500;
 const offeredAtMost = 500;
 
 /**
- * The names that a shell may offer. Its scripts pass the words through `eval`, and anyone who may create a znode chooses its name. The user
- * has to type names with any other character.
+ * Names that are safe to offer. Completion scripts pass candidates through `eval`, and any client that can create a
+ * znode controls its name. The user must type other names in full.
  */
 const harmless = /^[\w.%+@~=,-]+$/;
 
 /**
- * Finds the znodes that could complete the last word, as far as a server answers in time. There are none on any failure: a key press is no
- * place for messages.
+ * Returns the znode paths that complete the last word. Returns none on a timeout or error, because completion must not
+ * print messages.
  *
- * @param command the called command
- * @param words the words after it on the line, the unfinished one last
+ * @param command the invoked command
+ * @param words the words after the command name, ending with the incomplete word
  */
 export async function znodePaths(command: Command, words: readonly string[]): Promise<string[]> {
   const typed = words.at(-1) ?? "";
@@ -37,11 +37,11 @@ export async function znodePaths(command: Command, words: readonly string[]): Pr
 }
 
 function isArgument(command: Command, words: readonly string[]): boolean {
-  // After -- comes a command of the user's own.
+  // The words after -- belong to the child command.
   return !words.includes("--") && optionBefore(command, words) === undefined;
 }
 
-/** Takes the options on the line, or else those of the environment. */
+/** Parses the options on the line, falling back to environment variables. */
 function optionsOf(command: Command, words: readonly string[]): ConnectionOptions {
   command.parseOptions([...words]);
   for (const option of command.options) {

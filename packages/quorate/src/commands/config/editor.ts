@@ -7,12 +7,12 @@ import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { readUpTo } from "../../cli/input.ts";
 import { givenText } from "../../cli/input-text.ts";
 
-/** A file for a text that the user edits. Nobody else can read it. */
+/** A temporary file for the user to edit. Only its owner can read it. */
 export interface EditedFile {
   readonly path: string;
   /** @throws UsageError if the text is not UTF-8 */
   read(): Promise<string>;
-  /** Whether the file has edits that would be lost with it. */
+  /** Whether the file has changes that removing it would lose. */
   isEdited(): Promise<boolean>;
   remove(): Promise<void>;
 }
@@ -35,7 +35,7 @@ export async function editedFile(text: string, extension: string): Promise<Edite
 /** Opens $VISUAL or $EDITOR and waits for it. @throws CommandError if the editor fails */
 export async function edit(path: string): Promise<void> {
   const editor = process.env["VISUAL"] || process.env["EDITOR"] || "vi";
-  // Git does the same: the variable may hold arguments too.
+  // As in Git, the variable may include arguments.
   const child = spawn("sh", ["-c", `${editor} "$@"`, editor, path], { stdio: "inherit" });
   const status = await new Promise<number | null>((resolve, reject) => {
     child.once("error", reject);
@@ -43,7 +43,7 @@ export async function edit(path: string): Promise<void> {
   });
   if (status !== 0)
     throw new CommandError(
-      `the editor (${editor}) ended with ${status ?? "a signal"}: nothing was changed`,
+      `the editor (${editor}) exited with ${status ?? "a signal"}; nothing was changed`,
       ExitStatus.failed,
     );
 }

@@ -5,15 +5,15 @@ import { editConfig, rollbackConfig, setConfig } from "./write.ts";
 
 export function config(): Command {
   const command = new Command("config")
-    .summary("Configuration: read, change, follow, take back")
+    .summary("Read, write, watch and roll back configuration")
     .description(
-      "Configuration in one znode: what does not parse is refused before it is written, and the last versions are kept beside it, as @quorate/config keeps them. Applications follow it with ConfigWatcher.",
+      "Manage a configuration stored in one znode. Text that does not parse is rejected before it is written, and recent versions are kept in the history format of @quorate/config. Applications watch it with ConfigWatcher.",
     );
   const subs = [getConfig(), setConfig(), editConfig(), watchConfig(), configHistory(), rollbackConfig()];
   for (const sub of subs) command.addCommand(sub);
   return addExamples(command, [
-    ["config set /config/app '{\"limit\":10}'", "what applications read"],
-    ["config watch /config/app", "every change, until Ctrl-C"],
-    ["config rollback /config/app 3", "take it back"],
+    ["config set /config/app '{\"limit\":10}'", "write a new version"],
+    ["config watch /config/app", "print each change until Ctrl-C"],
+    ["config rollback /config/app 3", "restore version 3"],
   ]);
 }

@@ -21,10 +21,10 @@ export function getConfig(): Command {
       name: "get",
       arguments: [["<path>", ""]],
       summary: "Print a configuration",
-      details: "Status 3 if there is none, 8 if it does not parse.",
+      details: "Exits with status 3 if it does not exist, or 8 if it does not parse.",
       examples: [
-        ["config get /config/app", "as it was written"],
-        ["config get /config/app --json | jq .version", "with version, author and time"],
+        ["config get /config/app", "print the text as it was written"],
+        ["config get /config/app --json | jq .version", "JSON output includes the version, author and time"],
       ],
     },
     addConfigOptions,
@@ -40,26 +40,26 @@ export function watchConfig(): Command {
   const command = serverCommand(
     {
       name: "watch",
-      arguments: [["<path>", "need not exist yet"]],
-      summary: "Follow a configuration, until Ctrl-C",
+      arguments: [["<path>", "the configuration; need not exist yet"]],
+      summary: "Watch a configuration until Ctrl-C",
       details:
-        "The version there is, then every newer one. One that does not parse is told on stderr, as applications do not take it either.",
+        "Prints the current version, then each new one. A version that does not parse is reported on stderr and skipped, as applications skip it.",
       examples: [
-        ["config watch /config/app", "a line each"],
-        ["config watch /config/app --json | jq -c .text", "for programs"],
+        ["config watch /config/app", "one line per version"],
+        ["config watch /config/app --json | jq -c .text", "machine-readable output"],
       ],
     },
     addConfigOptions,
   );
   return doingConnected<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
-    out.note(`watching ${safeLine(path)}; Ctrl-C ends it`);
-    // This waits until there is a configuration.
+    out.note(`watching ${safeLine(path)}; press Ctrl-C to stop`);
+    // Blocks until the configuration exists.
     await using watcher = await out.endless(openConfig(client, path, options, { signal, isLenient: true }));
     await out.endless(async () => {
       for await (const version of watcher.watch({ signal })) {
         const problem = await problemWith(version.value, options.format);
         if (problem !== undefined) {
-          out.warn(`version ${version.version} of ${safeLine(path)} ${problem}: not taken`);
+          out.warn(`version ${version.version} of ${safeLine(path)} ${problem}; skipped`);
           continue;
         }
         const by = version.author === undefined ? "" : `, by ${safeLine(version.author)}`;
@@ -82,9 +82,9 @@ export function configHistory(): Command {
     {
       name: "history",
       arguments: [["<path>", ""]],
-      summary: "Show the versions that are kept, newest first",
-      details: "Those written by this command or by applications that keep a history.",
-      examples: [["config history /config/app", "who, when, what"]],
+      summary: "List the stored versions, newest first",
+      details: "Includes versions written by this command and by applications that keep a history.",
+      examples: [["config history /config/app", "time, author and text of each version"]],
     },
     addConfigOptions,
   );

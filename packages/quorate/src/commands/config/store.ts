@@ -17,20 +17,20 @@ export interface ConfigOptions {
 
 export function addConfigOptions(command: Command): Command {
   return command
-    .addOption(new Option("--format <format>", "what has to parse").choices(formats).default("json"))
-    .option("--keep <number>", "versions of its history to keep", parseCount, 20)
-    .option("--author <text>", "who writes, for the history", `${userInfo().username}@${hostname()}`);
+    .addOption(new Option("--format <format>", "format to validate the text against").choices(formats).default("json"))
+    .option("--keep <number>", "number of versions to keep in the history", parseCount, 20)
+    .option("--author <text>", "author to record in the history", `${userInfo().username}@${hostname()}`);
 }
 
 interface Opening {
   readonly signal: AbortSignal;
   /** The text to use if the znode is missing. Without it, the command waits for the znode. */
   readonly standIn?: string;
-  /** Whether the present text may be broken, because the command replaces it. */
+  /** Accept stored text that does not parse, for commands that replace it. */
   readonly isLenient?: boolean;
 }
 
-/** Follows the text of a configuration, with its history. */
+/** Opens a configuration as text, with its history. */
 export async function openConfig(
   client: Client,
   path: string,
@@ -65,15 +65,16 @@ export const formats = ["json", "yaml", "toml", "properties", "text"] as const;
 export type TextFormat = (typeof formats)[number];
 
 /**
- * Keeps the text as its author wrote it, with its comments, and refuses text that does not parse: the values are the texts themselves. A
- * lenient codec takes any text, so that a command can replace a broken one. Callers that write with it have to call `assertParses()` first.
+ * A codec whose values are the texts themselves, so that formatting and comments are preserved. It rejects text that
+ * does not parse. A lenient codec accepts any text, so that a command can replace a broken configuration; call
+ * `assertParses()` before writing with it.
  */
 export async function textCodec(
   format: TextFormat,
   { isLenient = false }: { readonly isLenient?: boolean } = {},
 ): Promise<Codec<string>> {
   const check = await checkOf(format);
-  // Text that Curator has compressed stays compressed when it is written again, because its readers may take nothing else.
+  // Data that Curator compressed is written back compressed, because its readers may require that.
   let isCompressed = false;
   const textIn = (stored: Uint8Array): string => {
     const data = decompress(stored);
@@ -101,10 +102,10 @@ function leniently(textIn: (data: Uint8Array) => string, data: Uint8Array): stri
   }
 }
 
-/** @throws UsageError that says where the text does not parse */
+/** @throws UsageError with the position of the syntax error */
 export async function assertParses(text: string, format: TextFormat): Promise<void> {
   if (text === "" && format !== "text")
-    throw new UsageError("the text is empty, which readers take for no configuration");
+    throw new UsageError("the text is empty, which readers treat as a missing configuration");
   try {
     (await checkOf(format))(text);
   } catch (cause) {
@@ -116,7 +117,7 @@ export async function assertParses(text: string, format: TextFormat): Promise<vo
 
 type Check = (text: string) => void;
 
-/** Uses the codec with which `ConfigWatcher` reads, so that it can read every text written here. */
+/** Validates with the codec that `ConfigWatcher` uses, so that applications can read everything written here. */
 async function checkOf(format: TextFormat): Promise<Check> {
   const codec = format === "properties" ? undefined : await codecNamed(format);
   return (text) => {
@@ -125,7 +126,8 @@ async function checkOf(format: TextFormat): Promise<Check> {
       throw new LimitError(`exceeds the text limit of ${valueLimits.textBytes} bytes`);
     const size = new DecodedSize();
     if (codec !== undefined) return size.addValue(codec.decode(data));
-    // Every text is valid as properties: a line without a separator is a key. Readers count its lines.
+    // Any text is valid in the properties format, where a line without a separator is a key. Readers only limit the
+    // line count.
     for (const lineEnd = /\r\n?|\n/g; lineEnd.test(text); ) size.add(sizes.object);
   };
 }

@@ -19,20 +19,20 @@ export function setConfig(): Command {
       name: "set",
       arguments: [
         ["<path>", ""],
-        ["[text]", "without it --file or stdin"],
+        ["[text]", "the new text; omit to read --file or stdin"],
       ],
-      summary: "Replace a configuration, or make one",
-      details: "What does not parse is refused with status 2, and nothing is written.",
+      summary: "Create or replace a configuration",
+      details: "If the text does not parse, exits with status 2 and writes nothing.",
       examples: [
         ["config set /config/app '{\"limit\":10}'", "JSON"],
-        ["config set /config/app --format yaml --file app.yaml", "YAML, comments and all"],
-        ["config set /config/app --version 3 < app.json", "only if nobody wrote since; else status 4"],
+        ["config set /config/app --format yaml --file app.yaml", "YAML; comments are preserved"],
+        ["config set /config/app --version 3 < app.json", "only if the version is still 3; otherwise status 4"],
       ],
     },
     (own) =>
       addConfigOptions(own)
-        .option("-f, --file <file>", "the text; - for stdin")
-        .option("--version <number>", "only if it still has this version", parseCount),
+        .option("-f, --file <file>", "read the text from a file; - for stdin")
+        .option("--version <number>", "write only if the current version matches", parseCount),
   );
   return doingConnected<[string, string?], Options>(
     command,
@@ -55,7 +55,7 @@ export function editConfig(): Command {
       arguments: [["<path>", ""]],
       summary: "Edit a configuration in $VISUAL or $EDITOR",
       details:
-        "Written only if it parses (else status 2) and nobody else wrote meanwhile (else status 4); the edited file is kept in either case, and its name told.",
+        "Writes the result only if it parses (otherwise status 2) and the configuration has not changed in the meantime (otherwise status 4). In both cases the edited file is kept and its path is printed.",
       examples: [
         ["config edit /config/app", "JSON"],
         ["EDITOR=nano quorate config edit /config/app --format yaml", "YAML"],
@@ -72,7 +72,7 @@ export function editConfig(): Command {
     const before = version.value;
     const file = await editedFile(before, options.format === "text" ? "txt" : options.format);
     try {
-      // Editors use Ctrl-C for something else.
+      // Ctrl-C belongs to the editor while it is open.
       await run.interrupt.sparing("SIGINT", out.endless(edit(file.path)));
       const text = await file.read();
       if (text === before) out.result(versionJson(path, watcher.version), () => out.line("unchanged"));
@@ -83,7 +83,7 @@ export function editConfig(): Command {
       }
       await file.remove();
     } catch (error) {
-      if (await file.isEdited()) out.warn(`what you edited is in ${file.path}`);
+      if (await file.isEdited()) out.warn(`your edits are saved in ${file.path}`);
       else await file.remove();
       throw error;
     }
@@ -95,22 +95,22 @@ export function rollbackConfig(): Command {
     {
       name: "rollback",
       arguments: [["<path>", ""]],
-      summary: "Write an earlier version again, as a new one",
-      details: "Status 3 if that version is not kept.",
-      examples: [["config rollback /config/app 3", "what version 3 was; history shows them"]],
+      summary: "Restore an earlier version as a new version",
+      details: "Exits with status 3 if that version is not in the history.",
+      examples: [["config rollback /config/app 3", "restore version 3; see 'config history'"]],
     },
     addConfigOptions,
-  ).argument("<version>", "as history shows it", parseCount);
+  ).argument("<version>", "a version listed by 'config history'", parseCount);
   return doingConnected<[string, number], ConfigOptions>(
     command,
     async ({ client, out, signal }, [path, version], options) => {
       await existing(client, path, signal);
       await using watcher = await openConfig(client, path, options, { signal, standIn: "", isLenient: true });
       const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
-      // No reader would take a version that does not parse.
+      // Readers would reject a version that does not parse.
       if (wanted?.value !== undefined) await assertParses(wanted.value, options.format);
       const written = await watcher.rollback(wanted ?? version, { signal });
-      const text = `${safeLine(path)} now has version ${written.version}, with the text of ${version}`;
+      const text = `${safeLine(path)} now has version ${written.version}, restored from version ${version}`;
       out.result(versionJson(path, written), () => out.line(text));
     },
   );

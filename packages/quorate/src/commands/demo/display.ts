@@ -7,13 +7,13 @@ const redrawMs = 100;
 
 type Audience = Pick<Output, "colors" | "event" | "isJson" | "isTerminal">;
 
-/** The picture for the audience: a line for each event, and on a terminal a changing table of all processes below the lines. */
+/** Prints a line for each event and, on a terminal, a live table of the workers below those lines. */
 export class Stage {
   readonly #out: Audience;
   readonly #players: () => readonly Player[];
   readonly #startedAt = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
-  /** The table is below the lines. */
+  /** Drawn below the event lines. */
   readonly #table = new LiveRows();
 
   constructor(out: Audience, players: () => readonly Player[]) {
@@ -22,7 +22,7 @@ export class Stage {
     if (isLive(out)) this.#timer = setInterval(() => this.#draw(), redrawMs);
   }
 
-  /** Announces the next scene to people. */
+  /** Prints the heading of the next step. */
   scene(title: string): void {
     this.#add("scene", title, this.#out.colors.bold(title));
   }
@@ -32,7 +32,7 @@ export class Stage {
     this.#add("event", text, `${this.#out.colors.dim(`${seconds} s`)}  ${text}`);
   }
 
-  /** Leaves the last table on the terminal. */
+  /** Stops redrawing, and leaves the final table on the terminal. */
   close(): void {
     clearInterval(this.#timer);
     if (isLive(this.#out)) this.#draw();
@@ -50,15 +50,15 @@ export class Stage {
   #rows(): string[] {
     const { bold, dim, green, yellow, red, cyan } = this.#out.colors;
     const columns = (...cells: readonly [string, string, string, string]): string[] =>
-      // Tokens of real servers have ten digits and more.
+      // Fencing tokens from real servers have ten or more digits.
       cells.map((cell, index) => cell.padEnd([9, 9, 28, 8][index] ?? 0));
-    const head = bold(`${columns("PROCESS", "PID", "LOCK", "LEADER").join("")}SETTING`);
+    const head = bold(`${columns("PROCESS", "PID", "LOCK", "LEADER").join("")}CONFIG`);
     const rows = this.#players().map(({ name, pid, end, lock, token, leads, greeting }) => {
       const holds = lock === "holds";
       const state = holds ? `holds, token ${token}` : lock;
-      const [who, id, turn = "", lead = ""] = columns(name, String(pid), state, leads ? "leads" : "");
+      const [who, id, lockCell = "", lead = ""] = columns(name, String(pid), state, leads ? "leads" : "");
       if (end !== undefined) return (end === "killed" ? red : dim)(`${who}${id}${end}`);
-      return `${who}${id}${(holds ? green : yellow)(turn)}${cyan(lead)}${greeting}`;
+      return `${who}${id}${(holds ? green : yellow)(lockCell)}${cyan(lead)}${greeting}`;
     });
     return [head, ...rows];
   }

@@ -1,7 +1,7 @@
 import type { Codec } from "@quorate/config";
 import type { ConnectOptions } from "@quorate/core";
 
-/** The message with which a process of the demo starts. */
+/** The first message to a worker process. */
 export interface Part {
   readonly name: string;
   readonly servers: string;
@@ -11,7 +11,7 @@ export interface Part {
   readonly port: number;
 }
 
-/** The messages of a process of the demo. Tokens are decimal text, because they have 64 bits. */
+/** Messages from a worker process. Tokens are decimal strings, because they have 64 bits. */
 export type PlayerEvent =
   | { readonly type: "ready" }
   | { readonly type: "waiting" }
@@ -29,7 +29,7 @@ export interface DemoSettings {
 
 export const firstSettings: DemoSettings = { greeting: "hello" };
 
-/** Nobody else writes the configuration, so the codec takes any text that parses. An application would give a schema. */
+/** Only the demo writes this configuration, so the codec accepts any JSON. A real application would use a schema. */
 export const settingsCodec: Codec<DemoSettings> = {
   decode: (data) => JSON.parse(Buffer.from(data).toString("utf8")) as DemoSettings,
   encode: (settings) => JSON.stringify(settings),

@@ -12,13 +12,13 @@ const sessionTimeoutMs = 2000;
 export function demo(): Command {
   const command = serverCommand({
     name: "demo",
-    summary: "See it work: processes that share a lock, a leader, a setting, a service",
+    summary: "Run a demo of locks, leader election, configuration and discovery",
     details:
-      "About 20 seconds. On a server embedded in this process, or, with --connect or QUORATE_CONNECT, on real servers: below a znode of its own, which is removed afterwards. Status 0 if everything came to pass.",
+      "Takes about 20 seconds. Uses an embedded server, or real servers if --connect or QUORATE_CONNECT is set. It writes under a temporary znode, which it deletes afterwards. Exits with status 0 if every step succeeded.",
     examples: [
-      ["demo", "with nothing but Node.js"],
+      ["demo", "needs only Node.js"],
       ["demo --connect 127.0.0.1:2181", "on real servers"],
-      ["demo | cat", "as plain lines"],
+      ["demo | cat", "plain output, without the live table"],
     ],
   });
   return doing<[], ConnectionOptions>(command, async (run, _args, options) => {
@@ -27,13 +27,13 @@ export function demo(): Command {
     if (source !== "default") return play(run, options, `on ${options.connect} (${by})`);
     const { EmbeddedServer } = await loadTesting();
     await using server = await EmbeddedServer.start({ tickTimeMs: 200 });
-    run.out.note(`on a server embedded in this process, ${server.connectString}, in memory`);
+    run.out.note(`using an embedded in-memory server at ${server.connectString}`);
     await play(run, { ...options, connect: server.connectString });
-    run.out.note("on real servers: quorate ensemble up; quorate demo --connect 127.0.0.1:2181");
+    run.out.note("to use real servers: quorate ensemble up; quorate demo --connect 127.0.0.1:2181");
   });
 }
 
-/** @param where the place to name before the demo writes anything there; undefined for a server of our own */
+/** @param where the servers to name before writing to them, or undefined for the embedded server */
 async function play(run: Run, options: ConnectionOptions, where?: string): Promise<void> {
   const { tellStory } = await import("./scenario.ts");
   const connectOptions = { sessionTimeoutMs, ...(await connectOptionsOf(options)) };
@@ -43,7 +43,7 @@ async function play(run: Run, options: ConnectionOptions, where?: string): Promi
     options,
     async (client) => {
       const root = `/quorate-demo-${hex(client.session.id).slice(2)}`;
-      if (where !== undefined) run.out.note(`${where}: writes below ${root}, and removes that znode at the end`);
+      if (where !== undefined) run.out.note(`${where}: writing under ${root}, which is deleted at the end`);
       try {
         await client.create(root);
         await tellStory({ ...common, client, root });
@@ -55,12 +55,12 @@ async function play(run: Run, options: ConnectionOptions, where?: string): Promi
   );
 }
 
-/** Ephemeral znodes of the killed process may still be there. They may also go meanwhile. */
+/** Deletes recursively, because the killed worker's ephemeral znodes may not have expired yet. */
 async function removed(client: Client, root: string): Promise<void> {
   try {
     await client.delete(root, { recursive: true });
   } catch (error) {
-    // The connection broke before the root was made.
+    // The connection was lost before the root was created.
     if (codeOf(error) !== "NO_NODE") throw error;
   }
 }

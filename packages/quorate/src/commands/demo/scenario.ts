@@ -21,9 +21,9 @@ const sceneBoundMs = 30_000;
 const readingMs = 1800;
 
 /**
- * Plays the whole demo, and leaves no process behind. It waits for every step, and fails if a step does not happen.
+ * Runs the whole demo and stops all workers afterwards. Each step waits for its expected result.
  *
- * @throws Error that names the missing step; the signal's reason
+ * @throws Error naming the step that timed out, or the signal's abort reason
  */
 export async function tellStory(options: StoryOptions): Promise<void> {
   const { out, servers, connectOptions, root } = options;
@@ -32,7 +32,7 @@ export async function tellStory(options: StoryOptions): Promise<void> {
   const stageRef: { stage?: Stage } = {};
   let scene: Scene = lockScene;
   const cast = new Cast({ servers, options: connectOptions, root }, (player, event) => {
-    // The lock changes hands all the time, so the stage reports that only in the scenes about it.
+    // The lock changes hands constantly, so report that only in the steps about the lock.
     if (event.type !== "holding" || scene === lockScene || scene === leaderScene)
       hear(stageRef.stage, player, event, cast);
     if (event.type === "holding") turns.push(player);
@@ -55,11 +55,11 @@ export async function tellStory(options: StoryOptions): Promise<void> {
     }
   } finally {
     stage.close();
-    await out.progress("ending the processes", cast.dismissAll());
+    await out.progress("stopping the workers", cast.dismissAll());
   }
 }
 
-/** Gives people time to read the last events. */
+/** Gives the user time to read the latest events. */
 async function breathe(signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve) => {
     const end = (): void => {
@@ -76,7 +76,7 @@ async function breathe(signal: AbortSignal): Promise<void> {
 interface Script extends StoryOptions {
   readonly cast: Cast;
   readonly stage: Stage;
-  /** The holders of the lock in their order, from the beginning. */
+  /** All holders of the lock so far, in order. */
   readonly turns: readonly Player[];
   happens(what: string, check: () => boolean | Promise<boolean>): Promise<void>;
 }
@@ -85,63 +85,65 @@ type Scene = (script: Script) => Promise<void>;
 
 function hear(stage: Stage | undefined, { name }: Player, event: PlayerEvent, cast: Cast): void {
   if (event.type === "holding") stage?.say(`${name} holds the lock, fencing token ${event.token}`);
-  if (event.type === "leading") stage?.say(`${name} leads, term ${event.token}`);
+  if (event.type === "leading") stage?.say(`${name} is the leader, term ${event.token}`);
   if (event.type === "configured" && event.version >= 0) {
     const seen = cast.living.filter(({ greeting }) => greeting === event.greeting).length;
-    stage?.say(`${name} has the new setting: greeting "${event.greeting}" (${seen} of ${cast.living.length})`);
+    stage?.say(`${name} received the new config: greeting "${event.greeting}" (${seen} of ${cast.living.length})`);
   }
 }
 
 async function lockScene({ cast, stage, turns, happens }: Script): Promise<void> {
-  stage.scene("One lock, three processes: one holds it at a time, first come, first served");
+  stage.scene("Lock: three processes take turns holding one lock, in FIFO order");
   for (const name of names) cast.enter(name);
-  await happens("everybody has had the lock twice", () =>
+  await happens("every worker to hold the lock twice", () =>
     cast.players.every((player) => turns.filter((turn) => turn === player).length >= 2),
   );
 }
 
 async function leaderScene({ cast, stage, turns, happens }: Script): Promise<void> {
-  stage.scene("One leader: killed, and another one takes over when its session has expired");
-  await happens("somebody leads", () => cast.leader !== undefined);
+  stage.scene("Leader election: the leader is killed, and another process takes over when its session expires");
+  await happens("a leader", () => cast.leader !== undefined);
   const victim = cast.leader as Player;
-  // The victim has to hold the lock as well, so that both change hands.
-  await happens(`${victim.name} holds the lock`, () => victim.lock === "holds");
-  stage.say(`${victim.name} leads and holds the lock: kill -9 ${victim.pid}`);
+  // Kill the leader while it also holds the lock, so that both fail over.
+  await happens(`${victim.name} to hold the lock`, () => victim.lock === "holds");
+  stage.say(`${victim.name} is the leader and holds the lock: kill -9 ${victim.pid}`);
   cast.kill(victim);
   const turnsBefore = turns.length;
-  await happens("another one leads", () => cast.leader !== undefined);
+  await happens("a new leader", () => cast.leader !== undefined);
   const successor = cast.leader as Player;
-  await happens("another one holds the lock", () => turns.length > turnsBefore);
-  stage.say(`${successor.name} has taken over from ${victim.name}, and the lock has gone on`);
+  await happens("a new lock holder", () => turns.length > turnsBefore);
+  stage.say(`${successor.name} has taken over from ${victim.name}, and the lock has a new holder`);
 }
 
 async function settingScene(script: Script): Promise<void> {
   const { client, cast, stage, root, happens } = script;
-  stage.scene("One setting: changed once, everywhere at once");
+  stage.scene("Configuration: one write reaches every process");
   await using config = await ConfigWatcher.open(client, places.settings(root), {
     codec: settingsCodec,
     default: firstSettings,
   });
   for (const greeting of ["good day", "good night"]) {
-    stage.say(`the setting is changed: greeting "${greeting}"`);
+    stage.say(`updating the config: greeting "${greeting}"`);
     await config.set({ greeting });
-    await happens(`everybody has "${greeting}"`, () => cast.living.every((player) => player.greeting === greeting));
+    await happens(`every worker to receive "${greeting}"`, () =>
+      cast.living.every((player) => player.greeting === greeting),
+    );
     await breathe(script.signal);
   }
 }
 
 async function serviceScene({ client, cast, stage, root, happens }: Script): Promise<void> {
-  stage.scene("Services: they come and go, and whoever looks for them knows");
+  stage.scene("Service discovery: clients see instances join and leave");
   await using registry = new ServiceRegistry(client, { basePath: places.services(root) });
   await using service = await registry.discover(serviceName);
   stage.say(`${serviceName} is at ${addresses(service)}`);
   const diana = cast.enter("diana");
-  await happens("diana is discovered", () => service.instances.some(({ id }) => id === diana.name));
-  stage.say(`diana came: ${serviceName} is at ${addresses(service)}`);
-  await happens("diana has had the lock", () => diana.lock === "holds");
+  await happens("diana to be discovered", () => service.instances.some(({ id }) => id === diana.name));
+  stage.say(`diana joined: ${serviceName} is at ${addresses(service)}`);
+  await happens("diana to hold the lock", () => diana.lock === "holds");
   await cast.dismiss(diana);
-  await happens("diana has gone", () => service.instances.every(({ id }) => id !== diana.name));
-  stage.say(`diana went: ${serviceName} is at ${addresses(service)}`);
+  await happens("diana to leave", () => service.instances.every(({ id }) => id !== diana.name));
+  stage.say(`diana left: ${serviceName} is at ${addresses(service)}`);
 }
 
 function addresses(service: Service): string {
@@ -152,34 +154,31 @@ function addresses(service: Service): string {
 }
 
 async function aliveScene({ client, cast, stage, root, happens }: Script): Promise<void> {
-  stage.scene("Who is alive");
+  stage.scene("Group membership: which processes are alive");
   const group = new Group(client, places.group(root));
   const expected = cast.living.map(({ name }) => name).sort();
   const alive = async (): Promise<string[]> => (await group.members()).map(({ id }) => id).sort();
-  await happens("exactly those are alive who run", async () => (await alive()).join() === expected.join());
+  await happens("the group to match the running workers", async () => (await alive()).join() === expected.join());
   for (const { name, end } of cast.players)
-    stage.say(`${name}: ${end === undefined ? "alive" : `not alive, ${end === "killed" ? "was killed" : "has left"}`}`);
+    stage.say(`${name}: ${end === undefined ? "alive" : `dead (${end === "killed" ? "killed" : "exited"})`}`);
 }
 
 const pollMs = 25;
 
-export interface UntilOptions {
+interface UntilOptions {
   /** The awaited event, for the message. */
   readonly what: string;
   readonly boundMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Asks until `check` holds. @throws Error at the bound; the signal's reason; any error of `check` */
-export async function until(
-  check: () => boolean | Promise<boolean>,
-  { what, boundMs, signal }: UntilOptions,
-): Promise<void> {
+/** Polls until `check` returns true. @throws Error on timeout, the signal's abort reason, or any error from `check` */
+async function until(check: () => boolean | Promise<boolean>, { what, boundMs, signal }: UntilOptions): Promise<void> {
   const deadline = performance.now() + boundMs;
   for (;;) {
     signal.throwIfAborted();
     if (await check()) return;
-    if (performance.now() > deadline) throw new Error(`it did not happen within ${boundMs / 1000} s: ${what}`);
+    if (performance.now() > deadline) throw new Error(`timed out after ${boundMs / 1000} s waiting for ${what}`);
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }

@@ -5,7 +5,7 @@ import type { Part, PlayerEvent } from "./events.ts";
 
 const playerFile = fileURLToPath(new URL(`worker${extname(import.meta.url)}`, import.meta.url));
 
-/** The known state of one process, from its own messages. */
+/** The state of a worker, as reported by its messages. */
 export interface Player {
   readonly name: string;
   readonly pid: number;
@@ -19,7 +19,7 @@ export interface Player {
 
 type Listener = (player: Player, event: PlayerEvent) => void;
 
-/** The processes of the demo. */
+/** Starts, tracks and stops the worker processes. */
 export class Cast {
   readonly players: Player[] = [];
   readonly #children = new Map<Player, ChildProcess>();
@@ -40,14 +40,14 @@ export class Cast {
   }
 
   enter(name: string): Player {
-    // Certificates are bytes, which JSON would not carry.
+    // Advanced serialization, because JSON cannot carry certificates as bytes.
     const child = fork(playerFile, [], { serialization: "advanced", stdio: ["ignore", "ignore", "inherit", "ipc"] });
     const blank = { isUp: false, lock: "starts", token: "", leads: false, greeting: "", end: undefined } as const;
     const player: Player = { name, pid: child.pid ?? 0, ...blank };
     this.players.push(player);
     this.#children.set(player, child);
     child.on("message", (event: PlayerEvent) => {
-      // Messages that the process sent before it was killed may still come in.
+      // Messages sent before the worker was killed may still arrive.
       if (player.end !== undefined) return;
       note(player, event);
       this.#listener(player, event);
@@ -55,7 +55,7 @@ export class Cast {
     child.on("exit", (code) => {
       if (player.end !== undefined) return;
       player.end = "ended";
-      this.#listener(player, { type: "failed", message: `ended with status ${code ?? "none"}` });
+      this.#listener(player, { type: "failed", message: `exited with status ${code ?? "none"}` });
     });
     child.send({ ...this.#part, name, port: 8000 + this.players.length } satisfies Part);
     return player;
@@ -66,7 +66,7 @@ export class Cast {
     this.#children.get(player)?.kill("SIGKILL");
   }
 
-  /** Asks the process to end, and waits until it has. */
+  /** Sends SIGTERM and waits for the worker to exit. */
   async dismiss(player: Player): Promise<void> {
     const child = this.#children.get(player);
     leave(player, player.end ?? "ended");

@@ -1,4 +1,7 @@
-/** One process of the demo. It does everything at the same time that services do with Quorate, and ends on SIGTERM or with its parent. */
+/**
+ * A worker process of the demo. It uses all the demo's recipes concurrently, and exits on SIGTERM or when its parent
+ * does.
+ */
 
 import { ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
@@ -87,7 +90,7 @@ async function play(part: Part): Promise<void> {
 const end = (): void => ending.abort();
 process.on("disconnect", end);
 process.on("SIGTERM", end);
-// Ctrl-C of the terminal comes here too, but the parent takes care of the end.
+// The terminal also sends Ctrl-C to this process, but the parent coordinates the shutdown.
 process.on("SIGINT", () => {});
 process.once("message", (part: Part) => {
   play(part)

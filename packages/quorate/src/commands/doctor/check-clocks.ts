@@ -115,14 +115,25 @@ function compared(known: readonly { server: string; aheadMs: number; by: string 
   const spreadMs = Math.max(...offsets) - Math.min(...offsets);
   const each = known.map(({ server, aheadMs }) => `${server} ${signed(aheadMs)}`).join(", ");
   if (spreadMs > skewBoundMs)
-    return warning("clocks", `the servers differ by ${shownDuration(spreadMs)}; relative to the local clock: ${each}`, remedy);
+    return warning(
+      "clocks",
+      `the servers differ by ${shownDuration(spreadMs)}; relative to the local clock: ${each}`,
+      remedy,
+    );
   const [worst = 0] = [...offsets].sort((a, b) => Math.abs(b) - Math.abs(a));
   if (Math.abs(worst) > skewBoundMs) {
     const side = worst > 0 ? "behind" : "ahead of";
-    return warning("clocks", `the local clock is ${shownDuration(Math.abs(worst))} ${side} the servers, which agree`, remedy);
+    return warning(
+      "clocks",
+      `the local clock is ${shownDuration(Math.abs(worst))} ${side} the servers, which agree`,
+      remedy,
+    );
   }
   const sources = [...new Set(known.map(({ by }) => by))].join(", ");
-  return ok("clocks", `${known.length} of the servers and the local clock agree within ${skewBoundMs} ms (by ${sources})`);
+  return ok(
+    "clocks",
+    `${known.length} of the servers and the local clock agree within ${skewBoundMs} ms (by ${sources})`,
+  );
 }
 
 function signed(ms: number): string {

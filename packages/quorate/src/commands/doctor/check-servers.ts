@@ -6,7 +6,7 @@ import { type Finding, ok, problem, warning } from "./findings.ts";
 const slowAnswerMs = 100;
 const manyOutstanding = 10;
 
-/** Checks name, port, TLS and answer of each server, and then all servers together. */
+/** Checks DNS, the port, TLS and the response of each server, and then the ensemble as a whole. */
 export async function checkServers(questions: readonly ServerQuery[]): Promise<Finding[]> {
   const checked = await Promise.all(questions.map(checkServer));
   const reports = checked.map(({ report }) => report);
@@ -20,9 +20,9 @@ async function checkServer(question: ServerQuery): Promise<{ findings: Finding[]
   try {
     addresses = await netTransport.resolve(question.server.host);
   } catch (error) {
-    const text = `the name cannot be looked up: ${error instanceof Error ? error.message : String(error)}`;
+    const text = `cannot resolve the host name: ${error instanceof Error ? error.message : String(error)}`;
     return {
-      findings: [problem(check, text, "correct the name, or the DNS")],
+      findings: [problem(check, text, "check the host name and DNS")],
       report: { server, mode: "unreachable", problem: text },
     };
   }
@@ -39,27 +39,27 @@ function aboutTls({ tls }: ServerQuery): string {
 function findingOf(check: string, by: string, report: ServerReport, isTls: boolean): Finding {
   const { mode, answerMs = 0, outstanding = 0 } = report;
   if (mode === "unreachable") {
-    const why = report.problem ?? "no answer";
+    const why = report.problem ?? "no response";
     const advice =
       /TLS/.test(why) || isTls
-        ? "is it the TLS port, and does --tls-ca name its authority?"
-        : "is it running, is the port the client port, is a firewall in between, does it want --tls?";
+        ? "check that this is the TLS port, and that --tls-ca has the server's CA"
+        : "check that the server is running, that this is its client port, that no firewall blocks it, and whether it requires --tls";
     return problem(check, `${why} (${by})`, advice);
   }
   if (mode === "silent")
-    return warning(check, `${report.problem ?? ""} (${by})`, "allow srvr, the default of 4lw.commands.whitelist");
+    return warning(check, `${report.problem ?? ""} (${by})`, "add srvr to 4lw.commands.whitelist, as in the default");
   if (mode === "not-serving")
-    return problem(check, `it runs but does not serve (${by})`, "it has no quorum: see the other servers");
+    return problem(check, `running, but not serving requests (${by})`, "it has no quorum; check the other servers");
   if (mode === "read-only")
-    return problem(check, `cut off from the quorum, read-only (${by})`, "see the network between the servers");
-  const about = `${mode}, ${report.version ?? "unknown version"}, answered in ${answerMs.toFixed(1)} ms (${by})`;
+    return problem(check, `partitioned from the quorum, read-only (${by})`, "check the network between the servers");
+  const about = `${mode}, ${report.version ?? "unknown version"}, responded in ${answerMs.toFixed(1)} ms (${by})`;
   if (answerMs > slowAnswerMs)
-    return warning(check, about, `more than ${slowAnswerMs} ms: see the network, and the load of the server`);
+    return warning(check, about, `slower than ${slowAnswerMs} ms; check the network and the server's load`);
   if (outstanding > manyOutstanding)
     return warning(
       check,
-      `${about}, ${outstanding} requests waiting`,
-      "it is overloaded: see its disk (fsync) and its heap",
+      `${about}, ${outstanding} outstanding requests`,
+      "the server is overloaded; check its disk (fsync) and heap",
     );
   return ok(check, about);
 }
@@ -70,34 +70,38 @@ export function checkEnsemble(reports: readonly ServerReport[]): Finding[] {
   const quorum = quorumOf(reports);
   if (quorum === "no")
     findings.push(
-      problem("quorum", "no server serves", "start the missing servers: more than half of the voters have to run"),
+      problem(
+        "quorum",
+        "no server is serving requests",
+        "start the missing servers; a majority of the voters must be running",
+      ),
     );
   const leaders = reports.filter(({ mode }) => mode === "leader" || mode === "standalone");
   if (leaders.length > 1)
     findings.push(
       problem(
         "quorum",
-        "more than one server leads or stands alone",
-        "they are not one ensemble, or one of them was frozen: ask again, then see their zoo.cfg",
+        "more than one server is a leader or standalone",
+        "they belong to different ensembles, or one was paused; run doctor again, then check their zoo.cfg",
       ),
     );
   const [leader] = leaders;
   if (leader?.mode === "standalone")
-    findings.push(warning("quorum", "a standalone server: none takes over when it fails", "run 3 or 5 in production"));
+    findings.push(warning("quorum", "a standalone server has no failover", "run 3 or 5 servers in production"));
   const { voters, syncedFollowers } = leader ?? {};
   if (voters !== undefined && leader?.mode === "leader") {
     const present = (syncedFollowers ?? 0) + 1;
     const text = `${present} of ${voters} voters`;
     if (present < voters)
       findings.push(
-        warning("quorum", text, `with ${Math.floor(voters / 2) + 1} it still works: bring the others back`),
+        warning("quorum", text, `a quorum needs ${Math.floor(voters / 2) + 1}; restart the missing servers`),
       );
     else if (voters % 2 === 0)
       findings.push(
         warning(
           "quorum",
           `${text}: an even number`,
-          `${voters} survive no more failures than ${voters - 1}: remove one or add one`,
+          `${voters} voters tolerate no more failures than ${voters - 1}; add or remove one`,
         ),
       );
     else findings.push(ok("quorum", text));

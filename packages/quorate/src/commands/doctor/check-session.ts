@@ -8,7 +8,7 @@ const samples = 20;
 const slowReadMs = 20;
 const slowWriteMs = 100;
 
-/** Checks a session: its timeout, its identities, the time that requests take, and the leader's clock. */
+/** Checks the session timeout, identities, request latency and the leader's clock. */
 export async function checkSession(client: Client, askedTimeoutMs: number, signal: AbortSignal): Promise<Finding[]> {
   return [
     sessionTimeout(client, askedTimeoutMs),
@@ -22,9 +22,8 @@ function sessionTimeout({ session, readOnly }: Client, askedTimeoutMs: number): 
   const { negotiatedTimeoutMs } = session;
   const text = `timeout ${shownDuration(negotiatedTimeoutMs)}${readOnly ? ", read-only" : ""}`;
   if (negotiatedTimeoutMs === askedTimeoutMs) return ok("session", text);
-  const advice =
-    "the servers keep it within 2 and 20 of their ticks: see tickTime, minSessionTimeout, maxSessionTimeout";
-  return warning("session", `${text}, asked for ${shownDuration(askedTimeoutMs)}`, advice);
+  const advice = "servers allow 2 to 20 ticks by default; check tickTime, minSessionTimeout and maxSessionTimeout";
+  return warning("session", `${text}, requested ${shownDuration(askedTimeoutMs)}`, advice);
 }
 
 async function identity(client: Client, signal: AbortSignal): Promise<Finding> {
@@ -33,7 +32,7 @@ async function identity(client: Client, signal: AbortSignal): Promise<Finding> {
     return ok("identity", known.map(({ authScheme, user }) => `${authScheme}:${safeLine(user)}`).join(", ") || "none");
   } catch (error) {
     if (QuorateError.isQuorateError(error) && error.code === "UNSUPPORTED")
-      return ok("identity", "the servers are too old to tell");
+      return ok("identity", "not reported by this server version");
     throw error;
   }
 }
@@ -53,11 +52,11 @@ async function latency(what: string, slowMs: number, request: () => Promise<unkn
     : warning(
         what,
         text,
-        `a median above ${slowMs} ms: see the network and, for writes, the disk of the transaction log`,
+        `the median is above ${slowMs} ms; check the network and, for writes, the transaction log's disk`,
       );
 }
 
-/** Uses one ephemeral znode, because its time of creation is the leader's. */
+/** Measures write latency on an ephemeral znode, whose creation time also reveals the leader's clock. */
 async function writing(client: Client, signal: AbortSignal): Promise<Finding[]> {
   try {
     const before = wallClockMs();
@@ -77,26 +76,26 @@ async function writing(client: Client, signal: AbortSignal): Promise<Finding[]> 
       return [
         warning(
           "writes",
-          "not permitted at the root: latency and clock were not checked",
-          "give an identity that may, or a chroot",
+          "no write permission at the root; skipped the latency and clock checks",
+          "use an identity with write permission, or a chroot",
         ),
       ];
     if (error.code === "NO_NODE")
       return [problem("writes", "the chroot does not exist", "create it, or correct --connect")];
     if (error.code === "NOT_READ_ONLY")
-      return [problem("writes", "the server is cut off and read-only", "see the other servers")];
+      return [problem("writes", "the server is partitioned and read-only", "check the other servers")];
     throw error;
   }
 }
 
 function skew(leaderMs: number, before: number, after: number): Finding {
-  const text = leaderMs < before ? before - leaderMs : leaderMs > after ? leaderMs - after : 0;
+  const skewMs = leaderMs < before ? before - leaderMs : leaderMs > after ? leaderMs - after : 0;
   const side = leaderMs < before ? "behind" : "ahead";
-  if (text <= skewBoundMs)
-    return ok("clock", text === 0 ? "the leader's agrees with ours" : `the leader's is ${text} ms ${side}`);
+  if (skewMs <= skewBoundMs)
+    return ok("clock", `the leader's clock ${skewMs === 0 ? "matches the local clock" : `is ${skewMs} ms ${side}`}`);
   return warning(
     "clock",
-    `the leader's is ${shownDuration(text)} ${side} of ours`,
-    "leases do not depend on it, logs and TLS do: set up NTP",
+    `the leader's clock is ${shownDuration(skewMs)} ${side}`,
+    "set up NTP: leases do not depend on clocks, but logs and TLS do",
   );
 }

@@ -15,23 +15,23 @@ export interface TreeCheckOptions {
 const manyChildren = 10_000;
 const shownAtMost = 10;
 
-/** The names of Curator's, kazoo's, Go's and our own contenders: for locks, read-write locks, semaphores, elections. */
+/** Matches the contender names of Quorate, Curator, kazoo and Go clients for locks, semaphores and elections. */
 const contenderName = /(?:^|-)(?:lock-|latch-|lease-|__READ__|__WRIT__|__lock__|__rlock__)-?\d{10}$/;
 
-/** Finds contenders that nobody will remove, and znodes that come near the limits of servers and clients. */
+/** Finds orphaned contenders, and znodes that are close to server or client limits. */
 export async function checkTree(client: Client, options: TreeCheckOptions): Promise<Finding[]> {
   const { root, maxNodes, signal } = options;
   if ((await client.exists(root, { signal })) === undefined)
-    return [problem("tree", `there is no ${safeLine(root)}`, "correct --path")];
+    return [problem("tree", `${safeLine(root)} does not exist`, "correct --path")];
   let forbidden = 0;
   const onForbidden = (): void => void forbidden++;
   const nodes = await readSubtree(client, root, { maxNodes, onForbidden, signal });
-  const extent = `${nodes.length} znodes looked at${forbidden === 0 ? "" : `, ${forbidden} may not be read`}`;
+  const extent = `${nodes.length} znodes checked${forbidden === 0 ? "" : `, ${forbidden} without read permission`}`;
   const findings = [...orphans(nodes), ...oversized(nodes, options.largeBytes), ...usedUpCounters(nodes)];
   const bound =
     nodes.length < maxNodes
       ? []
-      : [warning("tree", `stopped at ${maxNodes} znodes`, "--max-nodes for more, --path for a part")];
+      : [warning("tree", `stopped at ${maxNodes} znodes`, "raise --max-nodes, or check a subtree with --path")];
   return [
     ...findings,
     ...bound,
@@ -53,16 +53,16 @@ function orphans(nodes: readonly SubtreeNode[]): Finding[] {
     ...some(lasting, ({ path }) =>
       problem(
         "contenders",
-        `${safeLine(path)} is not ephemeral and blocks everyone behind it for good`,
-        "delete it, if nobody holds it on purpose",
+        `${safeLine(path)} is not ephemeral and blocks all later contenders forever`,
+        "delete it, unless the lock is held deliberately",
       ),
     ),
     ...some(repeated, ([place, paths]) => {
       const [directory = "", session = ""] = place.split(" ");
       return warning(
         "contenders",
-        `session ${session} stands ${paths.length} times in line at ${safeLine(directory)}`,
-        "a leaked attempt, unless that process asks for it more than once on purpose",
+        `session ${session} has ${paths.length} contenders at ${safeLine(directory)}`,
+        "probably a leak, unless that process deliberately acquires it more than once",
       );
     }),
   ];
@@ -78,14 +78,14 @@ function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[]
       warning(
         "sizes",
         `${safeLine(path)} holds ${stat.dataLength} bytes`,
-        "servers refuse 1 MB (jute.maxbuffer) and every change is sent to all: keep large data elsewhere",
+        "servers reject 1 MB (jute.maxbuffer) and replicate every change; store large data elsewhere",
       ),
     ),
     ...some(crowded, ({ path, stat }) =>
       warning(
         "sizes",
         `${safeLine(path)} has ${stat.numChildren} children`,
-        "their list has to fit into 1 MB: spread them over several parents",
+        "the list of children must fit in 1 MB; spread them over several parents",
       ),
     ),
   ];

@@ -1,4 +1,4 @@
-/** The doctor's result for one thing. */
+/** The result of one check. */
 export interface Finding {
   readonly check: string;
   readonly verdict: "ok" | "warning" | "problem";

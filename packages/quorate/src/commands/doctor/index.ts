@@ -23,24 +23,24 @@ export function doctor(): Command {
   const command = serverCommand(
     {
       name: "doctor",
-      summary: "Look for what is wrong between here and the servers",
+      summary: "Diagnose connection, ensemble and data problems",
       details:
-        "Names, ports and TLS of each server, the quorum, credentials, session timeout, latency of reads and writes, skew of the clocks of the servers and this machine, contenders that nobody will remove, oversized znodes. Writes one ephemeral znode and removes it. Status 1 if there is a problem; warnings are none.",
+        "Checks each server's DNS name, port and TLS, the quorum, credentials, the session timeout, read and write latency, clock skew, orphaned contenders and oversized znodes. Creates and deletes one ephemeral znode. Exits with status 1 if it finds a problem; warnings do not affect the status.",
       examples: [
-        ["doctor --connect zk1:2181,zk2:2181,zk3:2181", "everything"],
-        ["doctor --path /locks --max-nodes 100000", "one part of a large tree"],
-        ["doctor --json | jq '.findings[] | select(.verdict != \"ok\")'", "what is not in order"],
+        ["doctor --connect zk1:2181,zk2:2181,zk3:2181", "run all checks"],
+        ["doctor --path /locks --max-nodes 100000", "check one subtree of a large tree"],
+        ["doctor --json | jq '.findings[] | select(.verdict != \"ok\")'", "show only warnings and problems"],
       ],
     },
     (own) =>
       own
-        .option("-t, --timeout <duration>", "how long to wait for a server's answer", parseDuration, 3000)
-        .option("--path <path>", "the part of the tree to look at", "/")
-        .option("--max-nodes <number>", "how many znodes to look at", parseCount, 10_000)
-        .option("--large <bytes>", "from which size a znode is oversized", parseCount, 512 * 1024)
+        .option("-t, --timeout <duration>", "how long to wait for each server's response", parseDuration, 3000)
+        .option("--path <path>", "subtree to check", "/")
+        .option("--max-nodes <number>", "maximum number of znodes to check", parseCount, 10_000)
+        .option("--large <bytes>", "report znodes of at least this size", parseCount, 512 * 1024)
         .option(
           "--admin-port <port>",
-          "of the AdminServers, asked for the time where cons is not allowed",
+          "AdminServer port, used to read the clock if cons is not allowed",
           parsePort,
           8080,
         ),
@@ -59,9 +59,9 @@ async function examine(run: Run, options: Options): Promise<Finding[]> {
   const tls = await tlsOptionsOf(options);
   const servers = await namedServers(options.connect);
   const questions = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
-  const findings = await out.progress("asking the servers", checkServers(questions));
+  const findings = await out.progress("querying the servers", checkServers(questions));
   const inside = await examineInside(run, options);
-  // If no session can be opened, that is the news, and the report ends here.
+  // The remaining checks need a session.
   if (inside.some(({ check, verdict }) => check === "session" && verdict === "problem"))
     return [...findings, ...inside];
   const { clockFindings, measureClock } = await import("./check-clocks.ts");
@@ -78,15 +78,16 @@ async function examineInside(run: Run, options: Options): Promise<Finding[]> {
   try {
     return await withClient(run, options, async (client) => {
       const checking = checkSession(client, options.sessionTimeout ?? defaultSessionTimeoutMs, signal);
-      const session = await out.progress("measuring", checking);
-      const tree = await out.progress("looking at the tree", checkTree(client, { root, maxNodes, largeBytes, signal }));
+      const session = await out.progress("measuring latency", checking);
+      const tree = await out.progress("checking the tree", checkTree(client, { root, maxNodes, largeBytes, signal }));
       return [...session, ...tree];
     });
   } catch (error) {
     signal.throwIfAborted();
     const code = codeOf(error);
     if (code === undefined || code === "INVALID_ARGUMENT") throw error;
-    const advice = code === "AUTH_FAILED" ? "see the identities given" : "see the servers above, and the credentials";
+    const advice =
+      code === "AUTH_FAILED" ? "check the credentials" : "check the server results above, and the credentials";
     return [problem("session", messageOf(error), advice)];
   }
 }

@@ -13,31 +13,35 @@ export interface DirectoryOptions {
   readonly dir: string;
 }
 
-/** The directory is per user, so that `up` in one directory and `down` in another are about the same ensemble. */
+/** The default directory is per user, so that `up` and `down` refer to the same ensemble from any working directory. */
 export function addDirectoryOption(command: Command): Command {
-  // An empty variable counts as not set: XDG Base Directory Specification.
+  // The XDG Base Directory Specification treats an empty variable as unset.
   const state = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
-  return command.option("-d, --dir <directory>", "where its files are", join(state, "quorate", "ensemble"));
+  return command.option(
+    "-d, --dir <directory>",
+    "directory for the ensemble's files",
+    join(state, "quorate", "ensemble"),
+  );
 }
 
-/** @throws CommandError if there is none */
+/** @throws CommandError if the directory has no ensemble */
 export async function openEnsemble(dir: string): Promise<LocalCluster> {
   const found = await (await loadTesting()).LocalCluster.open(dir);
   if (found === undefined)
-    throw new CommandError(`there is no ensemble in ${dir}: quorate ensemble up`, ExitStatus.noNode);
+    throw new CommandError(`no ensemble in ${dir}; run 'quorate ensemble up'`, ExitStatus.noNode);
   return found;
 }
 
-/** The option of `up` and of the commands that act on members. */
+/** The `--timeout` option of `up`, `start`, `stop` and `restart`. */
 export function readyTimeout(): Option {
-  const option = new Option("-t, --timeout <duration>", "how long they may take to get ready");
+  const option = new Option("-t, --timeout <duration>", "how long to wait for the servers to be ready");
   return option.argParser(parseDuration).default(60_000);
 }
 
 /**
- * Starts these members, and waits until all running members serve.
+ * Starts the given members, and waits until all running members are serving.
  *
- * @throws CommandError with the reason of a member that has exited, after printing its log; TimeoutError; EnsembleError
+ * @throws CommandError if a member exits, after printing its log; TimeoutError; EnsembleError
  */
 export async function startMembers(
   { out, signal }: Run,
@@ -61,8 +65,8 @@ export function countOfServers(count: number): string {
 }
 
 /**
- * Groups members for a restart, in order. First come all members that do not serve, because a quorum may need several of them. Then the
- * serving ones follow one by one, the leader last, so that there is only one election.
+ * Splits members into batches for a rolling restart. Members that are down restart first and together, because a quorum
+ * may need several of them. The others follow one at a time, the leader last, so that there is only one election.
  */
 export function turns(members: readonly LocalClusterMemberStatus[], ids: readonly number[]): number[][] {
   const wanted = members.filter(({ id }) => ids.includes(id));
@@ -76,8 +80,8 @@ export function turns(members: readonly LocalClusterMemberStatus[], ids: readonl
 export interface EnsembleView {
   readonly members: readonly LocalClusterMemberStatus[];
   /**
-   * Exactly one member leads (or stands alone), and more than half of the voting members serve. A leader without them has not noticed their
-   * loss yet.
+   * True if exactly one member is the leader or standalone, and a majority of voters is serving. A leader can take a
+   * few seconds to notice that it has lost its majority.
    */
   readonly quorum: boolean;
   /** Every member runs in its configured role. */
@@ -95,7 +99,7 @@ export function viewOfMembers(members: readonly LocalClusterMemberStatus[]): Ens
   return { members, quorum: leaders.length === 1 && isMajority, asConfigured: members.every(isAsConfigured) };
 }
 
-/** A voting member leads or follows; an observer observes. */
+/** A voter must be a leader, a follower or standalone. An observer must be observing. */
 function isAsConfigured({ role, mode }: LocalClusterMemberStatus): boolean {
   return role === "observer" ? mode === "observer" : ["leader", "follower", "standalone"].includes(mode);
 }
@@ -111,6 +115,6 @@ export async function showEnsemble({ out }: Run, ensemble: LocalCluster, view: E
     member.address,
     member.zxid === undefined ? "-" : hex(member.zxid),
   ]);
-  await out.table(["ID", "CONFIGURED AS", "IS", "CLIENTS", "ZXID"], rows);
+  await out.table(["ID", "ROLE", "MODE", "ADDRESS", "ZXID"], rows);
   out.line(view.quorum ? green("quorum: yes") : red("quorum: no"));
 }

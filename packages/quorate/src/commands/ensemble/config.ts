@@ -33,32 +33,32 @@ interface Options {
 export function config(): Command {
   const command = plainCommand({
     name: "config",
-    summary: "Write zoo.cfg and myid for production machines",
+    summary: "Generate zoo.cfg and myid for production machines",
     details:
-      "One directory for each machine, named by its number and host; nothing is started. The order of --server gives the numbers, so keep it. Warns about what is known to go wrong: an even number of voters, one disk for log and snapshots, limits too small, and, about the machine it runs on, an unsynchronised clock and too few open files.",
+      "Writes one directory per machine, named after its id and host, and starts nothing. Ids follow the order of --server, so keep that order stable. Warns about common mistakes: an even number of voters, one disk for both log and snapshots, limits that are too low, and, on this machine, an unsynchronized clock or a low open file limit.",
     examples: [
-      ["ensemble config --server zk1:2888:3888 zk2:2888:3888 zk3:2888:3888", "into ./zookeeper-config"],
-      ["ensemble config --server zk1 zk2 zk3 --log-dir /wal/zookeeper --out ./zk", "log on a disk of its own"],
+      ["ensemble config --server zk1:2888:3888 zk2:2888:3888 zk3:2888:3888", "write to ./zookeeper-config"],
+      ["ensemble config --server zk1 zk2 zk3 --log-dir /wal/zookeeper --out ./zk", "put the log on its own disk"],
     ],
   })
     .option("--server <host:port:port...>", "voting members; the ports default to 2888:3888")
-    .option("--observer <host:port:port...>", "members that do not vote; numbered after the voters")
-    .option("--data-dir <directory>", "for snapshots and myid", "/var/lib/zookeeper")
-    .option("--log-dir <directory>", "for the transaction log; without it, log below --data-dir")
-    .option("--client-port <port>", "where clients connect", parsePort, 2181)
-    .option("--tick-time <ms>", "ZooKeeper's unit of time, milliseconds", parseCount, 2000)
-    .option("--init-limit <ticks>", "for followers to connect and load", parseCount, 10)
-    .option("--sync-limit <ticks>", "of silence after which a follower is given up", parseCount, 5)
-    .option("-o, --out <directory>", "where to write", "zookeeper-config")
-    .option("--force", "overwrite what is there");
+    .option("--observer <host:port:port...>", "non-voting members, numbered after the voters")
+    .option("--data-dir <directory>", "directory for snapshots and myid", "/var/lib/zookeeper")
+    .option("--log-dir <directory>", "directory for the transaction log; log/ under --data-dir if omitted")
+    .option("--client-port <port>", "port for client connections", parsePort, 2181)
+    .option("--tick-time <ms>", "length of a tick, in milliseconds", parseCount, 2000)
+    .option("--init-limit <ticks>", "time for a follower to connect and sync", parseCount, 10)
+    .option("--sync-limit <ticks>", "time after which a silent follower is dropped", parseCount, 5)
+    .option("-o, --out <directory>", "output directory", "zookeeper-config")
+    .option("--force", "overwrite existing files");
   return doing<[], Options>(command, async (run, _args, options) => {
     const plan = planOf(options);
     const voters = plan.servers.filter(({ role }) => role === "participant").length;
     const warnings = [
       ...voterWarnings(voters),
       ...planWarnings(plan),
-      ...((await shareDisk(plan.dataDir, plan.dataLogDir)) ? [`${sharedDiskWarning} (as seen on this machine)`] : []),
-      ...(await run.out.progress("looking at this machine's clock", clockWarnings())),
+      ...((await shareDisk(plan.dataDir, plan.dataLogDir)) ? [`${sharedDiskWarning} (checked on this machine)`] : []),
+      ...(await run.out.progress("checking the local clock", clockWarnings())),
       ...(await limitWarnings()),
     ];
     const { formatZooCfg, recommendedSettings } = await loadTesting();
@@ -71,8 +71,9 @@ export function config(): Command {
 function planOf(options: Options): ProductionPlan {
   const { server = [], observer = [], dataDir, logDir = join(options.dataDir, "log") } = options;
   if (server.length === 0)
-    throw new UsageError("name the voting members: --server zk1:2888:3888 zk2:2888:3888 zk3:2888:3888");
-  if (!isPort(options.clientPort)) throw new UsageError(`--client-port ${options.clientPort} is no port`);
+    throw new UsageError("--server is required, for example: --server zk1:2888:3888 zk2:2888:3888 zk3:2888:3888");
+  if (!isPort(options.clientPort))
+    throw new UsageError(`--client-port must be from 1 to 65535, got ${options.clientPort}`);
   const voters = parseServers(server, "participant", 1);
   const servers = [...voters, ...parseServers(observer, "observer", voters.length + 1)];
   checkDistinct(servers);
@@ -87,7 +88,7 @@ function planOf(options: Options): ProductionPlan {
   };
 }
 
-/** @throws UsageError instead of overwriting a file */
+/** @throws UsageError if a file exists and `--force` is not set */
 async function writeMachines(machines: readonly MachineFiles[], { out, force }: Options): Promise<string[]> {
   const flag = force === true ? "w" : "wx";
   const written: string[] = [];
@@ -101,7 +102,7 @@ async function writeMachines(machines: readonly MachineFiles[], { out, force }: 
       const file = join(directory, name);
       await writeFile(file, content, { flag }).catch((cause: NodeJS.ErrnoException) => {
         throw cause.code === "EEXIST"
-          ? new UsageError(`${file} is there already: --force to overwrite`, { cause })
+          ? new UsageError(`${file} already exists; use --force to overwrite it`, { cause })
           : cause;
       });
       written.push(file);
@@ -123,10 +124,10 @@ function show(
     for (const file of files) out.line(file);
     out.line();
     out.line("On each machine:");
-    out.line("  1. put zoo.cfg into ZooKeeper's conf directory");
-    out.line(`  2. put myid into ${plan.dataDir}, and make ${plan.dataLogDir}`);
-    out.line("  3. let its clock follow NTP, and start ZooKeeper: bin/zkServer.sh start");
+    out.line("  1. copy zoo.cfg to ZooKeeper's conf directory");
+    out.line(`  2. copy myid to ${plan.dataDir}, and create ${plan.dataLogDir}`);
+    out.line("  3. enable NTP, and start ZooKeeper: bin/zkServer.sh start");
     out.line(`Then: quorate status --connect ${connectString}`);
-    out.line(`      quorate doctor --connect ${connectString}   # compares their clocks too`);
+    out.line(`      quorate doctor --connect ${connectString}   # also compares their clocks`);
   });
 }

@@ -5,15 +5,15 @@ import { down, ensembleStatus, restart, start, stop, up } from "./local.ts";
 
 export function ensemble(): Command {
   const command = new Command("ensemble")
-    .summary("Set up ZooKeeper servers: on this machine, or files for others")
+    .summary("Run a local ensemble, or generate production configuration")
     .description(
-      "Set up ZooKeeper servers: on this machine for development, in containers or as processes, or the configuration files of production machines.",
+      "Run ZooKeeper servers on this machine for development, as containers or Java processes, or generate configuration files for production machines.",
     );
   for (const sub of [up(), ensembleStatus(), start(), stop(), restart(), down(), config()]) command.addCommand(sub);
   return addExamples(command, [
-    ["ensemble up", "three servers on this machine"],
-    ["ensemble stop 1", "see what your program does without one of them"],
-    ["ensemble down", "stop them and delete their files"],
-    ["ensemble config --server zk1 zk2 zk3", "files for three machines"],
+    ["ensemble up", "start three servers on this machine"],
+    ["ensemble stop 1", "test your program with one server down"],
+    ["ensemble down", "stop the servers and delete their files"],
+    ["ensemble config --server zk1 zk2 zk3", "generate files for three machines"],
   ]);
 }

@@ -32,47 +32,47 @@ export function up(): Command {
   const command = addDirectoryOption(
     plainCommand({
       name: "up",
-      summary: "Set servers up on this machine and start them",
+      summary: "Create and start an ensemble on this machine",
       details:
-        "Writes zoo.cfg, myid and the directories of each member, starts them, and waits until each is what it should be and has served a write. What is there already is started again. They go on when this command ends: see stop and down. For development: all members on one machine fail with it.",
+        "Writes each member's zoo.cfg, myid and directories, starts the members, and waits until each has its configured role and has served a write. An existing ensemble is started again. The servers keep running after this command exits; see stop and down. For development only: all members share one machine.",
       examples: [
-        ["ensemble up", "three voters, in Docker if it can run them, else as Java processes"],
+        ["ensemble up", "three voters, in Docker if available, otherwise as Java processes"],
         ["ensemble up --nodes 5 --observers 2 --provider process", "seven processes"],
-        ["ensemble up --nodes 1 --port 2281 --dir ./zk", "one server, its files in ./zk"],
-        ["ensemble down", "stop them and delete their files"],
+        ["ensemble up --nodes 1 --port 2281 --dir ./zk", "one server, with its files in ./zk"],
+        ["ensemble down", "stop the servers and delete their files"],
       ],
     }),
   )
     .option("-n, --nodes <number>", `voting members (default: ${defaultNodes})`, parseCount)
-    .option("--observers <number>", "members that do not vote (default: 0)", parseCount)
+    .option("--observers <number>", "non-voting members (default: 0)", parseCount)
     .addOption(
-      new Option("--provider <provider>", "without it, docker if it can run them, else process").choices([
+      new Option("--provider <provider>", "how to run the servers; docker if available, otherwise process").choices([
         "docker",
         "process",
       ]),
     )
-    .option("--image <image>", "for docker; without it, ZK_IMAGE, else zookeeper:3.9")
-    .option("--port <port>", "client port of the first; the others take the next free ones", parsePort, 2181)
+    .option("--image <image>", "Docker image; falls back to ZK_IMAGE, then zookeeper:3.9")
+    .option("--port <port>", "client port of the first server; the others use the next free ports", parsePort, 2181)
     .addOption(readyTimeout());
   return doing<[], Options>(command, async (run, _args, options) => {
     const { out } = run;
     const { LocalCluster: Standing } = await loadTesting();
-    const known = await out.progress("looking for what is there", Standing.open(options.dir));
+    const known = await out.progress("checking for an existing ensemble", Standing.open(options.dir));
     if (known !== undefined) checkSame(known, options);
     const ensemble = known ?? (await out.progress("setting up", createEnsemble(Standing, options)));
     if (known === undefined && ensemble.insteadOfDocker !== undefined) out.warn(ensemble.insteadOfDocker);
     const ids = ensemble.members.map(({ id }) => id);
     const voters = ensemble.members.filter(({ role }) => role === "participant").length;
-    // The user asked for a single server, so a warning would not help: all servers are on one machine anyway.
+    // Do not warn about a single server: it was requested explicitly, and a local ensemble has no redundancy anyway.
     for (const text of [...(voters === 1 ? [] : voterWarnings(voters)), ...(await limitWarnings())]) out.warn(text);
     try {
       await out.progress(`starting ${countOfServers(ids.length)}`, startMembers(run, ensemble, ids, options.timeout));
     } catch (error) {
-      // An ensemble from before stays as it is, so that the user can look for the reason.
-      if (known === undefined) await out.progress("removing what was set up", Standing.remove(options.dir));
+      // Keep an ensemble that already existed, so that the user can investigate.
+      if (known === undefined) await out.progress("cleaning up", Standing.remove(options.dir));
       throw error;
     }
-    const view = await out.progress("asking the members", viewOf(ensemble));
+    const view = await out.progress("querying the members", viewOf(ensemble));
     await showEnsemble(run, ensemble, view);
     if (!out.isJson) tellWhatNext(run, ensemble);
     return view.quorum && view.asConfigured ? ExitStatus.ok : ExitStatus.no;
@@ -92,7 +92,7 @@ function createEnsemble(Standing: typeof LocalCluster, options: Options): Promis
   });
 }
 
-/** @throws CommandError if the options ask for another ensemble than the existing one */
+/** @throws CommandError if the options conflict with the existing ensemble */
 function checkSame({ directory, members, provider }: LocalCluster, options: Options): void {
   const voters = members.filter(({ role }) => role === "participant").length;
   const isSame =
@@ -102,7 +102,7 @@ function checkSame({ directory, members, provider }: LocalCluster, options: Opti
   if (isSame) return;
   const there = `${voters} voters, ${members.length - voters} observers, ${provider}`;
   throw new CommandError(
-    `another ensemble is in ${directory} (${there}): quorate ensemble down first`,
+    `a different ensemble exists in ${directory} (${there}); run 'quorate ensemble down' first`,
     ExitStatus.conflict,
   );
 }
@@ -116,33 +116,33 @@ export function ensembleStatus(): Command {
   const command = addDirectoryOption(
     plainCommand({
       name: "status",
-      summary: "Show what each server of this machine is",
-      details: "Status 1 if there is no quorum, or a member is not what it was configured as.",
-      examples: [["ensemble status", "role and address of each"]],
+      summary: "Show the state of each local server",
+      details: "Exits with status 1 if there is no quorum, or a member is not in its configured role.",
+      examples: [["ensemble status", "role and address of each server"]],
     }),
   );
   return doing<[], DirectoryOptions>(command, async (run, _args, { dir }) => {
-    const ensemble = await run.out.progress("looking for the ensemble", openEnsemble(dir));
-    const view = await run.out.progress("asking the members", viewOf(ensemble));
+    const ensemble = await run.out.progress("opening the ensemble", openEnsemble(dir));
+    const view = await run.out.progress("querying the members", viewOf(ensemble));
     await showEnsemble(run, ensemble, view);
     return view.quorum && view.asConfigured ? ExitStatus.ok : ExitStatus.no;
   });
 }
 
-interface Options extends DirectoryOptions {
+interface MemberOptions extends DirectoryOptions {
   readonly timeout: number;
 }
 
-type Act = (run: Run, ensemble: LocalCluster, ids: readonly number[], options: Options) => Promise<void>;
+type Act = (run: Run, ensemble: LocalCluster, ids: readonly number[], options: MemberOptions) => Promise<void>;
 
 export function start(): Command {
   return memberCommand(
     {
       name: "start",
-      summary: "Start servers that were set up before",
+      summary: "Start stopped servers",
       examples: [
-        ["ensemble start", "all of them"],
-        ["ensemble start 2", "one"],
+        ["ensemble start", "all servers"],
+        ["ensemble start 2", "server 2"],
       ],
     },
     (run, ensemble, ids, { timeout }) => startMembers(run, ensemble, ids, timeout),
@@ -153,10 +153,10 @@ export function stop(): Command {
   return memberCommand(
     {
       name: "stop",
-      summary: "Stop servers; their data stay",
+      summary: "Stop servers, keeping their data",
       examples: [
-        ["ensemble stop", "all of them"],
-        ["ensemble stop 1 3", "two of them"],
+        ["ensemble stop", "all servers"],
+        ["ensemble stop 1 3", "servers 1 and 3"],
       ],
     },
     async (_run, ensemble, ids) => {
@@ -169,12 +169,12 @@ export function restart(): Command {
   return memberCommand(
     {
       name: "restart",
-      summary: "Restart servers one after the other",
+      summary: "Restart servers one at a time",
       details:
-        "A rolling restart: the next one only when all serve again, so that three or more stay available. What has stopped comes first, the leader last.",
+        "A rolling restart: waits until all servers are serving before it restarts the next, so an ensemble of three or more stays available. Stopped servers go first, the leader last.",
       examples: [
-        ["ensemble restart", "all of them"],
-        ["ensemble restart 2", "one"],
+        ["ensemble restart", "all servers"],
+        ["ensemble restart 2", "server 2"],
       ],
     },
     async (run, ensemble, ids, { timeout }) => {
@@ -182,7 +182,7 @@ export function restart(): Command {
         run.signal.throwIfAborted();
         await Promise.all(together.map((id) => ensemble.stop(id)));
         await startMembers(run, ensemble, together, timeout);
-        for (const id of together) run.out.note(`member ${id} is back`);
+        for (const id of together) run.out.note(`member ${id} restarted`);
       }
     },
   );
@@ -190,18 +190,19 @@ export function restart(): Command {
 
 function memberCommand(text: CommandText, act: Act): Command {
   const command = addDirectoryOption(
-    plainCommand({ ...text, arguments: [["[id...]", "members; default all"]] }),
+    plainCommand({ ...text, arguments: [["[id...]", "member ids; all if omitted"]] }),
   ).addOption(readyTimeout());
-  return doing<[string[]], Options>(command, async (run, [given], options) => {
+  return doing<[string[]], MemberOptions>(command, async (run, [given], options) => {
     const { out } = run;
-    const ensemble = await out.progress("looking for the ensemble", openEnsemble(options.dir));
+    const ensemble = await out.progress("opening the ensemble", openEnsemble(options.dir));
     const known = ensemble.members.map(({ id }) => id);
     const ids = given.length === 0 ? known : given.map(Number);
     for (const [index, id] of ids.entries()) {
-      if (!known.includes(id)) throw new UsageError(`no member ${given[index]}: there are ${known.join(", ")}`);
+      if (!known.includes(id))
+        throw new UsageError(`unknown member ${given[index]}; expected one of ${known.join(", ")}`);
     }
     await out.progress(`${text.name}: ${countOfServers(ids.length)}`, act(run, ensemble, ids, options));
-    await showEnsemble(run, ensemble, await out.progress("asking the members", viewOf(ensemble)));
+    await showEnsemble(run, ensemble, await out.progress("querying the members", viewOf(ensemble)));
   });
 }
 
@@ -209,17 +210,17 @@ export function down(): Command {
   const command = addDirectoryOption(
     plainCommand({
       name: "down",
-      summary: "Stop the servers of this machine and delete their files",
+      summary: "Stop the local servers and delete their files",
       details:
-        "Their data are gone then; stop keeps them. Other files in the directory are left alone. Without effect if there is none.",
-      examples: [["ensemble down", "all of it"]],
+        "Deletes the servers' data; use stop to keep it. Other files in the directory are left alone. Does nothing if there is no ensemble.",
+      examples: [["ensemble down", "remove the ensemble"]],
     }),
   );
   return doing<[], DirectoryOptions>(command, async ({ out }, _args, { dir }) => {
     const { LocalCluster: Standing } = await loadTesting();
     const removed = await out.progress("stopping the servers and deleting their files", Standing.remove(dir));
     out.result({ directory: dir, removed }, () =>
-      out.line(removed ? `removed the ensemble of ${dir}` : `no ensemble in ${dir}`),
+      out.line(removed ? `removed the ensemble in ${dir}` : `no ensemble in ${dir}`),
     );
   });
 }

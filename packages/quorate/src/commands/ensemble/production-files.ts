@@ -22,7 +22,7 @@ export interface MachineFiles {
 type Format = (settings: Readonly<Record<string, string | number>>, servers: readonly PeerAddress[]) => string;
 
 /**
- * Reads `host`, `host:2888:3888`, `[::1]:2888:3888`, also several of them separated by commas; ids count up from `firstId`.
+ * Parses `host`, `host:2888:3888` or `[::1]:2888:3888`, optionally comma-separated. Ids count up from `firstId`.
  *
  * @throws UsageError
  */
@@ -34,18 +34,18 @@ export function parseServers(texts: readonly string[], role: MemberRole, firstId
     const host = bracketed ?? name;
     const [quorumPort, electionPort] = [Number(quorum), Number(election)];
     if (host === undefined || !isPort(quorumPort) || !isPort(electionPort)) {
-      throw new UsageError(`server ${JSON.stringify(text)} is not host:2888:3888`);
+      throw new UsageError(`server must be host or host:2888:3888, got ${JSON.stringify(text)}`);
     }
     return { id: firstId + index, role, host, quorumPort, electionPort };
   });
 }
 
-/** @throws UsageError on members that would listen at one address: one of them must be a typing error */
+/** @throws UsageError if two members have the same address, which must be a typo */
 export function checkDistinct(servers: readonly PeerAddress[]): void {
   const taken = new Set<string>();
   for (const { host, quorumPort, electionPort } of servers) {
     for (const address of [`${host}:${quorumPort}`, `${host}:${electionPort}`]) {
-      if (taken.has(address)) throw new UsageError(`${address} is named twice`);
+      if (taken.has(address)) throw new UsageError(`${address} is listed twice`);
       taken.add(address);
     }
   }
@@ -78,9 +78,9 @@ export function productionFiles(
   });
 }
 
-/** A follower should have at least this much time to copy the leader's data when it connects. */
+/** The minimum recommended time for a follower to copy the leader's data when it connects. */
 const leastInitMs = 10_000;
-/** A follower may be silent for at least this long: a garbage collection of the Java virtual machine should not cost it its place. */
+/** The minimum recommended sync timeout, so that a JVM garbage collection pause does not drop a follower. */
 const leastSyncMs = 5000;
 
 export function planWarnings({ servers, tickTimeMs, initLimit, syncLimit }: ProductionPlan): string[] {
@@ -89,19 +89,19 @@ export function planWarnings({ servers, tickTimeMs, initLimit, syncLimit }: Prod
   return [
     ...shared.map(
       (host) =>
-        `more than one server runs on ${host}: they fail together, and each needs a clientPort, dataDir and dataLogDir of its own`,
+        `more than one server runs on ${host}: they fail together, and each needs its own clientPort, dataDir and dataLogDir`,
     ),
     ...[...new Set(hosts)]
       .filter((host) => /^(localhost|127\.|\[::1\])/.test(host))
-      .map((host) => `${host} is reached from no other machine`),
+      .map((host) => `${host} is not reachable from other machines`),
     ...(initLimit * tickTimeMs < leastInitMs
       ? [
-          `initLimit x tickTime is ${initLimit * tickTimeMs} ms: too small for a follower to load a large tree; at least ${leastInitMs} ms`,
+          `initLimit x tickTime is ${initLimit * tickTimeMs} ms: too short for a follower to load a large tree; use at least ${leastInitMs} ms`,
         ]
       : []),
     ...(syncLimit * tickTimeMs < leastSyncMs
       ? [
-          `syncLimit x tickTime is ${syncLimit * tickTimeMs} ms: a garbage collection may cost a follower its place; at least ${leastSyncMs} ms`,
+          `syncLimit x tickTime is ${syncLimit * tickTimeMs} ms: a garbage collection pause may drop a follower; use at least ${leastSyncMs} ms`,
         ]
       : []),
   ];

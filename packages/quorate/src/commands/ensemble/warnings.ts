@@ -6,24 +6,24 @@ import { promisify } from "node:util";
 /** Warnings about the number of voting members. */
 export function voterWarnings(voters: number): string[] {
   const survives = Math.floor((voters - 1) / 2);
-  if (voters === 1) return ["a single server: when it fails there is none; production takes 3 or 5"];
+  if (voters === 1) return ["a single server has no failover; use 3 or 5 in production"];
   if (voters % 2 === 0) {
     const survivors = survives === 0 ? "no failure" : survives === 1 ? "one failure" : `${survives} failures`;
     return [
-      `${voters} voters are an even number: they survive ${survivors}, as ${voters - 1} do; take ${voters + 1}, or make one an observer`,
+      `${voters} voters is an even number: it tolerates ${survivors}, the same as ${voters - 1}; use ${voters + 1}, or make one an observer`,
     ];
   }
   if (voters > 7)
     return [
-      `${voters} voters: each write waits for ${Math.floor(voters / 2) + 1} of them; observers serve readers for less`,
+      `${voters} voters: each write waits for ${Math.floor(voters / 2) + 1} of them; use observers to scale reads`,
     ];
   return [];
 }
 
-/** A server with some thousand clients gets along with this many file descriptors. */
+/** Enough file descriptors for a server with a few thousand clients. */
 const wantedOpenFiles = 4096;
 
-/** Soft limit of open files of this process, which its servers inherit; undefined if the system does not show it. */
+/** This process's soft limit on open files, which its servers inherit. Undefined if the system does not expose it. */
 async function openFilesLimit(): Promise<number | undefined> {
   const text = await readFile("/proc/self/limits", "utf8").catch(() => "");
   const value = Number(/^Max open files +(\d+)/m.exec(text)?.[1]);
@@ -34,19 +34,17 @@ async function openFilesLimit(): Promise<number | undefined> {
 export async function limitWarnings(): Promise<string[]> {
   const limit = await openFilesLimit();
   if (limit === undefined || limit >= wantedOpenFiles) return [];
-  return [
-    `${limit} open files are allowed to a process here: every client connection takes one (ulimit -n ${wantedOpenFiles})`,
-  ];
+  return [`the open file limit is ${limit}, and each client connection uses one (ulimit -n ${wantedOpenFiles})`];
 }
 
-/** Warnings about this machine's clock. There are none if systemd is not there to ask. */
+/** Warnings about this machine's clock. Returns none on systems without systemd. */
 export async function clockWarnings(): Promise<string[]> {
   try {
     const { stdout } = await promisify(execFile)("timedatectl", ["show", "--property=NTPSynchronized", "--value"], {
       timeout: 2000,
     });
     return stdout.trim() === "no"
-      ? ["this machine's clock is not synchronised: skewed clocks make logs useless and TLS fail; set up NTP"]
+      ? ["this machine's clock is not synchronized; clock skew breaks log correlation and TLS, so set up NTP"]
       : [];
   } catch {
     return [];
@@ -71,4 +69,4 @@ export async function shareDisk(a: string, b: string): Promise<boolean> {
 }
 
 export const sharedDiskWarning: string =
-  "the transaction log shares a disk with the snapshots: every write waits for the log's fsync, which a snapshot being written slows down";
+  "the transaction log shares a disk with the snapshots; writing a snapshot slows the log's fsync, which every write waits for";

@@ -6,7 +6,7 @@ import { columns, type Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { isoTime, shownDuration, wallClockMs } from "../../cli/time.ts";
 
-/** A lock with all its holders and waiting contenders, in their order. */
+/** A lock with its holders and waiters, in queue order. */
 export interface HeldLock extends Pick<LockState, "path" | "kind"> {
   readonly holders: readonly LockContender[];
   readonly queue: readonly LockContender[];
@@ -15,8 +15,8 @@ export interface HeldLock extends Pick<LockState, "path" | "kind"> {
 const pauseMs = 100;
 
 /**
- * All locks with holders or waiting contenders, by path: first as they are now, then after each change. Changes within a tenth of a second
- * come together, such as the steps in which a semaphore gives a permit.
+ * Yields all locks that have holders or waiters, sorted by path: first the current state, then after each change.
+ * Changes within 100 ms are coalesced, such as the steps of acquiring a semaphore permit.
  */
 export async function* heldLocks(
   cache: TreeCache,
@@ -57,15 +57,15 @@ function locksIn(cache: TreeCache): HeldLock[] {
 }
 
 const lockHead = ["LOCK", "KIND", "HOLDER", "FOR", "WAITING"];
-const contenderHead = ["STATE", "WHO", "HOST", "FOR", "FENCING TOKEN", "SESSION"];
+const contenderHead = ["STATE", "ID", "HOST", "FOR", "FENCING TOKEN", "SESSION"];
 
-/** Shows everybody at the lock of the path itself, and below that a row for each other lock. */
+/** Formats every contender of the lock at `path`, followed by one row for each lock below it. */
 export async function lockPicture(
   path: string,
   locks: readonly HeldLock[],
   { bold }: Pick<Output["colors"], "bold">,
 ): Promise<string> {
-  if (locks.length === 0) return `nobody holds a lock at or below ${safeLine(path)}, nobody waits`;
+  if (locks.length === 0) return `no holders or waiters at or below ${safeLine(path)}`;
   const own = locks.find((lock) => lock.path === path);
   const others = locks.filter((lock) => lock !== own);
   const tables = [
@@ -75,7 +75,7 @@ export async function lockPicture(
   return (await Promise.all(tables)).join("\n\n");
 }
 
-/** Describes one lock in a line of its own. */
+/** Describes a lock in one line. */
 export function lockLine({ path, holders, queue }: HeldLock): string {
   if (holders.length + queue.length === 0) return `${safeLine(path)}  free`;
   const waiting = queue.length === 0 ? "" : `, waiting: ${namesOf(queue)}`;
@@ -111,12 +111,12 @@ function contenderJson({ path, id, host, sessionId, fencingToken, since, unreada
 
 /** The name of the first contender, and the number of the others. */
 function namesOf([first, ...others]: readonly LockContender[]): string {
-  if (first === undefined) return "nobody";
+  if (first === undefined) return "no one";
   return `${nameOf(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
 }
 
 function nameOf({ id, host, unreadable }: LockContender): string {
-  return unreadable === true ? "(may not be read)" : safeLine(id ?? host ?? "(unknown)");
+  return unreadable === true ? "(no read permission)" : safeLine(id ?? host ?? "(unknown)");
 }
 
 function standingFor({ since, unreadable }: LockContender): string {

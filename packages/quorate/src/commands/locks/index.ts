@@ -13,20 +13,20 @@ export function locks(): Command {
   const command = serverCommand(
     {
       name: "locks",
-      arguments: [["[path]", "a lock, or a znode with locks below it; default /"]],
-      summary: "Show who holds a lock and who waits for it, or all locks below a path",
+      arguments: [["[path]", "a lock, or an ancestor of locks; default /"]],
+      summary: "Show the holders and waiters of locks",
       details:
-        "Of a lock at the path itself everybody who holds it or waits, of each lock below it the oldest holder and how many wait. FOR is the time since they lined up. Locks are found by the names of their znodes, those of Apache Curator and kazoo too.",
+        "For a lock at the path, lists every holder and waiter. For each lock below it, shows the oldest holder and the number of waiters. FOR is the time since the contender joined the wait queue. Locks are recognized by their znode names, including those of Apache Curator and kazoo.",
       examples: [
-        ["locks /locks/backup", "who, where, since when, with which token"],
-        ["locks /locks", "all locks below it: kind, holder, how many wait"],
-        ["locks /locks --watch", "live, until Ctrl-C"],
+        ["locks /locks/backup", "id, host, age and fencing token of each contender"],
+        ["locks /locks", "one row per lock: kind, holder, number of waiters"],
+        ["locks /locks --watch", "update live until Ctrl-C"],
       ],
     },
     (own) =>
       own
-        .option("-w, --watch", "follow them, until Ctrl-C: the path need not exist yet")
-        .option("--shared", "read-write locks only"),
+        .option("-w, --watch", "watch for changes until Ctrl-C; the path need not exist yet")
+        .option("--shared", "show only read-write locks"),
   );
   return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
     // This fails if the path does not exist or cannot be read.
@@ -37,7 +37,7 @@ export function locks(): Command {
     const pictures = heldLocks(cache, ({ kind }) => options.shared !== true || kind === "read-write", signal);
     if (options.watch === true) {
       const { watchLocks } = await import("./watch-locks.ts");
-      out.note(`watching the locks at and below ${safeLine(path)}; Ctrl-C ends it`);
+      out.note(`watching the locks at and below ${safeLine(path)}; press Ctrl-C to stop`);
       return await out.endless(() => watchLocks(out, path, pictures));
     }
     const { value: all = [] } = await pictures.next();
@@ -47,7 +47,7 @@ export function locks(): Command {
 
 function warn(out: Output, [first, ...others]: readonly string[]): void {
   if (first === undefined) return;
-  out.warn(`${safeLine(first)}${others.length === 0 ? "" : ` and ${others.length} more`} may not be listed`);
+  out.warn(`no permission to list ${safeLine(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`);
 }
 
 async function show(out: Output, path: string, all: readonly HeldLock[]): Promise<void> {

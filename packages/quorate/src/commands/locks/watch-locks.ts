@@ -6,7 +6,7 @@ import { lockJson, lockLine, lockPicture } from "./held-locks.ts";
 
 const redrawMs = 200;
 
-/** Draws a picture that changes in place on a terminal, and elsewhere prints a line for each lock that has changed. */
+/** Redraws a live table on a terminal. Otherwise prints a line for each lock that changes. */
 export function watchLocks(out: Output, path: string, pictures: AsyncIterable<readonly HeldLock[]>): Promise<void> {
   return isLive(out) ? draw(out, path, pictures) : tell(out, pictures);
 }
@@ -15,7 +15,7 @@ async function draw(out: Output, path: string, pictures: AsyncIterable<readonly 
   const screen = new LiveRows();
   let newest: readonly HeldLock[] = [];
   const redraw = async (): Promise<void> => screen.show((await lockPicture(path, newest, out.colors)).split("\n"));
-  // The picture changes even if no lock does, because it shows how long each is held.
+  // Redraw on a timer, because the table shows how long each lock has been held.
   let timer: NodeJS.Timeout | undefined;
   try {
     for await (newest of pictures) timer ??= setInterval(() => void redraw(), redrawMs);

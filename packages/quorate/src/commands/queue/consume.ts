@@ -7,7 +7,7 @@ import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
 import { jsonData, safeLine, shownData } from "../../cli/safe-text.ts";
 
-interface Options {
+interface TakeOptions {
   readonly timeout?: number;
 }
 
@@ -16,26 +16,27 @@ export function takeItem(): Command {
     {
       name: "take",
       arguments: [["<path>", "the queue"]],
-      summary: "Print an item, and take it out of the queue",
+      summary: "Print the next item and remove it from the queue",
       details:
-        "Waits until there is one. It is taken out when it has been printed: if that fails it stays. For work that can fail take queue work. Status 7 if none came in time, 9 if the answer was lost: it may be handed out again.",
+        "Blocks until an item is available. The item is acknowledged only after it has been printed. For work that can fail, use 'queue work'. Exits with status 7 on timeout, or 9 if the response was lost, in which case the item may be delivered again.",
       examples: [
-        ["queue take /queues/mail", "the next one, however long it takes"],
-        ["queue take /queues/mail --timeout 1s", "not longer than that"],
+        ["queue take /queues/mail", "wait for the next item"],
+        ["queue take /queues/mail --timeout 1s", "wait at most one second"],
       ],
     },
-    (own) => own.option("-t, --timeout <duration>", "how long to wait for one; without it, for ever", parseDuration),
+    (own) => own.option("-t, --timeout <duration>", "how long to wait for an item; forever if omitted", parseDuration),
   );
-  return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], { timeout }) => {
+  return doingConnected<[string], TakeOptions>(command, async ({ client, out, signal }, [path], { timeout }) => {
     const { Queue } = await import("@quorate/sync");
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
-    await using item = await out.progress(`waiting for an item of ${path}`, queue.take({ signal, timeoutMs: timeout }));
+    await using item = await out.progress(`waiting for an item in ${path}`, queue.take({ signal, timeoutMs: timeout }));
     const { id, priority, attempts, value } = item;
     if (out.isJson) out.result({ id, priority, attempts, ...jsonData(value) }, () => {});
     else if (out.isTerminal) out.line(shownData(value));
     else out.bytes(value);
-    // If nobody has read the item, it goes back to the queue.
-    if (await out.isDelivered()) await written(item.ack(), "whether it was taken out: it may be handed out again");
+    // If the output was not delivered, the item returns to the queue.
+    if (await out.isDelivered())
+      await written(item.ack(), "whether the item was acknowledged; it may be delivered again");
   });
 }
 
@@ -53,26 +54,32 @@ export function workOnItems(): Command {
       name: "work",
       arguments: [
         ["<path>", "the queue"],
-        ["<command...>", "after --"],
+        ["<command...>", "the command to run, after --"],
       ],
       summary: "Run a command for each item",
       details:
-        "One after the other, with the item on stdin: run it on several machines, or several times, to have more done at once. An item is done when the command ends with 0. Else it is given back, and set aside with the failed ones after --max-attempts. The command finds QUORATE_PATH, QUORATE_ITEM, QUORATE_ATTEMPT and QUORATE_FENCING_TOKEN in its environment. If the item is lost, as with the session, it gets SIGTERM, and SIGKILL after --kill-after. Ctrl-C is passed on to it: an item that it does not finish then is given back at once.",
+        "Processes one item at a time, with the item on the command's stdin; start more workers for concurrency. If the command exits with 0, the item is acknowledged. Otherwise it is requeued, or dead-lettered after --max-attempts. The command runs with QUORATE_PATH, QUORATE_ITEM, QUORATE_ATTEMPT and QUORATE_FENCING_TOKEN set. If the claim is lost, for example with the session, the command receives SIGTERM, then SIGKILL after --kill-after. Ctrl-C is forwarded to the command, and an unfinished item is requeued immediately.",
       examples: [
         ["queue work /queues/mail -- ./send.sh", "until Ctrl-C"],
-        ["queue work /queues/mail --until-idle 5s -- ./send.sh", "what there is; status 1 if the command failed"],
-        ["queue work /queues/mail --retry-after 5m --max-attempts 10 -- ./send.sh", "for a server that may be down"],
+        [
+          "queue work /queues/mail --until-idle 5s -- ./send.sh",
+          "drain the queue; status 1 if the command ever failed",
+        ],
+        [
+          "queue work /queues/mail --retry-after 5m --max-attempts 10 -- ./send.sh",
+          "keep retrying through a long outage",
+        ],
       ],
     },
     (own) =>
       addHoldingOptions(own)
-        .option("--max-attempts <number>", "after so many an item is set aside", parsePositive, 5)
+        .option("--max-attempts <number>", "dead-letter an item after this many attempts", parsePositive, 5)
         .addOption(
-          new Option("--retry-after <duration>", "an item whose command failed is not to be had before")
+          new Option("--retry-after <duration>", "delay before a failed item is retried")
             .argParser(parseDuration)
             .default(1000, "1s"),
         )
-        .option("--until-idle <duration>", "end when no item came for so long; without it, never", parseDuration),
+        .option("--until-idle <duration>", "exit after this long without an item; never if omitted", parseDuration),
   );
   return doingConnected<[string, string[]], Options>(command, async (run, [path, line], options) => {
     const { client, out, signal } = run;
@@ -93,7 +100,7 @@ export function workOnItems(): Command {
   });
 }
 
-/** Runs the command for an item. When this returns, the process no longer holds the item, whether or not the command succeeded. */
+/** Runs the command for one item, and returns whether it succeeded. The item's claim has always ended by then. */
 async function isDone(run: Run, item: Item, path: string, line: readonly string[], options: Options): Promise<boolean> {
   const { out, signal } = run;
   const name = `item ${safeLine(item.id)}`;
@@ -106,17 +113,17 @@ async function isDone(run: Run, item: Item, path: string, line: readonly string[
     }
     const isLast = item.attempts >= options.maxAttempts;
     await item.release(signal.aborted ? {} : { delayMs: options.retryAfter });
-    const fate = isLast ? "set aside" : "given back";
-    out.warn(`${name}: the command ended with ${status}; ${fate} after attempt ${item.attempts}`);
+    const outcome = isLast ? "dead-lettered" : "requeued";
+    out.warn(`${name}: the command exited with status ${status}; ${outcome} after attempt ${item.attempts}`);
   } catch (error) {
     const isLost =
       (error instanceof CommandError && error.status === ExitStatus.leaseLost) || codeOf(error) === "LEASE_LOST";
     const isUnknown = (error as QuorateError & { readonly outcome?: unknown }).outcome === "unknown";
     if (!isLost && !isUnknown) throw error;
-    const fate = isLost
-      ? "lost before it was done: it is handed out again"
-      : "unknown whether it is out of the queue: it may be handed out again";
-    out.warn(`${name}: ${fate}`);
+    const outcome = isLost
+      ? "claim lost before completion; the item will be delivered again"
+      : "unknown whether the item was acknowledged; it may be delivered again";
+    out.warn(`${name}: ${outcome}`);
   }
   return false;
 }

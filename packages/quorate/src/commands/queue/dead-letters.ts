@@ -16,29 +16,30 @@ type Deed = (
 ) => Promise<void>;
 
 /**
- * Makes a command do something with each of the failed items that it names. If one of them is missing, it does nothing.
+ * Sets an action that applies an operation to each named dead-lettered item. If any item is missing, nothing is
+ * changed.
  *
- * @param done the words that report it, such as `put back`
+ * @param done the past participle for messages, such as `requeued`
  */
-export function doingWithFailed(command: Command, done: string, deed: Deed): Command {
+function doingWithFailed(command: Command, done: string, deed: Deed): Command {
   return doingConnected<[string, string[]], Options>(command, async (run, [path, named], { all }) => {
-    if ((named.length === 0) !== (all === true)) throw new UsageError("name the items, or give --all");
+    if ((named.length === 0) !== (all === true)) throw new UsageError("specify either item ids or --all");
     const { client, out, signal } = run;
     const { Queue } = await import("@quorate/sync");
     const { failed } = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     await client.sync(path, { signal });
     const there = (await failed.list({ limit: Number.POSITIVE_INFINITY, signal })).map(({ id }) => id);
-    // The id of an item of an earlier release is its name, "@" and its czxid. The name alone is accepted too.
+    // In earlier releases, an item's id is its name, "@" and its czxid. The name alone is also accepted.
     const known = new Set(there.flatMap((id) => [id, id.replace(/@.*/, "")]));
     const missing = named.find((id) => !known.has(id));
     if (missing !== undefined) {
-      throw new CommandError(`no item ${safeLine(missing)} has failed in ${safeLine(path)}`, ExitStatus.noNode);
+      throw new CommandError(`no dead-lettered item ${safeLine(missing)} in ${safeLine(path)}`, ExitStatus.noNode);
     }
     const items: string[] = [];
     const { unlessMissing } = await import("@quorate/core/recipe");
     for (const id of all === true ? there : new Set(named)) {
       const doing = written(deed(failed, id, { signal }), `whether ${safeLine(id)} was ${done}`);
-      // Another process may have been faster.
+      // Another process may have handled the item first.
       if ((await unlessMissing(doing.then(() => true))) === true) items.push(id);
     }
     out.result({ path, items }, () => out.line(`${items.length} ${items.length === 1 ? "item" : "items"} ${done}`));
@@ -52,19 +53,19 @@ export function retryFailed(): Command {
       name: "retry",
       arguments: [
         ["<path>", "the queue"],
-        ["[item...]", "as queue list names them"],
+        ["[item...]", "item ids, as shown by 'queue list'"],
       ],
-      summary: "Put failed items back into the queue",
+      summary: "Requeue dead-lettered items",
       details:
-        "At the end of their priority, with no attempts counted. Status 3 if one is not there: then none is put back.",
+        "Each item goes to the back of its priority level, with its attempt count reset. If any item is missing, exits with status 3 and requeues nothing.",
       examples: [
-        ["queue retry /queues/mail --all", "when what was wrong is mended"],
-        ['queue retry /queues/mail "$ITEM"', "one of them"],
+        ["queue retry /queues/mail --all", "retry everything after fixing the cause"],
+        ['queue retry /queues/mail "$ITEM"', "retry one item"],
       ],
     },
-    (own) => own.option("--all", "all that failed"),
+    (own) => own.option("--all", "all dead-lettered items"),
   );
-  return doingWithFailed(command, "put back", (failed, id, callOptions) => failed.retry(id, callOptions));
+  return doingWithFailed(command, "requeued", (failed, id, callOptions) => failed.retry(id, callOptions));
 }
 
 export function discardFailed(): Command {
@@ -73,25 +74,25 @@ export function discardFailed(): Command {
       name: "discard",
       arguments: [
         ["<path>", "the queue"],
-        ["[item...]", "as queue list names them"],
+        ["[item...]", "item ids, as shown by 'queue list'"],
       ],
-      summary: "Delete failed items for good",
-      details: "Status 3 if one is not there: then none is deleted.",
+      summary: "Permanently delete dead-lettered items",
+      details: "If any item is missing, exits with status 3 and deletes nothing.",
       examples: [
-        ['queue discard /queues/mail "$ITEM"', "one of them"],
-        ["queue discard /queues/mail --all", "all of them"],
+        ['queue discard /queues/mail "$ITEM"', "delete one item"],
+        ["queue discard /queues/mail --all", "delete all of them"],
       ],
     },
-    (own) => own.option("--all", "all that failed"),
+    (own) => own.option("--all", "all dead-lettered items"),
   );
   return doingWithFailed(command, "deleted", (failed, id, callOptions) => failed.delete(id, callOptions));
 }
 
-/** A missing queue is an empty one, or its path was mistyped. */
+/** Prints a note if the queue does not exist: it is either empty, or the path is mistyped. */
 export async function noteIfMissing(
   { client, out, signal }: Run & { readonly client: Client },
   path: string,
 ): Promise<void> {
   if ((await client.exists(path, { signal })) !== undefined) return;
-  out.note(`there is no ${safeLine(path)}: the servers remove a queue that has been empty for a while`);
+  out.note(`${safeLine(path)} does not exist; the server deletes a queue that has been empty for a while`);
 }

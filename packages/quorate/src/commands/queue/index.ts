@@ -7,16 +7,16 @@ import { putItems } from "./put.ts";
 
 export function queue(): Command {
   const command = new Command("queue")
-    .summary("Share work: put items, run a command for each, see what failed")
+    .summary("Add, process and inspect the items of a work queue")
     .description(
-      "Small amounts of valuable work for several processes, as Queue of @quorate/sync keeps it. An item leaves the queue when its work is done, and comes back when its worker dies: each is worked on at least once.",
+      "A low-volume work queue, compatible with Queue in @quorate/sync. An item is removed when its work succeeds, and delivered again if its worker dies, so each item is processed at least once.",
     );
   for (const sub of [putItems(), listQueue(), takeItem(), workOnItems(), retryFailed(), discardFailed()]) {
     command.addCommand(sub);
   }
   return addExamples(command, [
-    ['queue put /queues/mail \'{"to":"ada"}\'', "something to do"],
-    ["queue work /queues/mail -- ./send.sh", "run for each item, with the item on stdin"],
-    ["queue list /queues/mail", "what waits, who has what, what failed"],
+    ['queue put /queues/mail \'{"to":"ada"}\'', "add an item"],
+    ["queue work /queues/mail -- ./send.sh", "run a command for each item, with the item on stdin"],
+    ["queue list /queues/mail", "show ready, claimed and dead-lettered items"],
   ]);
 }

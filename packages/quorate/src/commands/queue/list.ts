@@ -16,14 +16,20 @@ export function listQueue(): Command {
     {
       name: "list",
       arguments: [["<path>", "the queue"]],
-      summary: "Show what waits, who has which item, and what failed",
-      details: "Takes nothing. Items in hand come first, then the others in the order in which they are to be had.",
+      summary: "List ready, claimed and dead-lettered items",
+      details: "Does not change the queue. Lists claimed items first, then the others in delivery order.",
       examples: [
-        ["queue list /queues/mail", "how many, and the first ones"],
-        ["queue list /queues/mail --json | jq .stats.ready", "how deep it is, for monitoring"],
+        ["queue list /queues/mail", "counts, and the first items"],
+        ["queue list /queues/mail --json | jq .stats.ready", "queue depth, for monitoring"],
       ],
     },
-    (own) => own.option("-n, --limit <number>", "how many items to show, and how many failed ones", parseCount, 20),
+    (own) =>
+      own.option(
+        "-n, --limit <number>",
+        "maximum number of queued items to list, and of dead-lettered items",
+        parseCount,
+        20,
+      ),
   );
   return doingConnected<[string], Options>(command, async (run, [path], { limit }) => {
     const { client, out, signal } = run;
@@ -36,8 +42,8 @@ export function listQueue(): Command {
     if (out.isJson) {
       return out.result({ path, stats, items: items.map(listedJson), failed: failed.map(seenJson) }, () => {});
     }
-    const { ready, delayed, claimed, failed: aside } = stats;
-    out.line(`${ready} to be had, ${delayed} delayed, ${claimed} in hand, ${aside} failed`);
+    const { ready, delayed, claimed, failed: deadLettered } = stats;
+    out.line(`${ready} ready, ${delayed} delayed, ${claimed} claimed, ${deadLettered} failed`);
     const rows = [...items.map((item) => row(stateOf(item), item)), ...failed.map((item) => row("failed", item))];
     if (rows.length > 0) await out.table(["STATE", "ATTEMPTS", "ITEM", "DATA"], rows);
     else await noteIfMissing(run, path);
@@ -52,9 +58,9 @@ function stateOf({ holder, dueMs }: ListedItem<Uint8Array>): string {
   const now = wallClockMs();
   if (holder !== undefined) {
     const who = safeLine(holder.id ?? `session ${hex(holder.sessionId)}`);
-    return `${who} has it, ${shownDuration(Math.max(0, now - holder.since))}`;
+    return `claimed by ${who}, ${shownDuration(Math.max(0, now - holder.since))}`;
   }
-  return dueMs === undefined || dueMs <= now ? "waits" : `in ${shownDuration(dueMs - now)}`;
+  return dueMs === undefined || dueMs <= now ? "ready" : `in ${shownDuration(dueMs - now)}`;
 }
 
 function seenJson({ id, priority, attempts, data }: SeenItem<Uint8Array>): object {

@@ -7,7 +7,7 @@ import { givenText } from "../../cli/input-text.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
-/** More items do not fit into one request unless the servers' limit is ten times the default. */
+/** More items would not fit in one request, unless the server's limit is ten times the default. */
 const maxLines = 100_000;
 
 type Format = "json" | "text" | "bytes";
@@ -27,29 +27,29 @@ export function putItems(): Command {
     {
       name: "put",
       arguments: [
-        ["<path>", "the queue; made if there is none"],
-        ["[item]", "without it --file or stdin"],
+        ["<path>", "the queue; created if missing"],
+        ["[item]", "the item; omit to read --file or stdin"],
       ],
-      summary: "Put an item, or one for each line",
+      summary: "Add an item, or one item per line",
       details:
-        "An item is JSON, which is what applications read by default; anything else is refused with status 2 unless --format says that it is meant. Status 9 if the answer was lost and nothing tells whether it was put.",
+        "Items must be JSON, which applications expect by default, unless --format says otherwise. Exits with status 2 on invalid input, or 9 if the response was lost and the outcome is unknown.",
       examples: [
         ['queue put /queues/mail \'{"to":"ada"}\'', "one item"],
-        ["queue put /queues/files --lines --format text < names.txt", "each line an item: all of them, or none"],
-        ["queue put /queues/mail --delay 1h --file reminder.json", "not to be had before"],
+        ["queue put /queues/files --lines --format text < names.txt", "add one item per line, atomically"],
+        ["queue put /queues/mail --delay 1h --file reminder.json", "deliver in one hour at the earliest"],
       ],
     },
     (own) =>
       own
-        .option("-f, --file <file>", "the item; - for stdin")
-        .option("-l, --lines", "each line is an item; empty ones do not count")
+        .option("-f, --file <file>", "read the item from a file; - for stdin")
+        .option("-l, --lines", "add one item per line, skipping empty lines")
         .addOption(
-          new Option("--format <format>", "what an item is").choices(["json", "text", "bytes"]).default("json"),
+          new Option("--format <format>", "format of the items").choices(["json", "text", "bytes"]).default("json"),
         )
-        .option("--priority <number>", "the higher is taken first (default: 0)", parsePriority)
-        .option("--delay <duration>", "not to be had before", parseDuration)
-        .option("--max-items <number>", "wait while there are so many", parsePositive)
-        .option("-t, --timeout <duration>", "how long to wait for room; without it, for ever", parseDuration),
+        .option("--priority <number>", "higher priorities are delivered first (default: 0)", parsePriority)
+        .option("--delay <duration>", "delay before the item becomes available", parseDuration)
+        .option("--max-items <number>", "block while the queue has this many items", parsePositive)
+        .option("-t, --timeout <duration>", "how long to wait for capacity; forever if omitted", parseDuration),
   );
   return doingConnected<[string, string?], Options>(command, async (run, [path, argument], options) => {
     const { client, out, signal } = run;
@@ -59,7 +59,7 @@ export function putItems(): Command {
     const { Queue } = await import("@quorate/sync");
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes", maxItems });
     const putting = queue.putMany(items, { priority, delayMs: delay, timeoutMs: timeout, signal });
-    const what = maxItems === undefined ? `putting into ${path}` : `waiting for room in ${path}`;
+    const what = maxItems === undefined ? `putting into ${path}` : `waiting for capacity in ${path}`;
     await written(out.progress(what, putting), "whether it was put");
     const text = `${items.length} ${items.length === 1 ? "item" : "items"} put into ${safeLine(path)}`;
     out.result({ path, put: items.length }, () => out.line(text));
@@ -89,13 +89,13 @@ function checked(text: string, format: Format, name: string): Uint8Array {
     if (format === "json") parseJson(text);
   } catch (cause) {
     if (cause instanceof LimitError) throw new UsageError(`${name} ${cause.message}`, { cause });
-    throw new UsageError(`${name} is not JSON: --format text puts it as it is`, { cause });
+    throw new UsageError(`${name} is not JSON; use --format text to add it unchanged`, { cause });
   }
   return Buffer.from(text);
 }
 
-/** @throws InvalidArgumentError of commander */
+/** @throws commander's InvalidArgumentError */
 function parsePriority(text: string): number {
   if (/^[+-]?\d{1,4}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("It has to be a whole number from -9999 to 9999.");
+  throw new InvalidArgumentError("Expected an integer from -9999 to 9999.");
 }

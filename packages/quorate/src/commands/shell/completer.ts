@@ -4,21 +4,21 @@ import { safeLine } from "../../cli/safe-text.ts";
 import { calledBy, optionBefore } from "../complete/called-command.ts";
 import { quoted, scanned, translated } from "./words.ts";
 
-/** The user has pressed a key and waits. */
+/** Short, because the user is waiting after pressing Tab. */
 const boundMs = 1500;
 
 export interface Completing {
   /** Undefined before the first connection. */
   readonly client: Client | undefined;
-  /** The program as far as these words need it. */
+  /** Builds the program, loading only the command that the words invoke. */
   readonly programFor: (words: readonly string[]) => Promise<Command>;
-  /** Resolves a typed path to a full one. */
+  /** Resolves a relative path to an absolute one. */
   readonly resolved: (path: string) => string;
 }
 
 /**
- * Finds the words that could complete the end of the line, and returns them with the last word as it was typed. There are none on any
- * failure: a key press is no place for messages.
+ * Returns the completions for the end of the line, and the last word as typed. Returns none on any error, because
+ * completion must not print messages.
  */
 export async function completions(line: string, completing: Completing): Promise<[offered: string[], typed: string]> {
   const { words, last } = scanned(line);
@@ -36,7 +36,7 @@ export async function completions(line: string, completing: Completing): Promise
 
 interface Offer {
   readonly texts: readonly string[];
-  /** Whether another word follows. After a znode its children may follow instead. */
+  /** Whether to append a space. A znode path gets none, because a child's name may follow. */
   readonly isWhole: boolean;
 }
 
@@ -44,7 +44,7 @@ async function offeredFor(words: readonly string[], completing: Completing): Pro
   const { command, rest } = calledBy(await completing.programFor(words), words);
   const typed = rest.at(-1) ?? "";
   const whole = (texts: readonly string[]): Offer => ({ texts, isWhole: true });
-  // After -- comes a command of the user's own.
+  // The words after -- belong to the child command.
   if (rest.slice(0, -1).includes("--")) return whole([]);
   const option = optionBefore(command, rest);
   if (option !== undefined) return whole(option.argChoices ?? []);
@@ -54,10 +54,10 @@ async function offeredFor(words: readonly string[], completing: Completing): Pro
   return { texts: isPath ? await znodesAt(typed, completing) : [], isWhole: false };
 }
 
-/** The children of the path before the last slash. The offers keep that path as it was typed. */
+/** Lists the children of the path up to the last slash, keeping that prefix as typed. */
 async function znodesAt(typed: string, { client, resolved }: Completing): Promise<readonly string[]> {
   const parent = typed.slice(0, typed.lastIndexOf("/") + 1);
   const names = (await client?.children(resolved(parent), { timeoutMs: boundMs })) ?? [];
-  // The user has to type names that a terminal would not show as they are.
+  // Skip names with characters that are unsafe to print.
   return names.filter((name) => safeLine(name) === name).map((name) => `${parent}${name}`);
 }

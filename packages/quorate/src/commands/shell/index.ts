@@ -12,15 +12,15 @@ export function shell(groups: readonly CommandGroup[]): Command {
   const command = serverCommand(
     {
       name: "shell",
-      summary: "Type commands one after the other, in one session",
+      summary: "Run commands interactively in one session",
       details:
-        "Takes the commands of the command line, and the names that zkCli.sh has for them. Ephemeral znodes live until the shell ends. Ctrl-C stops a command, Ctrl-D ends the shell. Where stdin is no terminal its lines are run up to the first that fails, whose status is passed on.",
+        "Accepts the same commands as the command line, and their zkCli.sh names. Ephemeral znodes last until the shell exits. Ctrl-C stops a command, and Ctrl-D exits the shell. If stdin is not a terminal, runs its lines until one fails, and exits with that line's status.",
       examples: [
-        ["shell --connect zk1:2181", "completes commands and paths by Tab"],
-        ["shell < setup.txt", "a line each; # begins a comment"],
+        ["shell --connect zk1:2181", "Tab completes commands and paths"],
+        ["shell < setup.txt", "one command per line; # starts a comment"],
       ],
     },
-    (own) => own.option("--no-history", "keep no lines for the next shell"),
+    (own) => own.option("--no-history", "do not load or save the command history"),
   );
   return doing<[], Options>(command, async (run, _args, options) => {
     const { Interpreter, runScript } = await import("./interpreter.ts");
@@ -32,7 +32,7 @@ export function shell(groups: readonly CommandGroup[]): Command {
       await run.interrupt.sparing("SIGINT", converse(run, interpreter, options));
       return undefined;
     } finally {
-      await run.out.progress("ending the session", interpreter.close());
+      await run.out.progress("closing the session", interpreter.close());
     }
   });
 }

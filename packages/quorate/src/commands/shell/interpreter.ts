@@ -15,12 +15,12 @@ import { completions } from "./completer.ts";
 import { translated, wordsOf } from "./words.ts";
 
 export const sessionLost =
-  "the session was lost, with its ephemeral znodes and the identities of addauth; the next command opens another";
+  "the session was lost, along with its ephemeral znodes and addauth identities; the next command opens a new session";
 
-/** These commands have nothing to do with the servers that the shell is connected to. */
+/** Commands that are unavailable in the shell, because they do not use its connection. */
 const notHere: ReadonlySet<string> = new Set(["shell", "demo", "dev", "ensemble"]);
 
-/** Runs lines, one after the other, in one session. */
+/** Runs lines sequentially in one session. */
 export class Interpreter {
   /** Called when the session is lost. */
   onLost: () => void = () => {};
@@ -30,7 +30,7 @@ export class Interpreter {
   #directory = "/";
   #isOver = false;
 
-  /** @param options the shell's own; its commands get those of the connection */
+  /** @param options the shell's options; its commands inherit the connection options */
   constructor(options: ConnectionOptions, groups: readonly CommandGroup[]) {
     this.#options = options;
     const others = groups.map(({ title, commands }) => ({
@@ -47,17 +47,20 @@ export class Interpreter {
     };
   }
 
-  /** Relative paths begin here. */
+  /** The base of relative paths. */
   get directory(): string {
     return this.#directory;
   }
 
-  /** Whether the user has said quit. */
+  /** Whether the user has run `quit`. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** The client of the one session. It ends when the session is lost, so that nothing begun there goes on in another session. */
+  /**
+   * Returns the shell's client. A client is closed when its session is lost, so that pending work never continues in a
+   * new session.
+   */
   async connected(by: Connecting): Promise<Client> {
     if (this.#client?.session.signal.aborted === false) return this.#client;
     const client = await connected(by, this.#options);
@@ -75,7 +78,7 @@ export class Interpreter {
     await this.#client?.close();
   }
 
-  /** Runs a line and returns its status. It reports mistakes in the line. */
+  /** Runs a line and returns its exit status. Prints any syntax error. */
   async execute(line: string): Promise<number> {
     let words: readonly string[];
     try {
@@ -91,7 +94,7 @@ export class Interpreter {
     return enclosingShell.run(this, () => run([...common, ...words], this.#program));
   }
 
-  /** For readline: the words that could complete the end of the line, and its last word. */
+  /** The readline completer. Returns the completions and the last word of the line. */
   complete(line: string): Promise<[offered: string[], typed: string]> {
     const completing = {
       client: this.#client,
@@ -102,16 +105,16 @@ export class Interpreter {
   }
 
   #prepare(command: Command): void {
-    // Some commands open a connection of their own, and all name the servers in messages.
+    // Some commands open their own connection, and all of them name the servers in messages.
     for (const [name, value] of Object.entries(this.#options)) {
       if (command.getOptionValue(name) === undefined) command.setOptionValue(name, value);
     }
     for (const [index, argument] of command.registeredArguments.entries()) {
       if (argument.name() !== "path") continue;
       const value: unknown = command.processedArgs[index];
-      // Only the first path says where to look, so only it has this directory as its default.
+      // Only the first path argument defaults to the current directory.
       if (value === undefined && index === 0) command.processedArgs[index] = this.#directory;
-      // An empty path is a mistake, and does not mean this directory.
+      // Leave an empty path to fail validation, instead of resolving it to the current directory.
       else if (typeof value === "string" && value !== "")
         command.processedArgs[index] = posix.resolve(this.#directory, value);
     }
@@ -125,29 +128,32 @@ export class Interpreter {
     });
     const named = (name: string, summary: string): Command =>
       addOutputOptions(new Command(name).summary(summary).description(`${summary}.`));
-    const cd = named("cd", "Begin relative paths with this one").argument("[path]", "default /");
+    const cd = named("cd", "Change the current directory").argument("[path]", "default /");
     doingConnected<[string]>(cd, async ({ client, signal }, [path]) => {
       const target = cd.args.length === 0 ? "/" : path;
       await existing(client, target, signal);
       this.#directory = target;
     });
-    const pwd = doing(named("pwd", "Print what relative paths begin with"), async ({ out }) => {
+    const pwd = doing(named("pwd", "Print the current directory"), async ({ out }) => {
       out.result(this.#directory, () => out.line(safeLine(this.#directory)));
     });
-    const addauth = named("addauth", "Present one more identity, until the shell ends")
+    const addauth = named("addauth", "Add an identity to the session")
       .argument("<scheme>", "such as digest")
       .argument("<credential>", "user:password");
     doingConnected<[string, string]>(addauth, async ({ client, signal }, [scheme, credential]) => {
       for (const auth of parseIdentities(`${scheme}:${credential}`, "addauth")) await client.addAuth(auth, { signal });
     });
-    const quit = doing(named("quit", "End the shell, and what lives with its session"), async () => {
+    const quit = doing(named("quit", "Close the session and exit"), async () => {
       this.#isOver = true;
     });
-    return { title: "This shell:", commands: [cd, pwd, addauth, quit].map(own) };
+    return { title: "Shell:", commands: [cd, pwd, addauth, quit].map(own) };
   }
 }
 
-/** Runs the lines of stdin. It ends at the first line that fails, with its status, and when the session is lost that the lines rely on. */
+/**
+ * Runs the lines of stdin. Stops at the first line that fails and returns its status. Also stops if the session is
+ * lost.
+ */
 export async function runScript({ out, signal }: Run, shell: Interpreter): Promise<number | undefined> {
   let isLost = false;
   const lines = createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY, signal });
@@ -162,11 +168,11 @@ export async function runScript({ out, signal }: Run, shell: Interpreter): Promi
       number++;
       const status = await shell.execute(line);
       if (status === ExitStatus.ok) continue;
-      out.note(`line ${number} ended with ${status}`);
+      out.note(`line ${number} failed with status ${status}`);
       return status;
     }
   } finally {
-    // Otherwise the process that writes to stdin would have to end first.
+    // Otherwise this process could not exit until the writer closes stdin.
     process.stdin.destroy();
   }
   if (!isLost) return undefined;

@@ -8,11 +8,11 @@ import { type Interpreter, sessionLost } from "./interpreter.ts";
 export interface TerminalOptions {
   /** The servers, as given in `--connect`. */
   readonly connect: string;
-  /** Whether to keep lines for the next shell. */
+  /** Whether to load and save the command history. */
   readonly history: boolean;
 }
 
-/** Reads lines from a terminal and runs them, until quit, Ctrl-D or the signal. */
+/** Reads and runs lines from a terminal until `quit`, Ctrl-D, or an abort. */
 export async function converse(run: Run, shell: Interpreter, options: TerminalOptions): Promise<void> {
   const terminal = createInterface({
     input: process.stdin,
@@ -25,7 +25,7 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
       void shell.complete(line).then((result) => done(null, result));
     },
   });
-  // The iterator keeps lines that were pasted after the one that runs.
+  // The iterator buffers lines that are pasted while a command runs.
   const lines = terminal[Symbol.asyncIterator]();
   let isPrompting = false;
   let isLost = false;
@@ -33,7 +33,7 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
     if (isLost) run.out.warn(sessionLost);
     isLost = false;
     terminal.setPrompt(`${nameOf(options.connect)} ${safeLine(shell.directory)}> `);
-    // Text that was typed ahead stays.
+    // Preserve text that was typed ahead.
     terminal.prompt(true);
   };
   shell.onLost = () => {
@@ -50,7 +50,7 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
   });
   terminal.on("SIGINT", () => {
     process.stdout.write("^C\n");
-    // Gives the line up. Simple terminals need this, because they have no keys for it.
+    // Discard the line directly, because dumb terminals have no key for that.
     Object.assign(terminal, { line: "", cursor: 0 });
     prompt();
   });
@@ -64,7 +64,7 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
         process.stdout.write("\n");
         break;
       }
-      // The command has the terminal meanwhile: Ctrl-C is a signal again, and editors can start.
+      // Hand the terminal to the command, so that Ctrl-C raises a signal and editors can run.
       terminal.pause();
       process.stdin.setRawMode(false);
       await shell.execute(line);
@@ -79,12 +79,12 @@ function earlier({ out }: Run): string[] {
   try {
     return earlierLines(historyFile());
   } catch (error) {
-    out.warn(`no history is kept: ${messageOf(error)}`);
+    out.warn(`cannot load the history: ${messageOf(error)}`);
     return [];
   }
 }
 
-/** The first of the servers stands for all. */
+/** Abbreviates a connect string to its first server, for the prompt. */
 function nameOf(servers: string): string {
   const [first = "", ...others] = servers.split(",");
   return safeLine(others.length === 0 ? first : `${first}+${others.length}`);

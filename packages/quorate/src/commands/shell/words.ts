@@ -8,11 +8,11 @@ interface Word {
 }
 
 export interface ScannedLine {
-  /** The words that a space follows. */
+  /** The complete words, each followed by a space. */
   readonly words: readonly string[];
   /** The word at the end of the line; empty after a space. */
   readonly last: Word;
-  /** Whether a quote is not closed, or nothing follows a backslash. */
+  /** Whether the line has an unterminated quote or a trailing backslash. */
   readonly isOpen: boolean;
 }
 
@@ -45,16 +45,16 @@ export function scanned(line: string): ScannedLine {
 /** @throws UsageError */
 export function wordsOf(line: string): readonly string[] {
   const { words, last, isOpen } = scanned(line);
-  if (isOpen) throw new UsageError("a quote is not closed, or nothing follows a backslash");
+  if (isOpen) throw new UsageError("unterminated quote or trailing backslash");
   return last.start < line.length ? [...words, last.text] : words;
 }
 
-/** Quotes a word, so that it is read unchanged. */
+/** Escapes a word, so that it parses back unchanged. */
 export function quoted(word: string): string {
   return word.replace(/[^\w.%+@~=,:/-]/gu, "\\$&");
 }
 
-/** Commands of ZooKeeper's own command line, with their names here. */
+/** zkCli.sh commands and their equivalents. */
 const otherNames: Readonly<Record<string, readonly string[]>> = {
   deleteall: ["delete", "--recursive"],
   rmr: ["delete", "--recursive"],
@@ -62,7 +62,7 @@ const otherNames: Readonly<Record<string, readonly string[]>> = {
   exit: ["quit"],
 };
 
-/** Options of those commands that have other names here. */
+/** zkCli.sh options and their equivalents. */
 const otherOptions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   ls: { "-s": "--long" },
   set: { "-v": "--version" },
@@ -71,23 +71,23 @@ const otherOptions: Readonly<Record<string, Readonly<Record<string, string>>>> =
 };
 
 const advice: Readonly<Record<string, string>> = {
-  setAcl: "acl <path> --set <acl>",
-  addWatch: "watch <path>, until Ctrl-C",
-  removewatches: "Ctrl-C ends a watch",
-  connect: "quit, and quorate shell --connect <servers>",
-  close: "quit",
-  history: "the arrow keys bring earlier lines back",
-  redo: "the arrow keys bring earlier lines back",
+  setAcl: "use acl <path> --set <acl>",
+  addWatch: "use watch <path>",
+  removewatches: "press Ctrl-C to stop a watch",
+  connect: "quit, then run quorate shell --connect <servers>",
+  close: "use quit",
+  history: "use the arrow keys to recall earlier lines",
+  redo: "use the arrow keys to recall earlier lines",
 };
 
 /**
- * Translates commands that people know from `zkCli.sh` into those of this program.
+ * Translates zkCli.sh commands and options.
  *
- * @throws UsageError that names the command here, if there is no translation
+ * @throws UsageError that suggests an alternative, if the command has no direct equivalent
  */
 export function translated(words: readonly string[]): readonly string[] {
   const [name = "", ...rest] = words;
-  if (Object.hasOwn(advice, name)) throw new UsageError(`there is no ${name} here: ${advice[name]}`);
+  if (Object.hasOwn(advice, name)) throw new UsageError(`${name} is not supported; ${advice[name]}`);
   const [known = name, ...added] = (Object.hasOwn(otherNames, name) && otherNames[name]) || [name];
   const options = otherOptions[known] ?? {};
   return [known, ...added, ...rest.map((word) => (Object.hasOwn(options, word) ? (options[word] ?? word) : word))];

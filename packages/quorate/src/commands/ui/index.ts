@@ -17,22 +17,22 @@ export function ui(): Command {
   const command = serverCommand(
     {
       name: "ui",
-      summary: "Open a live page of locks, leaders, services, queues and configuration",
+      summary: "Open a live dashboard of locks, leaders, services, queues and configuration",
       details:
-        "The page is for this machine alone, and for whoever has its address: that has a token. It ends with Ctrl-C. To host it for a team, behind a login, see docs/operating/inspector.md.",
+        "Serves the inspector on this machine until Ctrl-C. Access requires the printed URL, which contains a token. To host it for a team behind a login, see docs/operating/inspector.md.",
       examples: [
-        ["ui", "in the browser, until Ctrl-C"],
-        ["ui --path /apps/orders", "only what is there and below"],
-        ["ui --allow-changes", "also edit configuration, ask for hand-overs, drain instances"],
-        ["ui --no-open --port 4800", "for a browser elsewhere: ssh -L 4800:127.0.0.1:4800"],
+        ["ui", "open it in the browser"],
+        ["ui --path /apps/orders", "show only this subtree"],
+        ["ui --allow-changes", "also edit configuration, request lock handovers, drain instances"],
+        ["ui --no-open --port 4800", "for a remote browser: ssh -L 4800:127.0.0.1:4800"],
       ],
     },
     (own) =>
       own
-        .option("-p, --port <port>", "where it listens on this machine; 0 for any free port", parsePort, 0)
-        .option("--no-open", "open no browser, only print the address")
-        .option("--allow-changes", "let the page change things; it asks before each change")
-        .option("--path <path>", "show only this znode and what is below it"),
+        .option("-p, --port <port>", "local port to listen on; 0 for any free port", parsePort, 0)
+        .option("--no-open", "print the URL without opening a browser")
+        .option("--allow-changes", "allow changes from the page, each after a confirmation")
+        .option("--path <path>", "show only this subtree"),
   );
   return doingConnected<[], Options>(command, async ({ out, client, signal }, _args, options) => {
     const { port, open, allowChanges, path } = options;
@@ -41,18 +41,18 @@ export function ui(): Command {
     const { OwnPage } = await import("./server.ts");
     await using inspector = await createInspector(client, { allowChanges, path, tls, signal });
     await using page = await OwnPage.serve(inspector.handle, port).catch((error: unknown) => {
-      const text = codeOf(error) === "EADDRINUSE" ? "another program has the port" : codeOf(error);
+      const text = codeOf(error) === "EADDRINUSE" ? "address already in use" : codeOf(error);
       throw new CommandError(`cannot listen on port ${port}: ${text}`, ExitStatus.failed, { cause: error });
     });
     const { address } = page;
     out.event({ address }, address);
     if (open) openBrowser(page.addressForOnce);
-    out.note("Ctrl-C ends it");
+    out.note("press Ctrl-C to stop");
     await out.endless(untilAborted(signal));
   });
 }
 
-/** Opens an address in the browser of this machine. Where there is none, nothing happens. */
+/** Opens a URL in the default browser. Does nothing if there is no browser. */
 function openBrowser(address: string): void {
   const opener = openerOf(process.platform, process.env);
   if (opener === undefined) return;
@@ -62,7 +62,7 @@ function openBrowser(address: string): void {
   child.unref();
 }
 
-/** Without a screen `xdg-open` would start a browser in the terminal. */
+/** Without a display, `xdg-open` would start a text browser in the terminal. */
 function openerOf(platform: NodeJS.Platform, env: NodeJS.ProcessEnv): readonly [string, ...string[]] | undefined {
   if (platform === "darwin") return ["open"];
   if (platform === "win32") return ["rundll32", "url.dll,FileProtocolHandler"];

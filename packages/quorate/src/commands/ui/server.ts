@@ -6,14 +6,15 @@ import { systemRandom } from "@quorate/core";
 const host = "127.0.0.1";
 
 /**
- * A page for the person who has started it. Other people on this machine can reach its port too, and so can any site that is open in a browser here.
- * So the page asks for a cookie, which only the addresses with a token give, and answers only under its own names.
+ * Serves a page only to the user who started it. Other local users, and any site open in a local browser, can also
+ * reach the port. The server therefore requires a cookie that only a token URL sets, and checks the Host and Origin
+ * headers.
  */
 export class OwnPage implements AsyncDisposable {
   readonly #server;
-  /** Opens the page any number of times. For the terminal. */
+  /** A reusable token, for the URL that is printed. */
   readonly #token: string = systemRandom.uuid();
-  /** Opens it once: others can read it in the list of processes while the browser starts. */
+  /** A single-use token for launching the browser, because other users can see it in the process list. */
   #tokenForOnce: string | undefined = systemRandom.uuid();
   readonly #visitor: string = systemRandom.uuid();
 
@@ -23,7 +24,7 @@ export class OwnPage implements AsyncDisposable {
     });
   }
 
-  /** @throws Error of the system if the port is not available; 0 stands for any free one */
+  /** @throws a system error if the port is unavailable. Port 0 selects any free port. */
   static async serve(page: RequestListener, port: number): Promise<OwnPage> {
     const own = new OwnPage(page);
     own.#server.listen(port, host);
@@ -54,25 +55,25 @@ export class OwnPage implements AsyncDisposable {
     return `http://${host}:${this.#port}/?token=${token}`;
   }
 
-  /** Otherwise it has answered. */
+  /** Returns whether the request may proceed. If not, the response has been sent. */
   #admits({ headers, url = "" }: IncomingMessage, response: ServerResponse): boolean {
     const names = [host, "localhost", "[::1]"].map((name) => `${name}:${this.#port}`);
     const isOurs = headers.host !== undefined && names.includes(headers.host);
     if (!isOurs || (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)) {
-      refuse(response, "This page answers only under its own address.");
+      refuse(response, "Forbidden: unexpected Host or Origin header.");
       return false;
     }
-    // Cookies do not tell ports apart.
+    // Cookies are shared across ports, so the name includes the port.
     const cookie = `quorate-ui-${this.#port}=${this.#visitor}`;
     if (headers.cookie?.split("; ").includes(cookie) === true) return true;
     const token = /^\/\?token=([\da-f-]+)$/.exec(url)?.[1];
     if (token === undefined || (token !== this.#token && token !== this.#tokenForOnce)) {
-      refuse(response, "Open the address that quorate ui has printed: it has a token.");
+      refuse(response, "Forbidden: open the URL that quorate ui printed, including its token.");
       return false;
     }
     if (token === this.#tokenForOnce) this.#tokenForOnce = undefined;
     response.setHeader("set-cookie", `${cookie}; HttpOnly; SameSite=Strict; Path=/`);
-    // The page itself asks for the next one: behind a link from elsewhere, browsers send no strict cookie with a redirect.
+    // Use a meta refresh: after a cross-site link, browsers do not send a SameSite=Strict cookie on an HTTP redirect.
     send(response, 200, "text/html", '<!doctype html><meta http-equiv="refresh" content="0;url=/">');
     return false;
   }

@@ -12,22 +12,22 @@ const { signal } = new AbortController();
 
 afterEach(() => void vi.unstubAllGlobals());
 
-test("the session timeout that the servers did not give is told, and the znode written for it is gone at once", async () => {
+test("checkSession() warns if the server changed the session timeout, and deletes its test znode", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { sessionTimeoutMs: 60_000 });
   const [session] = await checkSession(client, 60_000, signal);
-  expect(session).toMatchObject({ check: "session", verdict: "warning", found: "timeout 40.0 s, asked for 1 min 0 s" });
+  expect(session).toMatchObject({ check: "session", verdict: "warning", found: "timeout 40.0 s, requested 1 min 0 s" });
   expect(await client.children("/")).toEqual(["zookeeper"]);
   const [asAsked] = await checkSession(client, 40_000, signal);
   expect(asAsked).toMatchObject({ verdict: "ok" });
 });
 
-test("more than one leader is a problem, differing versions a warning", () => {
+test("checkEnsemble() reports several leaders as a problem and mixed versions as a warning", () => {
   const found = (...modes: readonly (readonly ["leader" | "follower" | "standalone", string])[]) =>
     checkEnsemble(modes.map(([mode, version], id) => ({ server: `s${id}`, mode, version }))).map(
       ({ check, verdict, found: what }) => `${verdict}: ${check}: ${what}`,
     );
-  const several = "problem: quorum: more than one server leads or stands alone";
+  const several = "problem: quorum: more than one server is a leader or standalone";
   expect(found(["leader", "3.8.0"], ["follower", "3.8.0"])).toEqual([]);
   expect(found(["leader", "3.8.0"], ["leader", "3.8.0"])).toEqual([several]);
   expect(found(["standalone", "3.8.0"], ["leader", "3.8.0"])).toContain(several);
@@ -38,7 +38,7 @@ const hasIPv6 = Object.values(networkInterfaces()).some((addresses) =>
   addresses?.some(({ address }) => address === "::1"),
 );
 
-test.skipIf(!hasIPv6)("the AdminServer is found by an address of IPv6", async () => {
+test.skipIf(!hasIPv6)("measureClock() brackets an IPv6 address in the AdminServer URL", async () => {
   const asked: string[] = [];
   vi.stubGlobal("fetch", async (url: string) => {
     asked.push(url);
@@ -50,7 +50,7 @@ test.skipIf(!hasIPv6)("the AdminServer is found by an address of IPv6", async ()
   expect(asked).toEqual(["http://[::1]:8080/commands/ruok"]);
 });
 
-test.skipIf(!hasIPv6)("doctor asks a server at an address of IPv6, and names it as --connect does", async () => {
+test.skipIf(!hasIPv6)("doctor checks a server at an IPv6 address and prints it in --connect syntax", async () => {
   await using server = await EmbeddedServer.start({ host: "::1" });
   const { status, stdout } = await call(["doctor", "--admin-port", String(server.port)], server);
   expect(status).toBe(0);

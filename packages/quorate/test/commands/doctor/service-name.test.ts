@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { DnsServer } from "../../../../../test/support/dns-server.ts";
 import { call } from "../../support/call.ts";
 
-test("status and doctor ask each server that a service names, and say that it names none", async () => {
+test("status and doctor query each server of a dns-srv:// address, and status fails if it has none", async () => {
   const before = dns.getServers();
   await using names = await DnsServer.start();
   await using server = await EmbeddedServer.start();

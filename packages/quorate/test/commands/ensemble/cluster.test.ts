@@ -15,7 +15,7 @@ test.each([
   [true, true, [member(1, "standalone")]],
   [true, true, [member(1, "leader"), member(2, "follower"), member(3, "observer", "observer")]],
   [true, false, [member(1, "leader"), member(2, "follower"), member(3, "stopped")]],
-  // A leader that has lost its followers says for some seconds yet that it leads.
+  // A leader that has lost its followers still reports itself as leader for a few seconds.
   [false, false, [member(1, "leader"), member(2, "stopped"), member(3, "stopped")]],
   [false, false, [member(1, "leader"), member(2, "follower"), member(3, "stopped"), member(4, "stopped")]],
   // Observers do not vote.
@@ -23,11 +23,11 @@ test.each([
   [false, true, [member(1, "follower"), member(2, "follower"), member(3, "follower")]],
   [false, true, [member(1, "leader"), member(2, "leader"), member(3, "follower")]],
   [true, false, [member(1, "leader"), member(2, "follower"), member(3, "follower", "observer")]],
-])("quorum %s, as configured %s: %j", (quorum, asConfigured, members) => {
+])("viewOfMembers() reports quorum %s and asConfigured %s for %j", (quorum, asConfigured, members) => {
   expect(viewOfMembers(members)).toEqual({ members, quorum, asConfigured });
 });
 
-test("a rolling restart begins with all that are missing, and ends with the leader", () => {
+test("a rolling restart starts with the members that are down and ends with the leader", () => {
   const members = [member(1, "follower"), member(2, "leader"), member(3, "observer", "observer"), member(4, "stopped")];
   expect(turns(members, [1, 2, 3, 4])).toEqual([[4], [1], [3], [2]]);
   expect(turns([...members, member(5, "unreachable")], [1, 2, 4, 5])).toEqual([[4, 5], [1], [2]]);

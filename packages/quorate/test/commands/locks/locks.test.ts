@@ -25,18 +25,18 @@ async function locksJson(...args: string[]): Promise<unknown> {
   return JSON.parse(stdout);
 }
 
-test("locks of a path that is not there says so, as ls does", async () => {
+test("locks exits with status 3 for a missing path, and with 0 for a path without locks", async () => {
   const missing = await call(["locks", "/missing"], server);
   expect(missing).toMatchObject({ status: 3, stdout: "" });
   expect(missing.stderr).toContain("/missing");
   expect(await call(["ls", "/missing"], server)).toMatchObject({ status: 3 });
   await client.create("/free");
-  const free = "nobody holds a lock at or below /free, nobody waits\n";
+  const free = "no holders or waiters at or below /free\n";
   expect(await call(["locks", "/free"], server)).toMatchObject({ status: 0, stdout: free });
   expect(await locksJson("/free")).toEqual({ path: "/free", holders: [], queue: [], locks: [] });
 });
 
-test("all locks of a subtree are in one table, whoever made them", async () => {
+test("locks lists all locks of a subtree in one table, including those of Curator and kazoo", async () => {
   await using _mutex = await new Mutex(client, "/all/jobs/backup", { id: "me" }).acquire();
   const waiting = new AbortController();
   const second = new Mutex(client, "/all/jobs/backup").acquire({ signal: waiting.signal });
@@ -45,7 +45,7 @@ test("all locks of a subtree are in one table, whoever made them", async () => {
   await using _read = await catalogue.read.acquire();
   await using _again = await catalogue.read.acquire();
   await using _permit = await new Semaphore(client, "/all/exports", { limit: 2, id: "exporter" }).acquire();
-  // As kazoo and Apache Curator write them.
+  // Contenders in the formats of kazoo and Apache Curator.
   await client.create("/all/python/ab12__lock__0000000000", "worker@py", { mode: "ephemeral", parents: true });
   await client.create("/all/java/_c_12-lock-0000000000", "10.0.0.7", { mode: "ephemeral", parents: true });
   await client.create("/all/free", null);
@@ -72,24 +72,24 @@ test("all locks of a subtree are in one table, whoever made them", async () => {
   expect(await locksJson("/all/catalogue")).toMatchObject({ kind: "read-write", holders: [{}, {}], queue: [] });
   expect(await locksJson("/all/exports")).toMatchObject({ kind: "semaphore", holders: [{ id: "exporter" }] });
   expect(await locksJson("/all", "--shared")).toMatchObject({ locks: [{ kind: "read-write" }] });
-  // Without a path, of the whole tree.
+  // The default path is the root.
   expect((await call(["locks"], server)).stdout).toContain("/all/jobs/backup");
   waiting.abort();
   await expect(second).rejects.toThrow("aborted");
 });
 
-test("a lock is held also where its holder may not be read", async () => {
+test("locks lists a lock whose holder has no read permission", async () => {
   const acl = [digestAcl("jane", "secret")];
   await client.create("/closed/job", null, { parents: true });
   await client.create("/closed/job/x-lock-0000000000", "jane", { mode: "ephemeral", acl });
   await client.create("/closed/cellar", null, { acl });
   const table = await call(["locks", "/closed"], server);
-  expect(table.stdout).toMatch(/^\/closed\/job +mutex +\(may not be read\) +0$/m);
-  expect(table.stderr).toBe("warning: /closed/cellar may not be listed\n");
+  expect(table.stdout).toMatch(/^\/closed\/job +mutex +\(no read permission\) +0$/m);
+  expect(table.stderr).toBe("warning: no permission to list /closed/cellar\n");
   expect(await locksJson("/closed/job")).toMatchObject({ holders: [{ unreadable: true }] });
 });
 
-test("locks --watch tells of every lock below the path, and of each that changes, and leaves nothing behind", async () => {
+test("locks --watch prints each change below the path, and leaves no session or watch", async () => {
   const watching = new Call(["locks", "/live", "--watch"], server);
   await watching.says(/watching the locks at and below \/live/);
   const first = await new Mutex(client, "/live/a", { id: "first" }).acquire();
@@ -106,11 +106,11 @@ test("locks --watch tells of every lock below the path, and of each that changes
   await watching.says(/ {2}\/live\/s {2}free\n/);
   watching.interrupt();
   expect(await watching.result).toMatchObject({ status: 130 });
-  // The session is this test's own.
+  // The remaining session belongs to this test.
   await eventually(() => server.stats.sessions === 1 && server.stats.watches === 0);
 });
 
-test("locks --watch --json gives a document a line", async () => {
+test("locks --watch --json prints one document per line", async () => {
   await using _held = await new Mutex(client, "/one", { id: "me" }).acquire();
   const watching = new Call(["locks", "/one", "--watch", "--json"], server);
   await watching.says(/"queue":\[\]\}\n/);

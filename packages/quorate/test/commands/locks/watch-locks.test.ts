@@ -17,7 +17,7 @@ function lock(path: string, holder: string, ...queue: readonly string[]): HeldLo
     host: "host",
     sessionId: 1n,
     fencingToken: 7n,
-    // In the future, so that it is 0 ms for which it has been held.
+    // In the future, so that the displayed age is always 0 ms.
     since: 2 ** 42,
   });
   return { path, kind: "mutex", holders: [contender(holder)], queue: queue.map(contender) };
@@ -29,7 +29,7 @@ function terminalOutput(): Output {
   return out;
 }
 
-test("on a terminal each picture takes the place of the one before, and the last one stays", async () => {
+test("watchLocks() redraws the table in place on a terminal and leaves the last one", async () => {
   vi.stubEnv("NO_COLOR", "1");
   const terminal = new Terminal(80);
   const seen: (readonly string[])[] = [];
@@ -49,7 +49,7 @@ test("on a terminal each picture takes the place of the one before, and the last
   expect(terminal.lines).toEqual([head, row("holds", "boris"), ""]);
 });
 
-test("a picture that is higher than the terminal is cut: what has left the screen cannot change", async () => {
+test("watchLocks() truncates a table that is taller than the terminal", async () => {
   const terminal = new Terminal(80, 5);
   async function* pictures(): AsyncGenerator<readonly HeldLock[]> {
     yield ["a", "b", "c", "d", "e"].map((name) => lock(`/l/${name}`, name));

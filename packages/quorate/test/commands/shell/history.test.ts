@@ -14,7 +14,7 @@ afterAll(() => rm(directory, { recursive: true, force: true }));
 
 const modeOf = async (path: string): Promise<number> => (await stat(path)).mode & 0o777;
 
-test("lines are kept for the next shell, for nobody else to read", async () => {
+test("the shell saves its history in a file that only the owner can read", async () => {
   const file = join(directory, "state", "lines");
   expect(earlierLines(file)).toEqual([]);
   for (const line of ["ls /", "get /a"]) keepLine(file, line);
@@ -31,10 +31,10 @@ test.each([
   "set /db/pass x",
   "create /apiKey x",
 ])("%j may hold a secret", (line) => {
-  expect([mayBeKept(line), mayBeKept("get /app")]).toEqual([false, true]);
+  expect([mayBeKept(line), mayBeKept("the shell does not save %j, which may contain a secret")]).toEqual([false, true]);
 });
 
-test("a file that others could read is closed to them, and does not grow without end", async () => {
+test("earlierLines() restricts the permissions of the history file and truncates it", async () => {
   const file = join(directory, "long");
   await appendFile(file, Array.from({ length: 2 * keptLines + 1 }, (_, index) => `get /${index}\n`).join(""));
   await chmod(file, 0o644);

@@ -6,7 +6,7 @@ import { Output } from "../../../src/cli/output.ts";
 import { Interpreter } from "../../../src/commands/shell/interpreter.ts";
 
 let server: EmbeddedServer;
-/** Another than the shell's. */
+/** A client separate from the shell's. */
 let client: Client;
 let shell: Interpreter;
 let told = "";
@@ -36,23 +36,23 @@ afterEach(async () => {
   await client.close();
 });
 
-/** What a line prints; its status has to be 0. */
+/** Runs a line, expects status 0, and returns its output. */
 async function shown(line: string): Promise<string> {
   told = "";
   expect({ status: await shell.execute(line), told }).toMatchObject({ status: 0 });
   return told;
 }
 
-test("all lines share one session, and what is ephemeral lives with it", async () => {
+test("the shell runs all lines in one session, which owns their ephemeral znodes", async () => {
   const { sessions } = server.stats;
-  expect(await shown("create -e /me 'a b'")).toBe("/me\nkept until the shell ends\n");
+  expect(await shown("create -e /me 'a b'")).toBe("/me\nkept until the shell exits\n");
   expect(await shown("get /me")).toBe("a b\n");
   expect(server.stats.sessions).toBe(sessions + 1);
   await shell.close();
   expect(await client.exists("/me")).toBeUndefined();
 });
 
-test("paths may be relative to the present one, which has to exist", async () => {
+test("the shell resolves paths against the current directory, and cd requires an existing znode", async () => {
   await client.create("/app/inner", "x", { parents: true });
   expect(await shell.execute("cd /nowhere")).toBe(3);
   await shown("cd app");
@@ -63,39 +63,39 @@ test("paths may be relative to the present one, which has to exist", async () =>
   expect(shell.directory).toBe("/");
 });
 
-test("a path that is empty is not the present one", async () => {
+test("the shell rejects an empty path instead of using the current directory", async () => {
   await shown("create /kept");
   await shown("cd /kept");
   expect(await shell.execute("delete -r ''")).toBe(2);
   expect(await client.exists("/kept")).toBeDefined();
 });
 
-test("commands connect as the shell does, and have no options for it", async () => {
+test("commands in the shell use its connection and reject --connect", async () => {
   expect(await shell.execute(`ls / --connect ${server.connectString}`)).toBe(2);
   expect(told).toContain("unknown option '--connect'");
   expect(await shown("ls --help")).not.toContain("--connect");
   expect(await shown("status")).toContain(server.connectString);
 });
 
-test("an instance that is registered goes when its command ends, not with the shell", async () => {
+test("register in the shell removes the instance when its command exits", async () => {
   await shown("register svc --port 1 --id one -- true");
   expect(server.snapshot().znodes.map(({ path }) => path)).not.toContain("/services/svc/one");
 });
 
-test("addauth presents an identity to the servers", async () => {
+test("addauth adds an identity to the shell's session", async () => {
   await shown("addauth digest ada:s3cret");
   await shown("create /private --acl creator");
   expect(await shown("getAcl /private")).toMatch(/^digest:ada:.*:cdrwa\n$/);
   expect(told).not.toContain("s3cret");
 });
 
-test("stdin belongs to the shell", async () => {
+test("commands in the shell cannot read stdin", async () => {
   expect(await shell.execute("import -")).toBe(2);
   expect(await shell.execute("set /me")).toBe(2);
-  expect(told).toContain("stdin is read by the shell: name a file");
+  expect(told).toContain("stdin is in use by the shell; specify a file");
 });
 
-test("wrong lines are told, and quit ends", async () => {
+test("the shell continues after an invalid line, and exits on quit", async () => {
   expect([await shell.execute("bogus"), await shell.execute("get 'x"), await shell.execute("dev")]).toEqual([2, 2, 2]);
   expect(await shell.execute("  # nothing")).toBe(0);
   expect(shell.isOver).toBe(false);
@@ -103,7 +103,7 @@ test("wrong lines are told, and quit ends", async () => {
   expect(shell.isOver).toBe(true);
 });
 
-test("commands, options, choices and znodes complete a line", async () => {
+test("the shell completes commands, options, choices and znode paths", async () => {
   for (const path of ["/config", "/config/app", "/config/two words", "/config/\u202etxt"])
     await client.create(path, null);
   await shown("cd /");
@@ -121,7 +121,7 @@ test("commands, options, choices and znodes complete a line", async () => {
   expect(await offered("cd a")).toEqual(["app"]);
 });
 
-describe("a session that is lost", () => {
+describe("when the shell's session expires", () => {
   let losses = 0;
 
   beforeEach(async () => {
@@ -138,7 +138,7 @@ describe("a session that is lost", () => {
     await vi.waitUntil(() => losses > before, { timeout: 20_000 });
   };
 
-  test("is told once, and the next command opens another, without what addauth presented", async () => {
+  test("the loss is reported once, and the next command opens a session without the addauth identities", async () => {
     await shown("addauth digest ada:s3cret");
     await shown("create /hers --acl creator");
     await expireIts();
@@ -150,7 +150,7 @@ describe("a session that is lost", () => {
     expect(losses).toBe(2);
   });
 
-  test("ends the command that runs", async () => {
+  test("the running command exits with status 6", async () => {
     const watching = shell.execute("watch /");
     await vi.waitUntil(() => told.includes("watching /"), { timeout: 20_000 });
     await expireIts();
@@ -158,13 +158,13 @@ describe("a session that is lost", () => {
     expect(told).toContain("the session has expired");
   });
 
-  test("takes along what waits to be sent: no other session does it", async () => {
+  test("queued requests fail instead of being sent in a new session", async () => {
     const its = await shell.connected({ out: new Output(), signal: new AbortController().signal });
     server.freeze();
     server.dropConnections();
     await vi.waitUntil(() => its.state !== "connected", { timeout: 20_000 });
     const creating = shell.execute("create -e /late");
-    await vi.waitUntil(() => /still trying|waiting for an answer/.test(told), { timeout: 20_000 });
+    await vi.waitUntil(() => /retrying|waiting for a response/.test(told), { timeout: 20_000 });
     server.expireSession(its.session.id);
     server.thaw();
     expect(await creating).toBe(6);
@@ -173,7 +173,7 @@ describe("a session that is lost", () => {
   });
 });
 
-test("credentials that are refused end the session, not the shell", async () => {
+test("the shell keeps running after the server rejects addauth credentials", async () => {
   expect(await shell.execute("addauth nonsense x")).toBe(5);
   await shown("ls /");
 });

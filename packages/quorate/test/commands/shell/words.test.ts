@@ -13,22 +13,22 @@ test.each([
   ["get /a#b", ["get", "/a#b"]],
   ["# nothing", []],
   ["echo $HOME * | x", ["echo", "$HOME", "*", "|", "x"]],
-])("%j is taken apart as POSIX shells do, and nothing is expanded", (line, words) => {
+])("wordsOf() splits %j like a POSIX shell, without expansion", (line, words) => {
   expect(wordsOf(line)).toEqual(words);
 });
 
-test.each(["get '/a", 'get "/a\\"', "get /a\\"])("%j is not whole", (line) => {
-  expect(() => wordsOf(line)).toThrow("a quote is not closed");
+test.each(["get '/a", 'get "/a\\"', "get /a\\"])("wordsOf() rejects the unterminated line %j", (line) => {
+  expect(() => wordsOf(line)).toThrow("unterminated quote");
 });
 
-test("a word that is quoted is read as it is", () => {
+test("a quoted word parses back unchanged", () => {
   for (const word of ["/plain-1", "two words", "it's", '"', "a\\b", "$(x)", "#x", "ä😀", "a;b&c"]) {
     expect(wordsOf(`get ${quoted(word)} x`)).toEqual(["get", word, "x"]);
   }
   expect(quoted("/plain-1")).toBe("/plain-1");
 });
 
-test("the word being typed is told with its place, also within quotes", () => {
+test("scanLine() returns the last word and its position, even inside quotes", () => {
   expect(scanned("get /co")).toMatchObject({ words: ["get"], last: { text: "/co", start: 4 } });
   expect(scanned("get ")).toMatchObject({ words: ["get"], last: { text: "", start: 4 } });
   expect(scanned('get "/two wo')).toMatchObject({ words: ["get"], last: { text: "/two wo", start: 4 } });
@@ -57,10 +57,10 @@ test.each([
   ],
   [["exit"], ["quit"]],
   [["constructor"], ["constructor"]],
-])("%j of zkCli.sh is %j here", (words, here) => {
+])("the zkCli.sh command %j translates to %j", (words, here) => {
   expect(translated(words)).toEqual(here);
 });
 
-test("what has no translation names the word here", () => {
-  expect(() => translated(["setAcl", "/a", "x"])).toThrow("there is no setAcl here: acl <path> --set <acl>");
+test("an unsupported zkCli.sh command is rejected with an alternative", () => {
+  expect(() => translated(["setAcl", "/a", "x"])).toThrow("setAcl is not supported; use acl <path> --set <acl>");
 });
