@@ -25,7 +25,7 @@ async function countIn(directory: string): Promise<number> {
   return (await observer.exists(`${path}/${directory}`))?.numChildren ?? 0;
 }
 
-/** A put first, so that the directories are there and the next transaction is the one that matters. */
+/** Passes one item through the queue, so that its directories exist and the next transaction is the one under test. */
 async function warmQueue(of = client): Promise<Queue<number>> {
   const queue = new Queue<number>(of, path);
   await queue.put(0);
@@ -33,8 +33,8 @@ async function warmQueue(of = client): Promise<Queue<number>> {
   return queue;
 }
 
-describe("the answer is lost", () => {
-  test("of a put: the item is there once", async () => {
+describe("Queue after a lost response", () => {
+  test("put() adds the item exactly once", async () => {
     const queue = await warmQueue();
     const { dropped } = routes.dropReply({ op: "multi" });
     await queue.put(1);
@@ -42,7 +42,7 @@ describe("the answer is lost", () => {
     expect(await countIn("items")).toBe(1);
   });
 
-  test("of a put whose item another has acked by then: it is not put again", async () => {
+  test("put() does not add the item again if another consumer has already acked it", async () => {
     const queue = await warmQueue();
     const taking = new Queue<number>(observer, path).take();
     const { dropped } = routes.dropReply({ op: "multi" });
@@ -56,7 +56,7 @@ describe("the answer is lost", () => {
     expect(await countIn("items")).toBe(0);
   });
 
-  test("of a claim: it is claimed once, by this session", async () => {
+  test("take() claims the item exactly once, in the same session", async () => {
     const queue = await warmQueue();
     await new Queue<number>(observer, path).put(1);
     const { dropped } = routes.dropReply({ op: "multi" });
@@ -71,7 +71,7 @@ describe("the answer is lost", () => {
     await item.ack();
   });
 
-  test("of an ack with its effects: both are applied, once", async () => {
+  test("ack() removes the item and applies its writes exactly once", async () => {
     const queue = await warmQueue();
     await new Queue<number>(observer, path).put(1);
     const item = await queue.take();
@@ -83,8 +83,8 @@ describe("the answer is lost", () => {
   });
 });
 
-describe("the consumer's session ends at the servers", () => {
-  test("its item goes to another; it cannot ack, and takes the next one in its next session", async () => {
+describe("Queue when a consumer's session expires", () => {
+  test("redelivers the item, rejects the stale ack(), and lets the consumer continue in its next session", async () => {
     const queue = await warmQueue();
     await queue.put(1);
     const stale = await queue.take();
@@ -108,7 +108,7 @@ describe("the consumer's session ends at the servers", () => {
     expect(await countIn("items")).toBe(0);
   });
 
-  test("while it cannot be reached: its own clock ends the lease before the servers hand the item on", async () => {
+  test("ends a partitioned consumer's lease before the item is redelivered", async () => {
     const queue = await warmQueue();
     await queue.put(1);
     const lost = await queue.take();
@@ -131,7 +131,7 @@ describe("the consumer's session ends at the servers", () => {
     await client.whenConnected();
   });
 
-  test("a loop goes on, and what is put into the queue meanwhile is processed once", async () => {
+  test("keeps consume() running, and processes each item that was put meanwhile once", async () => {
     const queue = await warmQueue();
     const theirs = new Queue<number>(observer, path);
     const acked: number[] = [];
@@ -142,7 +142,7 @@ describe("the consumer's session ends at the servers", () => {
           await item.ack();
           acked.push(item.value);
         } catch (error) {
-          // Nobody knows whether it was acked: not in this test, which lets nothing be acked when the session ends.
+          // An unknown outcome is impossible here, because no ack is in flight when the session ends.
           expect(error).toMatchObject({ code: "LEASE_LOST" });
         }
       }
@@ -159,8 +159,8 @@ describe("the consumer's session ends at the servers", () => {
   });
 });
 
-test("the member that serves the consumer dies: the item stays in hand and is acked", async () => {
-  // Its session outlasts the election of another leader.
+test("a consumer keeps its item and can ack it after its server dies", async () => {
+  // This session survives a leader election.
   await using patient = await connect(routes.connectString, { sessionTimeoutMs: 20_000 });
   const queue = await warmQueue(patient);
   await queue.put(1);
@@ -170,13 +170,13 @@ test("the member that serves the consumer dies: the item stays in hand and is ac
   expect([item.attempts, await countIn("items"), await countIn("claims")]).toEqual([1, 0, 0]);
 });
 
-test("the quorum is lost and comes back: what was put, taken and acked meanwhile goes on", async () => {
+test("put(), take() and ack() continue after the quorum is lost and restored", async () => {
   const queue = await warmQueue();
   await queue.put(1);
   const [first, second] = [await queue.take(), queue.take()] as [QueueItem<number>, Promise<QueueItem<number>>];
   const [a, b] = ensemble.members;
   await Promise.all([ensemble.kill(a?.id ?? 0), ensemble.kill(b?.id ?? 0)]);
-  // The third one takes clients until it notices that it is alone.
+  // The third server accepts clients until it notices that it has no quorum.
   routes.mode = "refuse";
   routes.cut();
   await eventually(() => client.state !== "connected");
@@ -194,7 +194,7 @@ test("the quorum is lost and comes back: what was put, taken and acked meanwhile
   for (let item = await second; ; item = await queue.take()) {
     values.push(item.value);
     await item.ack();
-    // The first one too, where it came back.
+    // The first item may have been redelivered too.
     if ((await countIn("items")) === 0) break;
   }
   expect(values).toContain(2);

@@ -23,7 +23,7 @@ afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
 });
 
-/** One more process, at a member of its own. */
+/** Starts another participant, connected to the next server. */
 async function take(options: ScheduleOptions, body: (fire: ScheduledRun, id: string) => unknown): Promise<Client> {
   const id = `p${clients.length}`;
   const client = await connect(members[clients.length % members.length] as string);
@@ -32,8 +32,8 @@ async function take(options: ScheduleOptions, body: (fire: ScheduledRun, id: str
   return client;
 }
 
-describe("a schedule", () => {
-  test("runs each fire on one of several processes, and leaves nothing but its state", async () => {
+describe("Schedule", () => {
+  test("executes each run on one of several processes, and leaves only its state znode behind", async () => {
     const ran: string[] = [];
     for (let count = 0; count < 3; count++) {
       await take({ every: "500ms", catchUp: "all" }, ({ at }, id) => ran.push(`${at.toISOString()} ${id}`));
@@ -50,7 +50,7 @@ describe("a schedule", () => {
     expect(await client.children(path)).toEqual(["state"]);
   });
 
-  test("is taken over in the middle of a fire whose process goes", async () => {
+  test("repeats a run on another process if the first client closes during the run", async () => {
     const ran: string[] = [];
     const options = { every: "500ms", onInterrupted: "rerun" } as const;
     const first = await take(options, async ({ at, signal }, id) => {

@@ -32,7 +32,7 @@ afterEach(async () => {
 interface Member {
   readonly client: Client;
   readonly shards: Shards;
-  /** The shards whose bodies run, with their tokens. */
+  /** The fencing tokens of the shards whose callbacks are running. */
   readonly bodies: Map<number, bigint>;
   readonly ended: Promise<void>;
   stop(): Promise<void>;
@@ -42,7 +42,7 @@ async function untilAborted({ signal }: Shard): Promise<void> {
   if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
 }
 
-/** Each at a member of the ensemble of its own. */
+/** Starts a member, connected to the next server. */
 async function start(
   id: string,
   options: Partial<ShardsOptions> = {},
@@ -74,14 +74,14 @@ async function start(
   return member;
 }
 
-/** By the servers' word: how many shards each has. */
+/** The number of shards of each member, as read from the servers. */
 async function sizes(): Promise<Record<string, number>> {
   const found: Record<string, number> = {};
   for (const { id } of (await readOwnership(observer, path)).owners) found[id] = (found[id] ?? 0) + 1;
   return found;
 }
 
-test("the shards are shared out, and no more of them move than have to when a member comes, leaves or dies", async () => {
+test("Shards balances the shards and moves as few as possible when a member joins, leaves or dies", async () => {
   const [a, b] = [await start("a"), await start("b")];
   await eventually(async () => expect(await sizes()).toEqual({ a: 6, b: 6 }));
   const before = await a.shards.owners();
@@ -105,14 +105,14 @@ test("the shards are shared out, and no more of them move than have to when a me
   await b.stop();
   await eventually(async () => expect(await sizes()).toEqual({ a: 6, c: 6 }));
   expect(moved(shared, await a.shards.owners())).toHaveLength(4);
-  // As a process that dies: nothing is given back.
+  // Simulates a crash: the member releases nothing.
   await a.client.close();
   await eventually(async () => expect(await sizes()).toEqual({ c: 12 }));
   expect(await failureOf(a.ended)).toMatchObject({ code: "CLOSED" });
   expect(c.shards.owned).toHaveLength(12);
 });
 
-test("a member watches its own znodes, the plan and the one before it", async () => {
+test("a member watches only its own znodes, the plan and its predecessor", async () => {
   await start("a", { count: 4 });
   await eventually(async () => expect(await sizes()).toEqual({ a: 4 }));
   const [b, c] = [await start("b", { count: 4 }), await start("c", { count: 4 })];
@@ -128,7 +128,7 @@ test("a member watches its own znodes, the plan and the one before it", async ()
   });
 });
 
-test("a body that fails ends the run, after the other shards were given back", async () => {
+test("run() rejects with a callback's error after the other shards have been released", async () => {
   const failure = new Error("no disk");
   const ended: number[] = [];
   const a = await start("a", { count: 3 }, async (shard) => {
@@ -146,7 +146,7 @@ test("a body that fails ends the run, after the other shards were given back", a
   expect(await sizes()).toEqual({});
 });
 
-test("a body that returns keeps its shard; one that does not end loses it after its time", async () => {
+test("a callback that returns keeps its shard, and one that hangs loses it after drainTimeoutMs", async () => {
   const a = await start("a", { count: 2, drainTimeoutMs: 50 }, (shard) =>
     shard.id === 0 ? undefined : new Promise(() => {}),
   );
@@ -160,7 +160,7 @@ test("a body that returns keeps its shard; one that does not end loses it after 
   await eventually(() => b.shards.owned.length === 2);
 });
 
-test("who has what is told at each change", async () => {
+test("watchOwnership() yields the owners after each change", async () => {
   const following = new AbortController();
   const seen: string[] = [];
   const follow = async (): Promise<void> => {
@@ -184,7 +184,7 @@ test("who has what is told at each change", async () => {
   await followed;
 });
 
-test("a member whose znode somebody deletes joins again, and has its shards again", async () => {
+test("a member rejoins and regains its shards after its znode is deleted", async () => {
   const a = await start("a", { count: 3 });
   await eventually(() => a.bodies.size === 3);
   const [first] = (await a.shards.owners()).map(({ fencingToken }) => fencingToken);
@@ -193,7 +193,7 @@ test("a member whose znode somebody deletes joins again, and has its shards agai
   await eventually(() => a.bodies.size === 3 && (a.bodies.get(0) as bigint) > (first as bigint));
 });
 
-test("a second run of the same object is refused", async () => {
+test("run() rejects if the same instance is already running", async () => {
   const a = await start("a");
   expect(await failureOf(a.shards.run(() => {}))).toMatchObject({ code: "INVALID_ARGUMENT" });
 });

@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterAll(() => ensemble?.close());
 
-test("workers get every job once, with its own value, while the servers remove the empty queue between batches", async () => {
+test("consumers get every job once with the right value, although the servers remove the empty queue between batches", async () => {
   const clients = await Promise.all([0, 1, 2].map(() => connect(ensemble.connectString)));
   await using producer = await connect(ensemble.connectString);
   const queue = new Queue<string>(producer, "/batches");
@@ -42,7 +42,7 @@ test("workers get every job once, with its own value, while the servers remove t
   expect([...acked.values()].sort()).toEqual(jobs.sort());
 });
 
-test.for([{ count: 12 }, { bytes: 150 }])("a queue that was filled beyond a hard quota of %o drains", async (quota) => {
+test.for([{ count: 12 }, { bytes: 150 }])("consumers can drain a queue that exceeds a hard quota of %o", async (quota) => {
   await using client = await connect(ensemble.connectString);
   const path = `/quota-${Object.keys(quota).join()}`;
   await client.create(path);

@@ -18,13 +18,13 @@ setLockScene((scene) => {
   return expectNothingLeft;
 });
 
-/** By the servers' word. */
+/** Counts a directory's children on the servers. */
 async function countIn(directory: string): Promise<number> {
   await observer.sync(path, { quorum: true });
   return (await observer.exists(`${path}/${directory}`))?.numChildren ?? 0;
 }
 
-/** Whatever a test did: nobody has an item, nobody waits, and no producer's znode stays. */
+/** Checks after each test that no claims, waiting producers or markers remain. */
 async function expectNothingLeft(): Promise<void> {
   await eventually(async () => {
     expect([await countIn("claims"), await countIn("waiting")]).toEqual([0, 0]);
@@ -34,12 +34,12 @@ async function expectNothingLeft(): Promise<void> {
   });
 }
 
-describe("a queue", () => {
-  test("gives each item to one of several consumers, in order of priority, and forgets what was acked", async () => {
+describe("Queue", () => {
+  test("delivers each item to one consumer in priority order, and removes acked items", async () => {
     const queue = new Queue<number>(one, path);
     await queue.putMany([1, 2, 3]);
     await queue.put(0, { priority: 5 });
-    // Each chooses from what its member has heard of.
+    // Each consumer chooses among the items that its server has seen.
     await two.sync(path, { quorum: true });
     const first = await new Queue<number>(two, path).take();
     await one.sync(path, { quorum: true });
@@ -53,7 +53,7 @@ describe("a queue", () => {
     expect(await queue.stats()).toEqual({ ready: 2, delayed: 0, claimed: 0, failed: 0 });
   });
 
-  test("several loops of several clients process everything once, while producers put", async () => {
+  test("delivers every item once to several loops of several clients while producers put", async () => {
     const stop = new AbortController();
     const seen: number[] = [];
     const consume = async (queue: Queue<number>): Promise<void> => {
@@ -73,7 +73,7 @@ describe("a queue", () => {
     expect(await countIn("items")).toBe(0);
   });
 
-  test("an item comes back when its consumer's client is closed, and counts the attempts", async () => {
+  test("redelivers an item with a higher attempt count when its consumer's client closes", async () => {
     await new Queue<string>(one, path).put("a");
     const client = await connect(connectString);
     const lost = await new Queue<string>(client, path).take();
@@ -86,7 +86,7 @@ describe("a queue", () => {
     expect(await countIn("items")).toBe(0);
   });
 
-  test("a stale consumer cannot ack, nor write under its lease", async () => {
+  test("rejects the ack() and the fenced writes of a stale consumer", async () => {
     const queue = new Queue<string>(one, path);
     await queue.put("a");
     const stale = await queue.take();
@@ -101,19 +101,19 @@ describe("a queue", () => {
     expect(await observer.exists(`${path}/done`)).toBeDefined();
   });
 
-  test("a delay is kept by the servers' clock", async () => {
+  test("measures a delay on the server clock", async () => {
     const queue = new Queue<string>(one, path);
     const { stat: before } = await observer.create(`${path}-put`);
     await queue.put("later", { delayMs: 400 });
     const item = await new Queue<string>(two, path).take();
     await observer.sync(path, { quorum: true });
     const { stat } = await observer.get(`${path}/claims/${item.id}`);
-    // What another znode's stat says may be as old as a millisecond less.
+    // Timestamps are truncated to milliseconds, so the difference may be one less.
     expect(Number(stat.ctime - before.ctime)).toBeGreaterThanOrEqual(399);
     await item.ack();
   });
 
-  test("makes producers wait for room, and lets them in one by one", async () => {
+  test("blocks producers while it is full, and admits them one at a time", async () => {
     const options = { maxItems: 2 };
     await new Queue<number>(one, path, options).putMany([1, 2]);
     const putting = [one, two].map((client, index) => new Queue<number>(client, path, options).put(3 + index));
@@ -132,7 +132,7 @@ describe("a queue", () => {
     expect(seen.slice(2).sort((a, b) => a - b)).toEqual([3, 4]);
   });
 
-  test("sets poison aside, from where it is put back or deleted", async () => {
+  test("dead-letters a poison item, which can then be retried or deleted", async () => {
     const queue = new Queue<string>(one, path, { maxAttempts: 2 });
     await queue.put("poison");
     for (const attempts of [1, 2]) {
@@ -152,7 +152,7 @@ describe("a queue", () => {
     expect([await countIn("items"), await countIn("failed")]).toEqual([0, 0]);
   });
 
-  test("waits end by time-out and by signal", async () => {
+  test("ends take() and consume() on a timeout or an abort", async () => {
     const queue = new Queue<string>(one, path);
     expect(await failureOf(queue.take({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
     expect(await failureOf(queue.take({ signal: AbortSignal.timeout(50) }))).toMatchObject({ code: "ABORTED" });

@@ -1,6 +1,7 @@
 /**
- * One process of queue.test.ts: a producer or a consumer. What it has done it appends to its journal, a line of JSON each, so that what it
- * said is there though it is killed. A consumer's ack makes a znode for its item in the same transaction: the servers' record of acks.
+ * A producer or consumer process of queue.test.ts. It appends each action to its journal as a line of JSON, so that the
+ * record survives a kill. A consumer's ack also creates a znode for the item in the same transaction, which gives the
+ * servers a record of all acks.
  */
 import { appendFileSync } from "node:fs";
 import { argv, env } from "node:process";
@@ -10,12 +11,12 @@ import { Queue } from "@quorate/sync";
 
 export type Entry =
   | { readonly kind: "put"; readonly value: number }
-  /** Nobody knows whether it was put. */
+  /** The outcome of the put is unknown. */
   | { readonly kind: "unsure"; readonly value: number }
-  /** In hand, about to be processed. */
+  /** Claimed, and about to be processed. */
   | { readonly kind: "processing"; readonly value: number; readonly attempts: number }
   | { readonly kind: "acked"; readonly value: number }
-  /** An ack that did not succeed, with the error's code. */
+  /** A failed ack, with the error's code. */
   | { readonly kind: "refused"; readonly value: number; readonly code: string };
 
 const [role = "", journal = "", first = "0", count = "0"] = argv.slice(2);
@@ -24,7 +25,7 @@ function tell(entry: Entry): void {
   appendFileSync(journal, `${JSON.stringify(entry)}\n`);
 }
 
-// A producer's lasts; a consumer's is to end soon after it was killed.
+// A consumer's session should expire soon after the process is killed. A producer's should survive.
 const sessionTimeoutMs = role === "producer" ? 10_000 : 6_000;
 await using client = await connect(env["QUORATE_CONNECT"] ?? "", { sessionTimeoutMs });
 const queue = new Queue<number>(client, "/queue/jobs", { maxItems: 40, maxAttempts: 50 });

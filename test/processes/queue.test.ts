@@ -47,7 +47,7 @@ class Worker {
     });
   }
 
-  /** What it has told. The last line of one that was killed may be cut. */
+  /** The entries of its journal. The last line may be truncated if the process was killed. */
   async entries(): Promise<Entry[]> {
     const text = await readFile(this.#journal, "utf8").catch(() => "");
     return text
@@ -56,10 +56,13 @@ class Worker {
       .map((line) => JSON.parse(line) as Entry);
   }
 
-  /** Stops it while it has an item in hand by its own word, which is told; else lets it go on. */
+  /**
+   * Freezes the process and returns its item's value if its journal shows a claimed item. Otherwise resumes the
+   * process.
+   */
   async stopInHand(): Promise<number | undefined> {
     this.process.kill("SIGSTOP");
-    // It may be at work on another core until it is told.
+    // The process may keep running on another core until the signal is delivered.
     await pause(10);
     const last = (await this.entries()).at(-1);
     if (last?.kind === "processing" && !(await isAcked(last.value))) return last.value;
@@ -68,7 +71,7 @@ class Worker {
   }
 }
 
-/** By the servers: its ack may have been applied, and the answer not be there yet. */
+/** Checks on the servers, because an ack may have been applied before its response has arrived. */
 async function isAcked(value: number): Promise<boolean> {
   return (await childrenOf("/queue/acks")).some((name) => name.startsWith(`${value}-`));
 }
@@ -95,7 +98,7 @@ test("every item is processed at least once and acked exactly once while consume
     const killed: number[] = [];
     const frozen = new Map<number, Worker>();
     const thaws: Promise<void>[] = [];
-    // Each is hit while it has an item in hand: killed and replaced, or stopped for longer than its session.
+    // Each victim holds an item when it is either killed and replaced, or frozen for longer than its session timeout.
     for (const [round, progress] of [40, 120, 200, 280].entries()) {
       await eventually(async () => (await acks()) >= progress, { boundMs: 120_000 });
       const victim = running[round] as Worker;
@@ -119,7 +122,7 @@ test("every item is processed at least once and acked exactly once while consume
     const puts = (await Promise.all(putting.map((worker) => worker.entries()))).flat();
     expect(puts.map(({ kind, value }) => [kind, value])).toEqual(values.map((value) => ["put", value]));
 
-    // By the servers: each ack left one znode, made by the transaction that took its item out.
+    // On the servers, each ack left one znode, created by the transaction that removed the item.
     const ackedAt = (await childrenOf("/queue/acks")).map((name) => Number(name.split("-")[0])).sort((a, b) => a - b);
     expect(ackedAt).toEqual(values);
     expect(await childrenOf("/queue/jobs/claims")).toEqual([]);
@@ -127,7 +130,7 @@ test("every item is processed at least once and acked exactly once while consume
     expect(await childrenOf("/queue/jobs/waiting")).toEqual([]);
     expect((await childrenOf("/queue/jobs")).filter((name) => /^(put|clock)-/.test(name))).toEqual([]);
 
-    // By the consumers themselves: nobody acked what another did; what is missing in their words are acks of those who were killed.
+    // In the consumers' journals, no item is acked twice, and only acks of killed or frozen consumers are missing.
     const said = (await Promise.all(all.map((worker) => worker.entries()))).flat();
     const of = (kind: Entry["kind"]): number[] => said.filter((entry) => entry.kind === kind).map(({ value }) => value);
     const acked = of("acked");
@@ -136,7 +139,8 @@ test("every item is processed at least once and acked exactly once while consume
     const silent = values.filter((value) => !acked.includes(value));
     const interrupted = [...killed, ...frozen.keys()];
     expect(silent.filter((value) => !interrupted.includes(value))).toEqual([]);
-    // Who was frozen with an item in hand was refused when it ran again, unless its ack was on its way already.
+    // A consumer that was frozen with an item had its ack rejected after resuming, unless the ack was already in
+    // flight.
     expect(frozen.size).toBe(2);
     for (const [value, worker] of frozen) {
       const kinds = (await worker.entries()).filter((entry) => entry.value === value).map(({ kind }) => kind);

@@ -59,7 +59,7 @@ describe.each<[string, (name: string) => string | undefined]>([
   ["explicit ids", (name) => name],
   ["equal default ids", () => undefined],
   ["default ids that change with the pid", () => defaultId.replace(/\d+$/, String(++lastPid))],
-])("with %s", (_, idOf) => {
+])("Shards with %s", (_, idOf) => {
   scenario("healthy members keep their shards during a crash loop", async (members, world) => {
     const start = (name: string) => members.start(() => ({ count: 12, id: idOf(name) }));
     const [, , looping] = [await start("a"), await start("b"), await start("c")];
@@ -74,13 +74,13 @@ describe.each<[string, (name: string) => string | undefined]>([
   });
 });
 
-scenario("of two living members with one explicit id, the newer one has all shards", async (members) => {
+scenario("Shards gives all shards to the newer of two live members with the same explicit id", async (members) => {
   await members.start(() => ({ count: 4, id: "same" }));
   await members.start(() => ({ count: 4, id: "same" }));
   expect(members.sizes).toEqual([0, 4]);
 });
 
-scenario("a member warns of shards beyond its session's limit on ephemeral paths", async ({ zookeeper }, world) => {
+scenario("a member logs a warning if its shards exceed the session's limit on ephemeral paths", async ({ zookeeper }, world) => {
   const warnings: string[] = [];
   const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
   world.process("member", async () => {
@@ -91,7 +91,7 @@ scenario("a member warns of shards beyond its session's limit on ephemeral paths
   expect(warnings).toContainEqual(expect.stringContaining("limit on ephemeral paths; add members"));
 });
 
-describe("during a change of count, the new count waits for the old shards", () => {
+describe("during a change of count, new members wait until the old shards are released", () => {
   const faults: Record<string, (operator: Client, members: Members, oldMember: string) => unknown> = {
     "the old member's znode is deleted": (operator, _, oldMember) => operator.delete(oldMember),
     "the members' directory is deleted": (_, { zookeeper }) => zookeeper.delete(`${path}/members`),

@@ -6,7 +6,7 @@ import { connected, quick } from "./support/connected.ts";
 import { runs } from "./support/runs.ts";
 import { eventually } from "./support/storm.ts";
 
-test("when members come and go no more shards move than have to", () =>
+test("Shards moves as few shards as possible when members join and leave", () =>
   simulate(runs(5), async (world) => {
     const zookeeper = world.ensemble(quick);
     const count = 12;
@@ -47,7 +47,7 @@ test("when members come and go no more shards move than have to", () =>
     assert.equal(await movesDuring(() => second.kill(), { a: 6, d: 6 }), 4);
   }));
 
-test("a shard that comes back while its old body ends is run again", () =>
+test("Shards restarts a shard that is reassigned to a member while its old callback is still stopping", () =>
   simulate(runs(5), async (world) => {
     const zookeeper = world.ensemble(quick);
     const leaving = new AbortController();

@@ -8,7 +8,9 @@ const statePath = `${path}/state`;
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
 
-/** Processes and one server in virtual time. Times are whole seconds since midnight, just before the start of the world. */
+/**
+ * Processes and one server in virtual time. Times are in seconds since the midnight just before the simulation starts.
+ */
 class Cluster {
   readonly world: World;
   readonly zookeeper: SimulatedEnsemble;
@@ -77,9 +79,9 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-describe("a wrong clock", () => {
+describe("Schedule with a wrong clock", () => {
   for (const offsetMs of [-dayMs, -20 * minuteMs, 20 * minuteMs, dayMs]) {
-    scenario(`of a process (${offsetMs} ms, then corrected) does not move any run`, async (cluster, world) => {
+    scenario(`runs on time when a process's clock is off by ${offsetMs} ms and is then corrected`, async (cluster, world) => {
       const wrong = cluster.start("a", { every: "10s" });
       wrong.setClockOffset(offsetMs);
       world.at("25s", () => cluster.start("b", { every: "10s" }));
@@ -90,7 +92,7 @@ describe("a wrong clock", () => {
     });
   }
 
-  scenario("of the leader that was a day ahead does not stop the schedule", async (cluster, world) => {
+  scenario("keeps running after the leader's clock was a day ahead", async (cluster, world) => {
     cluster.start("a", { every: "1m" });
     world.at("90s", () => cluster.zookeeper.setClockOffset(1, dayMs));
     world.at("210s", () => cluster.zookeeper.setClockOffset(1, 0));
@@ -99,7 +101,7 @@ describe("a wrong clock", () => {
     cluster.expectWarning("a clock is or was wrong");
   });
 
-  scenario("of the leader that steps back repeats no run, even beyond the history", async (cluster, world) => {
+  scenario("repeats no run when the leader's clock steps back beyond the history", async (cluster, world) => {
     const only = cluster.start("a", { every: "1m", historyLimit: 1 });
     world.at("330s", () => {
       cluster.zookeeper.setClockOffset(1, -4 * minuteMs);
@@ -110,7 +112,7 @@ describe("a wrong clock", () => {
     cluster.expectWarning("a clock is or was wrong");
   });
 
-  scenario("of an earlier release that left the state in the future is repaired", async (cluster, world) => {
+  scenario("repairs a state that an earlier release left in the future", async (cluster, world) => {
     const fires = [{ at: cluster.iso(120), by: "old", outcome: "done" }];
     const state = { timetable: { every: "1m" }, settledUntil: cluster.iso(86_400), fires };
     await cluster.operate((client) => client.create(statePath, JSON.stringify(state), { parents: true }));
@@ -121,13 +123,13 @@ describe("a wrong clock", () => {
   });
 });
 
-describe('catchUp: "none"', () => {
+describe("Schedule with catchUp \"none\"", () => {
   for (const [endsAt, times] of [
     ["10.5m", [600]],
     ["12m", []],
   ] as const) {
     scenario(
-      `starts ${times.length} runs when an outage over the 10th minute ends at ${endsAt}`,
+      `starts ${times.length} runs when the run at 10m falls into an outage that ends at ${endsAt}`,
       async (cluster, world) => {
         cluster.start("a", { cron: "10 * * * *", catchUp: "none" });
         world.at("9m", () => cluster.zookeeper.member(1).kill());
@@ -140,7 +142,7 @@ describe('catchUp: "none"', () => {
   }
 });
 
-describe.each(["latest", "all"] as const)("with catchUp %s, no run repeats", (catchUp) => {
+describe.each(["latest", "all"] as const)("Schedule with catchUp %s repeats no run", (catchUp) => {
   const options = { every: "10s", catchUp, onInterrupted: "rerun" } as const;
   const startThree = (cluster: Cluster): SimulatedProcess[] =>
     ["a", "b", "c"].map((name) => cluster.start(name, options, () => sleep(3_000)));
@@ -182,14 +184,14 @@ describe.each(["latest", "all"] as const)("with catchUp %s, no run repeats", (ca
   });
 });
 
-describe("a stored state that this runtime cannot read", () => {
+describe("Schedule with an unreadable stored state", () => {
   const timetable = { cron: "* * * * *", timeZone: "Mars/Olympus" };
   for (const [name, data] of Object.entries({
     "an unknown time zone": JSON.stringify({ timetable, settledUntil: "2025-01-01T00:00:00.000Z", fires: [] }),
-    "5,000 levels": `${"[".repeat(5_000)}${"]".repeat(5_000)}`,
+    "5,000 levels of nesting": `${"[".repeat(5_000)}${"]".repeat(5_000)}`,
     "invalid JSON": "{",
   })) {
-    scenario(`is replaced with a warning: ${name}`, async (cluster, world) => {
+    scenario(`logs a warning and replaces a state with ${name}`, async (cluster, world) => {
       await cluster.operate((client) => client.create(statePath, data, { parents: true }));
       cluster.start("a", { every: "1m" });
       await world.run("2.5m");
@@ -207,7 +209,7 @@ scenario("run() warns and waits if the cron expression's year has passed", async
 
 describe("a callback that blocks past the session timeout and returns", () => {
   const options = { every: "10m", onInterrupted: "rerun" } as const;
-  /** The process stands still in the middle of each callback. */
+  /** Pauses the process in the middle of each callback. */
   function startBlocking(cluster: Cluster, name: string, more: object, use: (fire: ScheduledRun) => unknown): void {
     const { world } = cluster;
     const process: SimulatedProcess = cluster.start(name, { ...options, ...more }, async (fire) => {
@@ -218,20 +220,20 @@ describe("a callback that blocks past the session timeout and returns", () => {
     });
   }
 
-  scenario("is recorded as done if it could not see the loss", async (cluster, world) => {
+  scenario("is recorded as done if it could not have noticed the lost lease", async (cluster, world) => {
     startBlocking(cluster, "a", {}, (fire) => fire.assertHeld());
     await world.run("15m");
     expect(await cluster.outcomes()).toEqual(["done"]);
   });
 
-  scenario("is rerun once if it uses fire.signal", async (cluster, world) => {
+  scenario("is rerun once if it uses run.signal", async (cluster, world) => {
     startBlocking(cluster, "a", {}, (fire) => fire.signal);
     await world.run("15m");
     expect(await cluster.outcomes()).toEqual(["interrupted", "ended"]);
   });
 
   for (const historyLimit of [1, 50]) {
-    scenario(`does not alternate between two processes, with historyLimit ${historyLimit}`, async (cluster, world) => {
+    scenario(`is not rerun back and forth between two processes, with historyLimit ${historyLimit}`, async (cluster, world) => {
       for (const name of ["a", "b"]) startBlocking(cluster, name, { historyLimit }, () => {});
       await world.run("15m");
       expect(cluster.times).toEqual([600, 600]);
@@ -241,7 +243,7 @@ describe("a callback that blocks past the session timeout and returns", () => {
 
 describe("a waiting process", () => {
   for (const id of ["looping", undefined]) {
-    scenario(`keeps the schedule running during a crash loop with id ${id}`, async (cluster, world) => {
+    scenario(`keeps the schedule running while another process with id ${id} is in a crash loop`, async (cluster, world) => {
       cluster.start("healthy", { every: "2s", id: id && "healthy" });
       await world.run("1s");
       const looping = cluster.start("looping", { every: "2s", id });
@@ -251,7 +253,7 @@ describe("a waiting process", () => {
     });
   }
 
-  scenario("gets all runs while a process whose callback crashes it keeps restarting", async (cluster, world) => {
+  scenario("executes all runs while another process keeps crashing in its callback and restarting", async (cluster, world) => {
     cluster.start("healthy", { every: "2s" });
     await world.run("6s");
     const looping: SimulatedProcess = cluster.start("looping", { every: "2s" }, () => {
@@ -263,7 +265,7 @@ describe("a waiting process", () => {
     expect(cluster.times).toEqual(range(2, 40, 2));
   });
 
-  scenario("does not evict a running callback whose record a restore removed", async (cluster, world) => {
+  scenario("does not evict a running process whose record was removed by a restore", async (cluster, world) => {
     const aborted: boolean[] = [];
     for (const name of ["a", "b"]) {
       cluster.start(name, { every: "10s" }, async ({ signal }) => {
@@ -281,7 +283,7 @@ describe("a waiting process", () => {
 });
 
 describe("runCoordinator()", () => {
-  scenario("leaves a task to a machine with the right date", async (cluster) => {
+  scenario("yields a task to a machine whose date is correct", async (cluster) => {
     await cluster.operate(async (client) => {
       const [right, wrong] = [runCoordinator(client, "/schedules"), runCoordinator(client, "/schedules")];
       for (const second of range(1, 60, 1)) {
@@ -290,10 +292,10 @@ describe("runCoordinator()", () => {
       }
       return true;
     });
-    cluster.expectWarning("ahead of the servers' time");
+    cluster.expectWarning("ahead of the server time");
   });
 
-  scenario("lets a lone machine with tomorrow's date run each time once, and still grants today's", async (cluster) => {
+  scenario("grants each run once to a single machine whose clock is a day ahead, and still grants today's runs", async (cluster) => {
     await cluster.operate(async (client) => {
       const [right, wrong] = [runCoordinator(client, "/schedules"), runCoordinator(client, "/schedules")];
       const keys = range(86_400, 86_500, 1).map((second) => `report:${cluster.iso(second)}`);
@@ -319,7 +321,7 @@ describe("runCoordinator()", () => {
     });
   }
 
-  scenario("does not grant a time again after the state is deleted", async (cluster) => {
+  scenario("does not grant a run again after the state is deleted", async (cluster) => {
     await cluster.operate(async (client) => {
       const [one, other] = [runCoordinator(client, "/schedules"), runCoordinator(client, "/schedules")];
       const key = `report:${cluster.iso(0)}`;

@@ -5,11 +5,11 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf } from "../../../test/support/failures.ts";
 import { type RunCoordinator, readSchedule, runCoordinator } from "../src/index.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
-describe("with node-cron", () => {
-  test("each fire of a distributed task runs on one process", async ({ zookeeper }) => {
+describe("runCoordinator() with node-cron", () => {
+  test("executes each run of a distributed task on one process", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const ran: string[] = [];
@@ -35,7 +35,7 @@ describe("with node-cron", () => {
       return true;
     });
     expect(new Set(ran).size).toBe(ran.length);
-    // A process gives its run's znode back after it has written the history.
+    // A process deletes its run's znode only after it has written the history.
     await eventually(async () => {
       expect(await one.children("/schedules/mail%2Fdigest")).toEqual(["state"]);
       return true;
@@ -43,10 +43,10 @@ describe("with node-cron", () => {
   });
 });
 
-describe("a run coordinator", () => {
+describe("runCoordinator()", () => {
   const key = (minute: number): string => `report:2026-01-01T10:${String(minute).padStart(2, "0")}:00.000Z`;
 
-  test("gives each fire to one of those who ask at the same moment", async ({ zookeeper }) => {
+  test("shouldRun() returns true for exactly one of several concurrent callers", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [a, b] = [runCoordinator(one, "/at-once"), runCoordinator(other, "/at-once")];
@@ -56,22 +56,22 @@ describe("a run coordinator", () => {
     }
   });
 
-  test("gives none again that has ended, however late somebody asks", async ({ zookeeper }) => {
+  test("shouldRun() returns false for a finished run, even after it has left the history", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const coordinator = runCoordinator(client, "/late");
-    // Later ones may be claimed before.
+    // Runs may be claimed out of order.
     for (const minute of [5, 3]) {
       expect(await coordinator.shouldRun(key(minute))).toBe(true);
       await coordinator.onComplete(key(minute));
       expect(await coordinator.shouldRun(key(minute))).toBe(false);
     }
     for (let minute = 6; minute < 60; minute++) expect(await coordinator.shouldRun(key(minute))).toBe(true);
-    // Both are forgotten by now.
+    // Both runs have left the history by now.
     for (const minute of [5, 3]) expect(await coordinator.shouldRun(key(minute))).toBe(false);
     expect((await readSchedule(client, "/late/report"))?.history).toHaveLength(50);
   });
 
-  test("tells of a process that died in the middle", async ({ zookeeper }) => {
+  test("reports a run as interrupted if its process dies", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const dying = await zookeeper.connect();
     await runCoordinator(dying, "/dead").shouldRun(key(0));
@@ -81,7 +81,7 @@ describe("a run coordinator", () => {
     expect(await runCoordinator(client, "/dead").shouldRun(key(0))).toBe(false);
   });
 
-  test("refuses keys without a time", async ({ zookeeper }) => {
+  test("shouldRun() rejects a key without a task name or a time", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const coordinator = runCoordinator(client, "/keys");
     for (const bad of ["report", "report:today", ":2026-01-01T10:00:00.000Z"]) {
@@ -90,7 +90,7 @@ describe("a run coordinator", () => {
     expect(await client.exists("/keys")).toBeUndefined();
   });
 
-  test("has the interface of node-cron", () => {
+  test("satisfies node-cron's RunCoordinator type", () => {
     expectTypeOf<RunCoordinator>().toExtend<NodeCronCoordinator>();
   });
 });

@@ -9,9 +9,9 @@ const minuteMs = 60_000;
 
 type Work = (fire: ScheduledRun) => unknown;
 
-/** Several processes and their servers, in virtual time: a world begins with the year 2026. */
+/** Several processes and one server in virtual time, which starts at the beginning of 2026. */
 class Fleet {
-  /** `a 10:05`: who ran which fire, in the order in which they began. */
+  /** The process and the scheduled time of each run, such as `a 10:05`, in start order. */
   readonly ran: string[] = [];
   readonly world: World;
   readonly #servers: string;
@@ -22,7 +22,7 @@ class Fleet {
     this.#servers = world.ensemble({ members: 1 }).connectString;
   }
 
-  /** @param aheadMs by how much its clock is ahead of the others */
+  /** @param aheadMs how far the process's clock is ahead of the others */
   process(name: string, options: ScheduleOptions, work: Work = () => {}, aheadMs = 0): SimulatedProcess {
     const process = this.world.process(name, async () => {
       await sleep(aheadMs);
@@ -32,18 +32,18 @@ class Fleet {
         await work(fire);
       });
     });
-    // A clock that runs so fast for a millisecond is ahead from then on.
+    // Running the clock this fast for one millisecond puts it ahead by `aheadMs`.
     process.setClockRate(1 + aheadMs);
     this.world.at(this.world.now + 1, () => process.setClockRate(1));
     return process;
   }
 
-  /** By a clock that is right. */
+  /** The true time. */
   get now(): number {
     return this.#beganAt + this.world.now;
   }
 
-  /** Runs something with a client of its own. */
+  /** Runs a function with a new client in its own process. */
   async ask<T>(question: (client: Client) => Promise<T>): Promise<T> {
     const answers: T[] = [];
     this.world.process("reader", async () => {
@@ -54,7 +54,7 @@ class Fleet {
     return answers[0] as T;
   }
 
-  /** `10:05 done by a`, the oldest first. */
+  /** The history, oldest first, with entries such as `10:05 done by a`. */
   async history(): Promise<string[]> {
     const { history = [] } = (await this.ask((client) => readSchedule(client, path))) ?? {};
     return history.toReversed().map(({ at, outcome, by }) => `${timeOf(at)} ${outcome} by ${by}`);
@@ -73,8 +73,8 @@ function inFleet(title: string, play: (fleet: Fleet) => Promise<void>): void {
   it(title, () => simulate({ runs: 3 }, (world) => play(new Fleet(world))));
 }
 
-describe("several processes", () => {
-  inFleet("run each fire once, and take turns", async (fleet) => {
+describe("Schedule with several processes", () => {
+  inFleet("executes each run once and rotates between the processes", async (fleet) => {
     for (const name of ["a", "b", "c"]) fleet.process(name, { every: "1m" });
     await fleet.world.run("6.5m");
     expect(fleet.ran.map((fire) => fire.slice(2))).toEqual(["00:01", "00:02", "00:03", "00:04", "00:05", "00:06"]);
@@ -82,7 +82,7 @@ describe("several processes", () => {
     expect(await fleet.history()).toEqual(fleet.ran.map((fire) => `${fire.slice(2)} done by ${fire.slice(0, 1)}`));
   });
 
-  inFleet("with clocks that are minutes off run each fire once, and on time", async (fleet) => {
+  inFleet("executes each run once and on time when the local clocks are minutes off", async (fleet) => {
     const lateMs: number[] = [];
     const work = ({ at }: ScheduledRun): void => void lateMs.push(fleet.now - at.getTime());
     fleet.process("a", { every: "1m" }, work);
@@ -95,7 +95,7 @@ describe("several processes", () => {
     expect(Math.max(...lateMs)).toBeLessThan(1_000);
   });
 
-  inFleet("go on without the one that dies, and with the one that comes", async (fleet) => {
+  inFleet("continues on a new process after the only one dies", async (fleet) => {
     const first = fleet.process("a", { every: "1m" });
     fleet.world.at("90s", () => {
       first.kill();
@@ -106,12 +106,12 @@ describe("several processes", () => {
   });
 });
 
-describe("after a time without any process", () => {
+describe("Schedule after a period with no process", () => {
   it.each([
     ["none", ["00:02 skipped", "00:03 skipped", "00:04 skipped", "00:05 done"]],
     ["latest", ["00:02 skipped", "00:03 skipped", "00:04 done", "00:05 done"]],
     ["all", ["00:02 done", "00:03 done", "00:04 done", "00:05 done"]],
-  ] as const)("catchUp %s", (catchUp, told) =>
+  ] as const)("handles the missed runs according to catchUp %s", (catchUp, told) =>
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       const first = fleet.process("a", { every: "1m", catchUp });
@@ -123,11 +123,11 @@ describe("after a time without any process", () => {
   );
 });
 
-describe("a process that dies in the middle of a fire", () => {
+describe("Schedule when a process dies during a run", () => {
   it.each([
     ["skip", ["a 00:01", "b 00:02"], ["00:01 interrupted by a", "00:02 done by b"]],
     ["rerun", ["a 00:01", "b 00:01", "b 00:02"], ["00:01 interrupted by a", "00:01 done by b", "00:02 done by b"]],
-  ] as const)("onInterrupted %s", (onInterrupted, ran, told) =>
+  ] as const)("handles the run according to onInterrupted %s", (onInterrupted, ran, told) =>
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       const first = fleet.process("a", { every: "1m", onInterrupted }, () => sleep(10 * minuteMs));
@@ -141,7 +141,7 @@ describe("a process that dies in the middle of a fire", () => {
     }),
   );
 
-  inFleet("is told as interrupted before anybody else has its turn", async (fleet) => {
+  inFleet("reports the run as interrupted before another process takes over", async (fleet) => {
     const only = fleet.process("a", { every: "1m" }, () => sleep(10 * minuteMs));
     await fleet.world.run("65s");
     only.kill();
@@ -150,11 +150,11 @@ describe("a process that dies in the middle of a fire", () => {
   });
 });
 
-describe("a fire that comes while another one runs", () => {
+describe("Schedule when a run becomes due during another run", () => {
   it.each([
     ["wait", ["00:01 done", "00:02 skipped", "00:03 done", "00:04 done"]],
     ["skip", ["00:01 done", "00:02 skipped", "00:03 skipped", "00:04 done"]],
-  ] as const)("onOverlap %s", (onOverlap, told) =>
+  ] as const)("handles the run according to onOverlap %s", (onOverlap, told) =>
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       let running = 0;
@@ -170,8 +170,8 @@ describe("a fire that comes while another one runs", () => {
   );
 });
 
-describe("a new release of the program", () => {
-  inFleet("brings its own times from the moment it comes", async (fleet) => {
+describe("Schedule after a deployment with a new spec", () => {
+  inFleet("uses the new times from the moment the new process joins", async (fleet) => {
     const old = fleet.process("old", { cron: "*/2 * * * *" });
     await fleet.world.run("2.5m");
     old.kill();
@@ -183,8 +183,8 @@ describe("a new release of the program", () => {
   });
 });
 
-describe("a body", () => {
-  inFleet("that fails is recorded, and the next fire comes", async (fleet) => {
+describe("Schedule callback", () => {
+  inFleet("is recorded as failed if it throws, and the next run still starts", async (fleet) => {
     fleet.process("a", { every: "1m" }, ({ at }) => {
       if (timeOf(at) === "00:01") throw new Error("no");
     });
@@ -192,7 +192,7 @@ describe("a body", () => {
     expect(await fleet.history()).toEqual(["00:01 failed by a", "00:02 done by a"]);
   });
 
-  inFleet("hears that its hold is lost, and writes nothing after that", async (fleet) => {
+  inFleet("sees its signal abort when the lease is lost, and its fenced writes then fail", async (fleet) => {
     const told: unknown[] = [];
     const process = fleet.process("a", { every: "1m" }, async (fire) => {
       fire.assertHeld();
@@ -212,7 +212,7 @@ describe("a body", () => {
     process.kill();
   });
 
-  inFleet("gets a greater token with each fire", async (fleet) => {
+  inFleet("gets a higher fencing token with each run", async (fleet) => {
     const tokens: bigint[] = [];
     for (const name of ["a", "b"]) {
       fleet.process(name, { every: "1m" }, ({ fencingToken }) => tokens.push(fencingToken));
@@ -225,12 +225,12 @@ describe("a body", () => {
 });
 
 describe("run()", () => {
-  /** With a client in the world, in a process of its own. */
+  /** Defines a test that runs with a client in its own simulated process. */
   function withClient(title: string, body: (client: Client, world: World) => Promise<void>): void {
     inFleet(title, (fleet) => fleet.ask((client) => body(client, fleet.world)));
   }
 
-  withClient("ends by its signal, once the body has ended and is recorded", async (client) => {
+  withClient("resolves after its signal aborts, once the running callback has finished and is recorded", async (client) => {
     const stop = new AbortController();
     const schedule = new Schedule(client, path, { every: "1m", id: "a" });
     let isDone = false;
@@ -243,11 +243,11 @@ describe("run()", () => {
     expect(isDone).toBe(true);
     expect(await schedule.history()).toMatchObject([{ outcome: "done", by: "a" }]);
     expect(await client.children(path)).toEqual(["state"]);
-    // At once if it has aborted before.
+    // It resolves immediately if the signal has already aborted.
     await schedule.run(work, { signal: stop.signal });
   });
 
-  inFleet("hands a fire that its shutdown cuts short to another process with rerun", async (fleet) => {
+  inFleet("with onInterrupted rerun lets another process repeat a run that a shutdown interrupted", async (fleet) => {
     const options = { every: "1m", onInterrupted: "rerun" } as const;
     await fleet.ask(async (client) => {
       const stop = new AbortController();
@@ -263,7 +263,7 @@ describe("run()", () => {
     expect(await fleet.history()).toEqual(["00:01 interrupted by a", "00:01 done by b"]);
   });
 
-  withClient("ends by its signal while it waits, and leaves its state alone", async (client) => {
+  withClient("resolves when its signal aborts between runs, and keeps the stored state", async (client) => {
     const stop = new AbortController();
     setTimeout(() => stop.abort(), 5_000);
     await new Schedule(client, path, { cron: "@yearly" }).run(() => {}, { signal: stop.signal });
@@ -286,7 +286,7 @@ describe("run()", () => {
     expect(await client.children(path)).toEqual(["state"]);
   });
 
-  withClient("begins anew when somebody has deleted the schedule, and runs nothing again", async (client) => {
+  withClient("recreates a deleted schedule without repeating a run", async (client) => {
     const stop = new AbortController();
     const ran: string[] = [];
     const work = ({ at }: ScheduledRun): void => {
@@ -303,40 +303,40 @@ describe("run()", () => {
   });
 });
 
-describe("a schedule", () => {
+describe("Schedule", () => {
   const refusals: [object, string][] = [
-    [{}, "either cron or every"],
-    [{ every: "1h", catchUp: "some" }, 'catchUp "some" is none of none, latest, all'],
-    [{ every: "1h", onOverlap: true }, "onOverlap true is none of wait, skip"],
-    [{ every: "1h", onInterrupted: "retry" }, 'onInterrupted "retry" is none of skip, rerun'],
-    [{ every: "1h", historyLimit: 0 }, "historyLimit 0"],
+[{}, 'either "cron" or "every", got neither'],
+[{ every: "1h", catchUp: "some" }, 'catchUp must be one of "none", "latest", "all", got "some"'],
+[{ every: "1h", onOverlap: true }, 'onOverlap must be one of "wait", "skip", got true'],
+[{ every: "1h", onInterrupted: "retry" }, 'onInterrupted must be one of "skip", "rerun", got "retry"'],
+[{ every: "1h", historyLimit: 0 }, "historyLimit must be an integer from 1 to 1000, got 0"],
     [{ every: "1h", id: "x".repeat(101) }, "at most 100 characters"],
     [{ every: "1h", timezone: "UTC" }, "did you mean timeZone?"],
   ];
-  it.each(refusals)("%o is refused", async (options, message) => {
+  it.each(refusals)("the constructor rejects the options %o", async (options, message) => {
     const error = await failureOf(() => new Schedule({} as Client, path, options));
     expect(error).toMatchObject({ code: "INVALID_ARGUMENT", path, message: expect.stringContaining(message) });
   });
 
-  inFleet("keeps a bounded history, newest first", async (fleet) => {
+  inFleet("history() returns at most historyLimit runs, newest first", async (fleet) => {
     fleet.process("a", { every: "1m", historyLimit: 3 });
     await fleet.world.run("6.5m");
     const history = await fleet.ask((client) => new Schedule(client, path, { every: "1m" }).history());
     expect(history.map(({ at }) => timeOf(at))).toEqual(["00:06", "00:05", "00:04"]);
   });
 
-  inFleet("that nobody has run has no history", async (fleet) => {
+  inFleet("history() is empty if the schedule has never run", async (fleet) => {
     expect(await fleet.ask((client) => new Schedule(client, path, { every: "1m" }).history())).toEqual([]);
   });
 });
 
-test("its types", () => {
+test("ScheduledRun, RunRecord and ScheduleOptions have the documented types", () => {
   expectTypeOf<ScheduledRun["at"]>().toEqualTypeOf<Date>();
   expectTypeOf<ScheduledRun["fencingToken"]>().toEqualTypeOf<bigint>();
   expectTypeOf<ScheduledRun["signal"]>().toEqualTypeOf<AbortSignal>();
   expectTypeOf<Schedule["history"]>().returns.resolves.toEqualTypeOf<RunRecord[]>();
   expectTypeOf<RunRecord["outcome"]>().extract<"done">().toEqualTypeOf<"done">();
-  // @ts-expect-error -- no such way to catch up
+  // @ts-expect-error -- not a valid catchUp policy
   const wrong: ScheduleOptions = { every: "1h", catchUp: "some" };
   expect(wrong).toBeDefined();
 });

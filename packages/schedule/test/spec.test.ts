@@ -13,7 +13,7 @@ function after(timetable: ScheduleSpec, from: string, count: number): string[] {
 }
 
 describe("a cron expression", () => {
-  it("is read in its time zone, by default UTC", () => {
+  it("is evaluated in its time zone, which defaults to UTC", () => {
     expect(after({ cron: "0 3 * * *" }, "2026-07-01T00:00Z", 1)).toEqual(["2026-07-01T03:00Z"]);
     const berlin = { cron: "0 3 * * *", timeZone: "Europe/Berlin" };
     expect(after(berlin, "2026-07-01T00:00Z", 2)).toEqual(["2026-07-01T01:00Z", "2026-07-02T01:00Z"]);
@@ -21,7 +21,7 @@ describe("a cron expression", () => {
   });
 
   // In Berlin the clocks go from 02:00 to 03:00 at 01:00 UTC.
-  it("whose time the clocks leave out in spring fires right after the gap", () => {
+  it("runs right after the gap if daylight saving time skips its time", () => {
     const once = { cron: "30 2 * * *", timeZone: "Europe/Berlin" };
     const days = ["2026-03-28T01:30Z", "2026-03-29T01:00Z", "2026-03-30T00:30Z"];
     expect(after(once, "2026-03-28T00:00Z", 3)).toEqual(days);
@@ -29,15 +29,15 @@ describe("a cron expression", () => {
     expect(after(twice, "2026-03-28T20:00Z", 2)).toEqual(["2026-03-29T01:00Z", "2026-03-29T12:30Z"]);
   });
 
-  // From 03:00 back to 02:00, at 01:00 UTC.
-  it("whose time comes twice in autumn fires once", () => {
+  // The clocks go from 03:00 back to 02:00 at 01:00 UTC.
+  it("runs once if the end of daylight saving time repeats its time", () => {
     const once = { cron: "30 2 * * *", timeZone: "Europe/Berlin" };
     expect(after(once, "2026-10-24T12:00Z", 2)).toEqual(["2026-10-25T00:30Z", "2026-10-26T01:30Z"]);
-    // Also for a process that comes between the two.
+    // This also holds for a process that starts between the two occurrences.
     expect(after(once, "2026-10-25T00:45Z", 1)).toEqual(["2026-10-26T01:30Z"]);
   });
 
-  it("with a wildcard fires every hour that passes, whatever the clocks are called", () => {
+  it("with a wildcard hour runs every elapsed hour across daylight saving changes", () => {
     const hourly = { cron: "0 * * * *", timeZone: "Europe/Berlin" };
     const spring = ["2026-03-29T00:00Z", "2026-03-29T01:00Z", "2026-03-29T02:00Z"];
     expect(after(hourly, "2026-03-28T23:30Z", 3)).toEqual(spring);
@@ -45,7 +45,7 @@ describe("a cron expression", () => {
     expect(after(hourly, "2026-10-24T23:30Z", 3)).toEqual(autumn);
   });
 
-  it("with a step has no run in the hour that spring skips, and runs in both hours in autumn", () => {
+  it("with a step has no run in the skipped hour in spring, and runs in both repeated hours in autumn", () => {
     const stepped = { cron: "*/20 2 * * *", timeZone: "Europe/Berlin" };
     expect(after(stepped, "2026-03-28T12:00Z", 1)).toEqual(["2026-03-30T00:00Z"]);
     expect(after(stepped, "2026-10-24T12:00Z", 7).filter((time) => time.startsWith("2026-10-25"))).toHaveLength(6);
@@ -57,7 +57,7 @@ describe("a cron expression", () => {
     ["*/20 1-3 * * *", "America/New_York"],
     ["0 0 * * 0", "America/Sao_Paulo"],
     ["15 * * * *", "Australia/Lord_Howe"],
-  ])("%s in %s has the same times backwards", (cron, timeZone) => {
+  ])("%s in %s yields the same times from upTo() as from after()", (cron, timeZone) => {
     const times = timesOf({ cron, timeZone }, context);
     for (const start of ["2026-03-01T00:00Z", "2026-10-01T00:00Z"]) {
       let last = times.after(Date.parse(start)) ?? expect.fail();
@@ -71,7 +71,7 @@ describe("a cron expression", () => {
 });
 
 describe("an interval", () => {
-  it("fires at its multiples, the same for everybody", () => {
+  it("runs at its multiples since the epoch", () => {
     expect(after({ every: "15m" }, "2026-01-01T10:07Z", 2)).toEqual(["2026-01-01T10:15Z", "2026-01-01T10:30Z"]);
     expect(after({ every: "1d" }, "2026-01-01T00:00Z", 1)).toEqual(["2026-01-02T00:00Z"]);
     const times = timesOf({ every: "15m" }, context);
@@ -80,38 +80,40 @@ describe("an interval", () => {
   });
 });
 
-describe("a timetable", () => {
+describe("a schedule spec", () => {
   it.each([
-    [{}, "either cron or every"],
-    [{ cron: "0 3 * * *", every: "1h" }, "either cron or every"],
-    [{ every: "1h", timeZone: "Europe/Berlin" }, "timeZone belongs to cron"],
-    [{ every: "15" }, 'every "15" is no interval'],
-    [{ every: "0s" }, 'every "0s" is no interval'],
-    [{ every: 900 as unknown as string }, "every 900 is no interval"],
+[{}, 'either "cron" or "every", got neither'],
+[{ cron: "0 3 * * *", every: "1h" }, 'either "cron" or "every", got both'],
+[{ every: "1h", timeZone: "Europe/Berlin" }, 'option "timeZone" requires "cron"'],
+[{ every: "15" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "15"'],
+[{ every: "0s" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "0s"'],
+[{ every: "1.5h" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "1.5h"'],
+[{ every: "1000000000ms" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "1000000000ms"'],
+[{ every: 900 as unknown as string }, "every must be an interval such as 30s, 15m, 2h or 1d, got 900"],
     [{ cron: "61 3 * * *" }, "61"],
-    [{ cron: "0 3 * *" }, "has not five, six or seven fields"],
-    [{ cron: "2030-01-01T00:00:00" }, "has not five, six or seven fields"],
-    [{ cron: 7 as unknown as string }, "has not five, six or seven fields"],
+    [{ cron: "0 3 * *" }, "must have five, six or seven fields"],
+    [{ cron: "2030-01-01T00:00:00" }, "must have five, six or seven fields"],
+    [{ cron: 7 as unknown as string }, "must have five, six or seven fields"],
     [{ cron: "@reboot" }, "@reboot"],
     [{ cron: "0 3 * * *", timeZone: "Europe/Bärlin" }, "Europe/Bärlin"],
     [{ cron: "0 3 * * *", timeZone: "" }, "time zone"],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
-  ])("%o is refused", (timetable, message) => {
+  ])("normalizeSpec() rejects %o", (timetable, message) => {
     expect(() => normalizeSpec(timetable, context)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/s", message: expect.stringContaining(message) }),
     );
   });
 
-  it("whose year has passed is valid, and has no next time", () => {
+  it("normalizeSpec() accepts a cron expression whose year has passed, which has no next run", () => {
     expect(nextRuns(normalizeSpec({ cron: "0 0 3 1 1 * 2020" }, context), 1)).toEqual([]);
   });
 
-  it("has one form, however it was written", () => {
+  it("normalizeSpec() collapses whitespace and adds the default time zone", () => {
     expect(normalizeSpec({ cron: "  0  3 * * * " }, context)).toEqual({ cron: "0 3 * * *", timeZone: "UTC" });
     expect(normalizeSpec({ every: "15m" }, context)).toEqual({ every: "15m" });
   });
 
-  it("tells its next fires", () => {
+  it("nextRuns() returns the requested number of upcoming times", () => {
     vi.useFakeTimers({ now: Date.parse("2026-01-01T10:07Z") });
     try {
       const [first, second, third] = nextRuns({ every: "1h" }, 2);

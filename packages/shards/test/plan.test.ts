@@ -14,13 +14,13 @@ function ownersIn({ shards }: Plan): Map<number, string> {
   return new Map([...shards].flatMap(([key, own]) => own.map((shard): [number, string] => [shard, key])));
 }
 
-/** How many shards have another member than before, those that had none included. */
+/** The number of shards whose owner changed, including shards that had no owner. */
 function movesBetween(before: Plan, after: Plan): number {
   const owners = ownersIn(before);
   return [...ownersIn(after)].filter(([shard, key]) => owners.get(shard) !== key).length;
 }
 
-/** The fewest moves that lead to loads within one of each other, found without any plan. */
+/** The minimum number of moves that balances the loads to within one shard, computed without `nextPlan()`. */
 function fewestMoves(count: number, sizesBefore: readonly number[]): number {
   const least = Math.floor(count / sizesBefore.length);
   const sizes = sizesBefore
@@ -32,7 +32,7 @@ function fewestMoves(count: number, sizesBefore: readonly number[]): number {
 
 const changes = fc.array(fc.oneof(fc.constant("joins" as const), fc.nat()), { minLength: 1, maxLength: 30 });
 
-/** Applies changes to a group: somebody joins, or the one at this place leaves. */
+/** Applies a sequence of changes to a group: a member joins, or the member at the given index leaves. */
 function* courseOf(count: number, course: readonly ("joins" | number)[], weightOf: (index: number) => number) {
   let members = [memberOf("first", { count, weight: weightOf(0) })];
   let plan = nextPlan(undefined, members);
@@ -45,8 +45,8 @@ function* courseOf(count: number, course: readonly ("joins" | number)[], weightO
   }
 }
 
-describe("whoever comes and goes", () => {
-  test("every shard has one member, loads differ by one at most, and no fewer shards could move", () => {
+describe("nextPlan() for any sequence of joins and leaves", () => {
+  test("assigns every shard once, balances the loads to within one, and moves as few shards as possible", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), changes, (count, course) => {
         for (const { before, plan, members } of courseOf(count, course, () => 1)) {
@@ -61,7 +61,7 @@ describe("whoever comes and goes", () => {
     );
   });
 
-  test("each has its share by weight, rounded up or down", () => {
+  test("gives each member its share by weight, rounded up or down", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 100 }),
@@ -83,14 +83,14 @@ describe("whoever comes and goes", () => {
     );
   });
 
-  test("nothing moves if nobody came or went", () => {
+  test("moves no shard if the members are unchanged", () => {
     const members = ["a", "b", "c"].map((key) => memberOf(key));
     const plan = nextPlan(undefined, members);
     expect(nextPlan(plan, members)).toEqual(plan);
   });
 });
 
-test("one that leaves has nothing any more, and one alone that leaves keeps no shard from its end", () => {
+test("nextPlan() assigns no shards to a leaving member, even if it is the last one", () => {
   const plan = nextPlan(undefined, [memberOf("a"), memberOf("b")]);
   const next = nextPlan(plan, [memberOf("a", { isLeaving: true }), memberOf("b")]);
   expect([...next.shards.keys()]).toEqual(["b"]);
@@ -98,7 +98,7 @@ test("one that leaves has nothing any more, and one alone that leaves keeps no s
   expect(nextPlan(next, [memberOf("b", { isLeaving: true })])).toEqual({ count: 64, shards: new Map() });
 });
 
-test("another count waits until the last member with the old one has gone", () => {
+test("nextPlan() switches to a new count only after the last member with the old count is gone", () => {
   const plan = nextPlan(undefined, [memberOf("a"), memberOf("b")]);
   const mixed = [memberOf("b", { isLeaving: true }), memberOf("c", { count: 100 }), memberOf("d", { count: 7 })];
   const waiting = nextPlan(plan, mixed);
@@ -109,7 +109,7 @@ test("another count waits until the last member with the old one has gone", () =
   expect(sizesIn(changed)).toEqual([100]);
 });
 
-test("a plan that makes no sense is mended", () => {
+test("nextPlan() repairs a plan with duplicate and missing shards", () => {
   const broken: Plan = {
     count: 4,
     shards: new Map([
@@ -122,10 +122,10 @@ test("a plan that makes no sense is mended", () => {
   expect(sizesIn(mended)).toEqual([2, 2]);
 });
 
-describe("what is stored", () => {
+describe("stored format", () => {
   const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-  test("a plan and a member are read as they were written", () => {
+  test("a plan and a member survive an encode and decode round trip", () => {
     const plan = nextPlan(undefined, [memberOf("12"), memberOf("34")]);
     expect(decodePlan(bytes(encodePlan(plan)))).toEqual(plan);
     for (const isLeaving of [true, false]) {
@@ -135,7 +135,7 @@ describe("what is stored", () => {
   });
 
   test.each(["", "null", "7", "[]", "{", '{"count":0,"shards":{}}', '{"count":4}', '{"count":4,"shards":{"a":[4]}}'])(
-    "%j is no plan and no member",
+    "decodePlan() and decodeMember() return undefined for %j",
     (text) => {
       expect(decodePlan(bytes(text))).toBeUndefined();
       expect(decodeMember(bytes(text))).toBeUndefined();

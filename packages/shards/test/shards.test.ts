@@ -12,24 +12,24 @@ beforeAll(async () => {
 afterAll(() => client.close());
 
 test.each([
-  ["no count", {}, "count undefined"],
-  ["no shard", { count: 0 }, "count 0"],
-  ["half a shard", { count: 1.5 }, "count 1.5"],
-  ["too many shards", { count: 10_001 }, "count 10001"],
-  ["a count in text", { count: "7" }, 'count "7"'],
-  ["an option that there is not", { count: 7, weigth: 2 }, "did you mean weight?"],
-  ["an id that is no text", { count: 7, id: 7 }, "id 7"],
-  ["no weight", { count: 7, weight: 0 }, "weight 0"],
-  ["a weight that is not whole", { count: 7, weight: 0.5 }, "weight 0.5"],
-  ["a negative time to end", { count: 7, drainTimeoutMs: -1 }, "drainTimeoutMs -1"],
-  ["no time to end", { count: 7, drainTimeoutMs: Number.NaN }, "drainTimeoutMs NaN"],
+["a missing count", {}, "count must be an integer from 1 to 10000, got undefined"],
+["a count of 0", { count: 0 }, "count must be an integer from 1 to 10000, got 0"],
+["a fractional count", { count: 1.5 }, "count must be an integer from 1 to 10000, got 1.5"],
+["a count above the limit", { count: 10_001 }, "count must be an integer from 1 to 10000, got 10001"],
+["a count that is a string", { count: "7" }, 'count must be an integer from 1 to 10000, got "7"'],
+["an unknown option", { count: 7, weigth: 2 }, "did you mean weight?"],
+["an id that is not a string", { count: 7, id: 7 }, "id must be a string, got 7"],
+["a weight of 0", { count: 7, weight: 0 }, "weight must be an integer from 1 to 1000, got 0"],
+["a fractional weight", { count: 7, weight: 0.5 }, "weight must be an integer from 1 to 1000, got 0.5"],
+["a negative drain timeout", { count: 7, drainTimeoutMs: -1 }, "drainTimeoutMs must be a number >= 0, got -1"],
+["a drain timeout of NaN", { count: 7, drainTimeoutMs: Number.NaN }, "drainTimeoutMs must be a number >= 0, got NaN"],
   ["an unknown policy", { count: 7, onSuspended: "x" }, 'onSuspended "x"'],
-])("%s is refused by its name", (_, options, message) => {
+])("new Shards() rejects %s and names the option", (_, options, message) => {
   const refused = { code: "INVALID_ARGUMENT", message: expect.stringContaining(message) };
   expect(() => new Shards(client, "/shards", options as ShardsOptions)).toThrow(expect.objectContaining(refused));
 });
 
-test("a bad path, a body that is none and a run of something else are refused", async () => {
+test("Shards rejects an invalid path, a callback that is not a function, and an unknown option of run()", async () => {
   const refused = { code: "INVALID_ARGUMENT" };
   expect(() => new Shards(client, "shards", { count: 7 })).toThrow(expect.objectContaining(refused));
   const shards = new Shards(client, "/shards", { count: 7 });
@@ -38,12 +38,12 @@ test("a bad path, a body that is none and a run of something else are refused", 
   expect(shards.owned).toEqual([]);
 });
 
-test("a run whose signal has aborted already does nothing", async () => {
+test("run() does nothing if its signal has already aborted", async () => {
   const shards = new Shards(client, "/shards", { count: 7 });
   await shards.run(() => expect.fail("it ran"), { signal: AbortSignal.abort() });
 });
 
-test("the types say what there is", () => {
+test("Shards and Shard have the documented types", () => {
   expectTypeOf(Shards).constructorParameters.toEqualTypeOf<[Client, string, ShardsOptions]>();
   // @ts-expect-error: the count is required
   expectTypeOf<object>().toExtend<ShardsOptions>();

@@ -70,11 +70,11 @@ operationsScenario("Queue loses no job under crash loops", (deployment) =>
   play(deployment, ["crash-loops", ...reaping]),
 );
 
-operationsScenario("Queue delivers no delayed job early or never, under clock steps", async (deployment) => {
+operationsScenario("Queue delivers every delayed job, and none early, under clock steps", async (deployment) => {
   const { world } = deployment;
   const ledger = new JobLedger(deployment);
   const delayMs = 1_500;
-  /** The clocks of the processes drift by a thousandth. */
+  /** The clocks of the processes drift by 0.1%. */
   const driftMs = 50;
   const dueAt = new Map<string, number>();
   const receivedAt = new Map<string, number>();

@@ -9,7 +9,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const producers = ["p", "q"];
 
-scenario("each item of a queue is acked once, with its effects, and none is lost", 40, async (world) => {
+scenario("Queue acks each item exactly once, with its effects, and loses none under faults", 40, async (world) => {
   const zookeeper = world.ensemble(quick);
   const put = new Set<string>();
   const acked: string[] = [];
@@ -48,7 +48,7 @@ scenario("each item of a queue is acked once, with its effects, and none is lost
   await eventually(world, () => {
     assert.deepEqual([...done].sort(), producers);
     const left = leftBehind(zookeeper).map((path) => path.slice(1));
-    // Nothing is left of the queue, and of what it was to do everything.
+    // The queue is gone, and the effect of every item exists.
     assert.deepEqual(
       left.filter((path) => !/^[pq]-\d+-\d+$/.test(path)),
       [],

@@ -11,10 +11,10 @@ const names = ["a", "b", "c"];
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
 
-/** Clocks drift by a thousandth, and a reading of the servers' clock serves for half a minute. */
+/** Clocks drift by 0.1%, and a sample of the server clock is used for 30 seconds. */
 const driftMs = 100;
 
-/** The start of a callback. Both times are those of the world. */
+/** The start of a callback. Both times are simulation times. */
 interface Run {
   readonly dueAt: number;
   readonly startedAt: number;
@@ -25,7 +25,7 @@ interface Run {
 interface Started {
   readonly runs: readonly Run[];
   readonly processes: readonly SimulatedProcess[];
-  /** The true wall-clock time at which the world began. */
+  /** The true wall-clock time at which the simulation started. */
   readonly originMs: number;
 }
 

@@ -9,10 +9,10 @@ import { calmMs, eventually, throughStorm } from "../support/storm.ts";
 
 const everyMs = 2_000;
 
-/** The clocks of the processes differ by so much at first. */
+/** The initial clock offset of each process. */
 const clocksAheadMs = { a: 0, b: 3_100, c: 7_000 };
 
-scenario("each fire starts once, whatever the clocks say, and the history tells of every one", 40, async (world) => {
+scenario("Schedule starts each run once and records every run, despite clock offsets", 40, async (world) => {
   const { started, ended, holds, history } = await play(world, { catchUp: "all", historyLimit: 1_000 });
   assert.deepEqual(doubles(started), [], "started twice");
   assertGapless(history);
@@ -21,7 +21,7 @@ scenario("each fire starts once, whatever the clocks say, and the history tells 
   holds.assertOrder();
 });
 
-scenario("with rerun every fire is done in the end, and never two at once", 40, async (world) => {
+scenario("Schedule with onInterrupted rerun eventually completes every run, and never runs two concurrently", 40, async (world) => {
   const rules = { catchUp: "all", onInterrupted: "rerun", historyLimit: 1_000 } as const;
   const { started, ended, holds, history } = await play(world, rules);
   assertGapless(history);
@@ -33,7 +33,7 @@ scenario("with rerun every fire is done in the end, and never two at once", 40, 
 });
 
 interface Played {
-  /** The scheduled times of the bodies that began to work, and of those that worked to their end. */
+  /** The scheduled times of the callbacks that started, and of those that finished. */
   readonly started: readonly number[];
   readonly ended: readonly number[];
   readonly holds: Holds;
@@ -41,7 +41,7 @@ interface Played {
   readonly history: readonly RunRecord[];
 }
 
-/** Three processes share a schedule while everything around them fails. */
+/** Runs a schedule on three processes under random faults. */
 async function play(world: World, options: ScheduleOptions): Promise<Played> {
   const zookeeper = world.ensemble(quick);
   const holds = new Holds(world);
@@ -89,7 +89,7 @@ function doubles(times: readonly number[]): readonly number[] {
   return times.filter((time, index) => times.indexOf(time) !== index);
 }
 
-/** No time of the schedule is missing from the first to the last. */
+/** Checks that no scheduled time is missing between the first and the last. */
 function assertGapless(history: readonly RunRecord[]): void {
   const times = [...new Set(history.map(({ at }) => at.getTime()))];
   const [first = 0] = times;
@@ -97,20 +97,20 @@ function assertGapless(history: readonly RunRecord[]): void {
     times,
     times.map((_, index) => first + index * everyMs),
   );
-  // Those that come after the faults: there may have been no quorum before.
-  assert.ok(times.length >= 4, `only ${times.length} fires`);
+  // Only the runs after the faults are certain: there may have been no quorum before.
+  assert.ok(times.length >= 4, `only ${times.length} runs`);
 }
 
-/** The history says of no fire what did not happen. */
+/** Checks that the history matches what the callbacks did. */
 function assertTrue(history: readonly RunRecord[], { started, ended }: Pick<Played, "started" | "ended">): void {
   const told = new Set(history.map(({ at }) => at.getTime()));
   assert.deepEqual(
     started.filter((time) => !told.has(time)),
     [],
-    "started, and the history does not know",
+    "a run started but is not in the history",
   );
   for (const { at, outcome } of history) {
-    assert.ok(outcome === "done" || outcome === "interrupted", `${at.toISOString()} is told as ${outcome}`);
+    assert.ok(outcome === "done" || outcome === "interrupted", `${at.toISOString()} is recorded as ${outcome}`);
     if (outcome === "done") assert.ok(ended.includes(at.getTime()), `${at.toISOString()} was not done`);
   }
 }

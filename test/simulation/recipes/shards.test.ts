@@ -26,18 +26,18 @@ function isHeld(shard: Shard): boolean {
   }
 }
 
-scenario("one at a time runs a shard; after the faults each is run, by loads within one", 40, async (world) => {
+scenario("Shards gives each shard one owner at a time, and balances all shards after the faults", 40, async (world) => {
   const zookeeper = world.ensemble(quick);
   const count = 7;
   const holds = upTo(count).map(() => new Holds(world));
-  /** As each process has it, by its own clock. */
+  /** The shards that each process believes it owns. */
   const owned = new Map<string, readonly number[]>();
   let isOver = false;
   for (const name of names) {
     world.process(name, async () => {
       await using client = await connected(zookeeper);
       const body = async (shard: Shard): Promise<void> => {
-        // Some do not listen: they work for as long as they have the lease.
+        // Some callbacks ignore the signal and work for as long as they hold the lease.
         const isDeaf = Math.random() < 0.2;
         while (isHeld(shard) && (isDeaf || !shard.signal.aborted)) {
           await holds[shard.id]?.act(name, shard, { ms: 150 });
@@ -61,7 +61,7 @@ scenario("one at a time runs a shard; after the faults each is run, by loads wit
   }
   await throughStorm(world);
   await eventually(world, () => {
-    assert.deepEqual(inOrder([...owned.values()].flat()), upTo(count), "not every shard is held by one");
+    assert.deepEqual(inOrder([...owned.values()].flat()), upTo(count), "each shard must have one owner");
     assert.deepEqual(inOrder([...owned.values()].map(({ length }) => length)), [2, 2, 3]);
   });
   isOver = true;
@@ -77,7 +77,7 @@ scenario("one at a time runs a shard; after the faults each is run, by loads wit
   }
 });
 
-scenario("members with another count begin when the last with the old one has gone", 20, async (world) => {
+scenario("Shards starts members with a new count only after the last member with the old count has left", 20, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Holds(world);
   const owned = new Map<string, readonly number[]>();
@@ -109,5 +109,5 @@ scenario("members with another count begin when the last with the old one has go
   isOver = true;
   await leavesBehind(world, zookeeper);
   const clashes = holds.clashes(({ name }, others) => others.every((other) => other.name === name));
-  assert.deepEqual(clashes, [], "two counts at once");
+  assert.deepEqual(clashes, [], "two counts ran concurrently");
 });

@@ -11,11 +11,11 @@ let path = "";
 let tests = 0;
 
 beforeEach(() => {
-  path = `/bounds-${++tests}`;
+  path = `/capacity-${++tests}`;
 });
 
 describe("a queue with maxItems", () => {
-  test("makes who puts wait for room", async ({ zookeeper }) => {
+  test("put() blocks while the queue is full", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path, { maxItems: 2 });
     await queue.putMany([1, 2]);
@@ -32,7 +32,7 @@ describe("a queue with maxItems", () => {
     expect(await drained(queue, 2)).toEqual([2, 3]);
   });
 
-  test("gives up by time-out and by signal: nothing was put, and nobody stands in line", async ({ zookeeper }) => {
+  test("a blocked put() that times out or is aborted adds no item and leaves the wait queue", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path, { maxItems: 1 });
     await queue.put(1);
@@ -48,9 +48,9 @@ describe("a queue with maxItems", () => {
     expect(await drained(queue, 1)).toEqual([1]);
   });
 
-  // Whatever it was doing by then: looking for room, lining up, waiting.
+  // The abort arrives in different phases: checking the capacity, joining the wait queue, and waiting.
   test.for([0, 1, 2, 3, 4, 8])(
-    "who gives up after %i turns keeps nobody else from putting",
+    "a put() that is aborted after %i event loop iterations does not block other producers",
     async (turns, { zookeeper }) => {
       await using client = await zookeeper.connect();
       await using other = await zookeeper.connect();
@@ -67,7 +67,7 @@ describe("a queue with maxItems", () => {
     },
   );
 
-  test("never has more, however many put at once", async ({ zookeeper }) => {
+  test("concurrent producers never exceed maxItems", async ({ zookeeper }) => {
     const clients = await Promise.all([1, 2, 3].map(() => zookeeper.connect()));
     const [first] = clients;
     if (first === undefined) return;
@@ -88,7 +88,7 @@ describe("a queue with maxItems", () => {
     await Promise.all(clients.map((client) => client.close()));
   });
 
-  test("lets the next one in line in when the first goes", async ({ zookeeper }) => {
+  test("the next blocked put() proceeds when the first producer's client closes", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using two = await zookeeper.connect();
     const mine = new Queue<number>(one, path, { maxItems: 1 });
@@ -107,7 +107,7 @@ describe("a queue with maxItems", () => {
 });
 
 test.for([0, 1])(
-  "a first put, delayed by %i ms, that is given up while the queue is made is not put",
+  "a first put() with delayMs %i adds no item if it is aborted while the queue is being created",
   async (delayMs, { zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);

@@ -43,7 +43,7 @@ describe("after the server has removed the empty directories", () => {
   );
 
   test.for(["current", "legacy"] as const)(
-    "the id of a deleted %s dead letter affects no later one",
+    "the id of a deleted %s dead letter does not match a later dead letter",
     async (format) => {
       const { server, open } = await ownServer();
       const client = await open();
@@ -64,7 +64,7 @@ describe("after the server has removed the empty directories", () => {
     },
   );
 
-  test("put() keeps to maxItems when the directory is refilled between its count and its transaction", async () => {
+  test("put() respects maxItems when the directory is refilled between its count and its transaction", async () => {
     const { server, open } = await ownServer();
     const [one, two] = [await open(), await open()];
     const [slow, fast] = [new Queue<number>(one, path, { maxItems: 3 }), new Queue<number>(two, path, { maxItems: 3 })];

@@ -15,8 +15,8 @@ beforeEach(() => {
   path = `/leases-${++tests}`;
 });
 
-describe("an item in hand", () => {
-  test("is nobody else's, and comes back when its consumer's session is lost", async ({ zookeeper }) => {
+describe("a claimed item", () => {
+  test("is delivered to another consumer only after the holder's session expires", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using two = await zookeeper.connect();
     await new Queue<number>(one, path).put(1);
@@ -35,7 +35,7 @@ describe("an item in hand", () => {
     await expectEmpty(two, path);
   });
 
-  test("of a consumer who does not know yet that it lost it cannot be acked by it, in nobody's hands or another's", async ({
+  test("cannot be acked after its claim is deleted, whether or not another consumer has claimed it", async ({
     zookeeper,
   }) => {
     await using one = await zookeeper.connect();
@@ -57,7 +57,7 @@ describe("an item in hand", () => {
     await expectEmpty(two, path);
   });
 
-  test("is acked once; what is asked of it afterwards is refused, or does nothing", async ({ zookeeper }) => {
+  test("can be acked only once; afterwards ack() and deadLetter() reject and release() does nothing", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -72,7 +72,7 @@ describe("an item in hand", () => {
     await expectEmpty(client, path);
   });
 
-  test("goes with the writes that are acked with it, all or none", async ({ zookeeper }) => {
+  test("is acked atomically with the writes of ack({ with })", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -86,7 +86,7 @@ describe("an item in hand", () => {
     await expectEmpty(client, path);
   });
 
-  test("guards a transaction", async ({ zookeeper }) => {
+  test("fences the writes of transaction()", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -94,7 +94,7 @@ describe("an item in hand", () => {
     await item.transaction().create(`${path}/a`).commit();
     await client.delete(`${path}/claims/${item.id}`);
     const other = await taken(new Queue<number>(client, path));
-    // The claim is there again, but another's: the item's version tells.
+    // The claim's znode exists again but belongs to another consumer, which the item's version reveals.
     expect(await failureOf(item.transaction().create(`${path}/b`).commit())).toMatchObject({ code: "LEASE_LOST" });
     expect(await client.exists(`${path}/b`)).toBeUndefined();
     expect(await failureOf(other.transaction().set("/missing", "").commit())).toMatchObject({
@@ -104,7 +104,7 @@ describe("an item in hand", () => {
     await other.ack();
   });
 
-  test("that was lost is to be had again, also by the one who lost it and still has it in hand", async ({
+  test("can be taken again by the same Queue after its lease is lost, even before release()", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect();
@@ -120,7 +120,7 @@ describe("an item in hand", () => {
     await expectEmpty(client, path);
   });
 
-  test("is claimed as it is, not as it was when it was read ahead", async ({ zookeeper }) => {
+  test("has an up-to-date attempt count if it changed after it was read ahead", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using two = await zookeeper.connect();
     const queue = new Queue<string>(one, path);
@@ -136,7 +136,7 @@ describe("an item in hand", () => {
     await expectEmpty(two, path);
   });
 
-  test("is lost at once when the connection goes away, where that is asked for", async ({ zookeeper }) => {
+  test("is lost as soon as the connection drops with onSuspended abort", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path, { onSuspended: "abort" });
     await queue.put(1);
@@ -149,8 +149,8 @@ describe("an item in hand", () => {
   });
 });
 
-describe("given back", () => {
-  test("it is to be had at once, at its old place", async ({ zookeeper }) => {
+describe("release()", () => {
+  test("makes the item available immediately, at its original position", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path);
     await queue.putMany(["a", "b"]);
@@ -159,7 +159,7 @@ describe("given back", () => {
     expect(await drained(queue, 2)).toEqual(["a", "b"]);
   });
 
-  test("by its session's end at the servers, though the client has not heard of that", async ({ zookeeper }) => {
+  test("resolves if the server has expired the session before the client noticed", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -171,7 +171,7 @@ describe("given back", () => {
     expect(transaction).toHaveBeenCalled();
   });
 
-  test("where somebody has deleted the queue meanwhile, nothing is left to give back", async ({ zookeeper }) => {
+  test("does not recreate the item if the queue was deleted", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -181,7 +181,7 @@ describe("given back", () => {
     expect(await queue.size()).toBe(0);
   });
 
-  test("with a delay it goes to the end, with its attempts counted", async ({ zookeeper }) => {
+  test("with a delay moves the item to the end of the queue and keeps its attempt count", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path);
     await queue.putMany(["a", "b"]);
@@ -197,8 +197,8 @@ describe("given back", () => {
   });
 });
 
-describe("poison", () => {
-  test("given back too often is set aside, with its attempts and its data", async ({ zookeeper }) => {
+describe("dead letters", () => {
+  test("an item that is released maxAttempts times is dead-lettered with its attempts and data", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path, { maxAttempts: 3 });
     await queue.put("poison", { priority: 7 });
@@ -221,7 +221,7 @@ describe("poison", () => {
     expect(await queue.size()).toBe(0);
   });
 
-  test("that kills its consumers is set aside by the next one", async ({ zookeeper }) => {
+  test("an item whose consumers crash maxAttempts times is dead-lettered by the next consumer", async ({ zookeeper }) => {
     await using survivor = await zookeeper.connect();
     const queue = new Queue<string>(survivor, path, { maxAttempts: 2 });
     await queue.put("poison");
@@ -240,7 +240,7 @@ describe("poison", () => {
     expect(await queue.failed.list()).toMatchObject([{ attempts: 2, value: "poison" }]);
   });
 
-  test("on its last attempt it is not taken away from who has it", async ({ zookeeper }) => {
+  test("an item is not dead-lettered while a consumer holds it on its last attempt", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using two = await zookeeper.connect();
     const options = { maxAttempts: 1 };
@@ -254,7 +254,7 @@ describe("poison", () => {
     await expectEmpty(one, path);
   });
 
-  test("that nobody can read, or that does not fit, is set aside at once", async ({ zookeeper }) => {
+  test("an item that cannot be decoded is dead-lettered immediately", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await new Queue<Uint8Array>(client, path, { codec: "bytes" }).put(Buffer.from("{"));
     const queue = new Queue<number>(client, path);
@@ -265,11 +265,11 @@ describe("poison", () => {
     ]);
   });
 
-  test("set aside by a consumer is put back, or deleted", async ({ zookeeper }) => {
+  test("an item moved by deadLetter() can be retried or deleted", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path);
     await queue.putMany(["a", "b"], { priority: 4 });
-    for (let aside = 0; aside < 2; aside++) await (await taken(queue)).deadLetter();
+for (let count = 0; count < 2; count++) await (await taken(queue)).deadLetter();
     const [a, b] = await queue.failed.list();
     expect([a?.value, b?.value]).toEqual(["a", "b"]);
     expect(await queue.failed.list({ limit: 1 })).toHaveLength(1);
@@ -283,4 +283,17 @@ describe("poison", () => {
     await item.ack();
     await expectEmpty(client, path);
   });
+
+test("the deprecated setAside() and putBack() work like deadLetter() and retry()", async ({ zookeeper }) => {
+await using client = await zookeeper.connect();
+const queue = new Queue<string>(client, path);
+await queue.put("a");
+// oxlint-disable-next-line typescript/no-deprecated -- tests the alias
+await (await taken(queue)).setAside();
+const [failed] = await queue.failed.list();
+// oxlint-disable-next-line typescript/no-deprecated -- tests the alias
+await queue.failed.putBack(failed?.id ?? "");
+expect(await drained(queue, 1)).toEqual(["a"]);
+await expectEmpty(client, path);
+});
 });

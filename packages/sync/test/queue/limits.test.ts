@@ -64,7 +64,7 @@ test("an item beyond the nesting limit is rejected by put(), and dead-lettered b
   expect(await queue.failed.list()).toMatchObject([{ isValid: false }]);
 });
 
-test("list() rejects, and names a limit that works, when the decoded values are too large together", async () => {
+test("list() rejects and suggests a lower limit when the decoded values are too large in total", async () => {
   const { open } = await ownServer();
   const client = await open();
   const wide = `[${"[],".repeat(300_000)}0]`;
@@ -77,7 +77,7 @@ test("list() rejects, and names a limit that works, when the decoded values are 
   expect(await queue.list({ limit: 3 })).toHaveLength(3);
 });
 
-test("an item wakes one of many waiting take() calls", async () => {
+test("a new item wakes only one of many waiting take() calls", async () => {
   const { server, open } = await ownServer();
   const queue = new Queue<number>(await open(), path);
   const takers = Array.from({ length: 200 }, () => queue.take());
@@ -92,7 +92,7 @@ test("an item wakes one of many waiting take() calls", async () => {
   expect(length).toBeLessThan(10 * takers.length);
 });
 
-test("a small put proceeds when the larger one that waited before it is aborted", async () => {
+test("a small put() proceeds when a larger one ahead of it is aborted", async () => {
   const { open } = await ownServer();
   const client = await open();
   const queue = new Queue<number>(client, path, { maxItems: 3 });

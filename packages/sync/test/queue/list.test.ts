@@ -5,10 +5,10 @@ import { failureOf } from "../../../../test/support/failures.ts";
 import { Queue } from "../../src/index.ts";
 import { taken } from "./support/taking.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
-test("a queue lists those in hand with their holders, then the others in the order they are to be had", async ({
+test("list() returns claimed items with their holders first, then the others in delivery order", async ({
   zookeeper,
 }) => {
   await using client = await zookeeper.connect();
@@ -36,7 +36,7 @@ test("a queue lists those in hand with their holders, then the others in the ord
   expect((await queue.list())[0]).toMatchObject({ value: "urgent", holder: undefined });
 });
 
-test("a consumer without an id is named by process and host; one of an earlier version not at all", async ({
+test("a holder's id defaults to pid@hostname, and is undefined for a claim of an earlier release", async ({
   zookeeper,
 }) => {
   await using client = await zookeeper.connect();
@@ -48,9 +48,9 @@ test("a consumer without an id is named by process and host; one of an earlier v
   expect((await queue.list())[0]?.holder).toMatchObject({ id: undefined, sessionId: client.session.id });
 });
 
-test("a limit and an id that make no sense are refused", async ({ zookeeper }) => {
+test("list() rejects a limit of 0, and the constructor rejects an empty id", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   const refused = { code: "INVALID_ARGUMENT" };
   expect(await failureOf(new Queue(client, "/q").list({ limit: 0 }))).toMatchObject(refused);
-  expect(() => new Queue(client, "/q", { id: "" })).toThrow("id is not a text");
+  expect(() => new Queue(client, "/q", { id: "" })).toThrow('id must be a non-empty string, got ""');
 });

@@ -14,8 +14,8 @@ beforeEach(() => {
   path = `/lost-${++tests}`;
 });
 
-describe.each(["before", "after"] as const)("a transaction lost %s it is applied", (when) => {
-  test("of a put: it is put once", async ({ zookeeper }) => {
+describe.each(["before", "after"] as const)("when the connection drops %s a transaction is applied", (when) => {
+  test("put() adds the item exactly once", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(0);
@@ -28,7 +28,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
     expect(await drained(queue, 3)).toEqual([0, 1, 2]);
   });
 
-  test("of the first put: it is put once", async ({ zookeeper }) => {
+  test("the first put() of a producer adds the item exactly once", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(`${path}/items`, "", { parents: true });
     const queue = new Queue<number>(client, path);
@@ -37,7 +37,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
     expect([lost?.state, await queue.size()]).toEqual(["dropped", 1]);
   });
 
-  test("of a put whose item another has taken and acked by then: it is not put again", async ({ zookeeper }) => {
+  test("put() does not add the item again if another consumer has already acked it", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
@@ -54,7 +54,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
     await expectEmpty(other, path);
   });
 
-  test("of a claim: it is claimed once", async ({ zookeeper }) => {
+  test("take() claims the item exactly once", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.putMany([1, 2]);
@@ -68,7 +68,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
     await expectEmpty(client, path);
   });
 
-  test("of an ack: it is acked, and its effects are applied once", async ({ zookeeper }) => {
+  test("ack() removes the item and applies its writes exactly once", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -80,7 +80,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
     await expectEmpty(client, path);
   });
 
-  test("of giving back, at once and with a delay: it is given back once", async ({ zookeeper }) => {
+  test("release() returns the item exactly once, with and without a delay", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -89,7 +89,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
     await item.release();
     expect([lost?.state, await queue.stats()]).toMatchObject(["dropped", { ready: 1, claimed: 0 }]);
     const again = await taken(queue);
-    // Behind the transaction that reads the clock.
+    // Skip the transaction that reads the clock.
     const moved = zookeeper.server?.failNext({ when, op: "multi", skip: 1 });
     await again.release({ delayMs: 1 });
     expect([moved?.state, await queue.stats()]).toMatchObject(["dropped", { delayed: 1, claimed: 0 }]);
@@ -99,7 +99,7 @@ describe.each(["before", "after"] as const)("a transaction lost %s it is applied
   });
 });
 
-test("a put whose session ends before its answer tells that nobody knows", async ({ zookeeper }) => {
+test("put() reports an unknown outcome if its session expires before the response arrives", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   const queue = new Queue<number>(client, path);
   await queue.put(0);
@@ -112,7 +112,7 @@ test("a put whose session ends before its answer tells that nobody knows", async
   expect(await queue.size()).toBe(2);
 });
 
-test("a put that was not sent is put in the next session", async ({ zookeeper }) => {
+test("a put() that was not sent yet is applied in the next session", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   const queue = new Queue<number>(client, path, { maxItems: 1 });
   await queue.put(1);
@@ -125,7 +125,7 @@ test("a put that was not sent is put in the next session", async ({ zookeeper })
   await eventually(async () => (await client.exists(`${path}/waiting`))?.numChildren === 0);
 });
 
-test("an ack whose session ends before its answer tells that nobody knows", async ({ zookeeper }) => {
+test("ack() reports an unknown outcome if its session expires before the response arrives", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   const queue = new Queue<number>(client, path);
   await queue.put(1);
@@ -139,7 +139,7 @@ test("an ack whose session ends before its answer tells that nobody knows", asyn
   expect(await queue.size()).toBe(0);
 });
 
-test("consumers go on in the next session", async ({ zookeeper }) => {
+test("consume() continues in the next session", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   await using other = await zookeeper.connect();
   const queue = new Queue<number>(client, path);
@@ -154,7 +154,7 @@ test("consumers go on in the next session", async ({ zookeeper }) => {
   await items.return?.();
 });
 
-test("a producer's own znode goes when it has nothing more to put", async ({ zookeeper }) => {
+test("a producer deletes its marker znode when it is idle", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   await new Queue<number>(client, path).put(1);
   const markers = async (): Promise<string[]> =>

@@ -6,7 +6,7 @@ import { failureOf } from "../../../../test/support/failures.ts";
 import { Queue } from "../../src/index.ts";
 import { consumedUpTo, drained, expectEmpty, taken } from "./support/taking.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
 let path = "";
@@ -16,8 +16,8 @@ beforeEach(() => {
   path = `/jobs-${++tests}`;
 });
 
-describe("values", () => {
-  test("come out as they went in, in order, and are gone once acked", async ({ zookeeper }) => {
+describe("putting items", () => {
+  test("consume() yields the values in put() order, and ack() removes them", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<{ job: number }>(client, path);
     for (const job of [1, 2, 3]) await queue.put({ job });
@@ -35,7 +35,7 @@ describe("values", () => {
     await expectEmpty(client, path);
   });
 
-  test("of a higher priority are taken first, within one first come first", async ({ zookeeper }) => {
+  test("take() returns higher priorities first, and equal priorities in FIFO order", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path, { codec: "text" });
     await queue.put("last", { priority: -3 });
@@ -45,7 +45,7 @@ describe("values", () => {
     expect(await drained(queue, 4)).toEqual(["first", "a", "b", "last"]);
   });
 
-  test("put together are put in one transaction, right behind each other", async ({ zookeeper }) => {
+  test("putMany() adds its values consecutively in one transaction", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await Promise.all([queue.putMany([1, 2, 3]), queue.putMany([])]);
@@ -56,7 +56,7 @@ describe("values", () => {
     expect(await drained(queue, 3)).toEqual([1, 2, 3]);
   });
 
-  test("put together are put all or none", async ({ zookeeper }) => {
+  test("putMany() adds nothing if one value is too large", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     const failure = await failureOf(queue.putMany([new Uint8Array(1), new Uint8Array(4_000_000)]));
@@ -66,7 +66,7 @@ describe("values", () => {
     expect(await drained(queue, 1)).toEqual([new Uint8Array([7])]);
   });
 
-  test("have to fit the schema before anything is put; what does not fit is not shown", async ({ zookeeper }) => {
+  test("putMany() validates all values before it writes, and keeps an invalid value out of the error message", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue(client, path, { schema: z.object({ job: z.number() }) });
     const failure = await failureOf(queue.putMany([{ job: 1 }, { job: "secret" } as never]));
@@ -77,7 +77,7 @@ describe("values", () => {
     expect(await drained(queue, 1)).toEqual([{ job: 2 }]);
   });
 
-  test("that are not to be had before a time by the servers' clock are not", async ({ zookeeper }) => {
+  test("a delayed item is not delivered before its delay has passed on the server clock", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path, { codec: "text" });
     const { stat } = await client.create("/now");
@@ -93,8 +93,8 @@ describe("values", () => {
   });
 });
 
-describe("waiting", () => {
-  test("consumers are given what is put while they wait, each item once", async ({ zookeeper }) => {
+describe("waiting for items", () => {
+  test("waiting consumers receive each new item exactly once", async ({ zookeeper }) => {
     await using one = await zookeeper.connect();
     await using two = await zookeeper.connect();
     const stop = new AbortController();
@@ -116,7 +116,7 @@ describe("waiting", () => {
     await expectEmpty(one, path);
   });
 
-  test("ends by time-out and by signal, and leaves nothing", async ({ zookeeper }) => {
+  test("take() rejects on a timeout or an abort and removes its watches", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue(client, path);
     expect(await failureOf(queue.take({ timeoutMs: 10 }))).toMatchObject({ code: "TIMEOUT", op: "take", path });
@@ -130,7 +130,7 @@ describe("waiting", () => {
     expect(await drained(queue, 1)).toEqual([1]);
   });
 
-  test("an iteration ends by the time-out of its wait for an item, and leaves nothing", async ({ zookeeper }) => {
+  test("consume() rejects if no item arrives within timeoutMs, and removes its watches", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue(client, path);
     expect(await failureOf(queue.consume({ timeoutMs: 10 }).next())).toMatchObject({
@@ -147,7 +147,7 @@ describe("waiting", () => {
     }
   });
 
-  test("an iteration finishes by its signal, by return() and with its client", async ({ zookeeper }) => {
+  test("consume() ends on an abort, on return() and when the client closes", async ({ zookeeper }) => {
     const client = await zookeeper.connect();
     const queue = new Queue(client, path);
     const controller = new AbortController();
@@ -162,7 +162,7 @@ describe("waiting", () => {
     expect(await endings[2]).toEqual({ done: true, value: undefined });
   });
 
-  test("an item not acked when the loop goes on, or is left, is given back", async ({ zookeeper }) => {
+  test("consume() releases an unacked item when the loop continues or exits", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path, { codec: "text" });
     await queue.put("a");
@@ -176,7 +176,7 @@ describe("waiting", () => {
     expect(await consumedUpTo(queue, "a")).toEqual(["a"]);
   });
 
-  test("an item given back is had again before those behind it", async ({ zookeeper }) => {
+  test("consume() redelivers a released item before later items", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path);
     await queue.putMany(["a", "b"]);
@@ -189,7 +189,7 @@ describe("waiting", () => {
     expect(seen).toEqual(["a", "a", "b", "b"]);
   });
 
-  test("a refusal that will not pass ends the iteration", async ({ zookeeper }) => {
+  test("take() rejects on a permanent error", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path);
     await client.create(`${path}/items`, "", { acl: [{ perms: 4, id: { scheme: "world", id: "anyone" } }] });
@@ -202,14 +202,14 @@ describe("arguments", () => {
   const anyClient = { driverName: "any", capabilities: new Set(["transactions"]) } as never;
 
   plainTest.each([
-    ["a path", "jobs", {}],
-    ["maxItems", "/jobs", { maxItems: 0 }],
-    ["maxItems in part", "/jobs", { maxItems: 1.5 }],
-    ["maxAttempts", "/jobs", { maxAttempts: 0 }],
-    ["onSuspended", "/jobs", { onSuspended: "wait" }],
-    ["a schema", "/jobs", { schema: {} }],
-    ["a codec", "/jobs", { codec: "xml" }],
-  ])("%s is checked at once", (_what, at, options) => {
+["a relative path", "jobs", {}],
+["a maxItems of 0", "/jobs", { maxItems: 0 }],
+["a fractional maxItems", "/jobs", { maxItems: 1.5 }],
+["a maxAttempts of 0", "/jobs", { maxAttempts: 0 }],
+["an unknown onSuspended policy", "/jobs", { onSuspended: "wait" }],
+["an invalid schema", "/jobs", { schema: {} }],
+["an unknown codec", "/jobs", { codec: "xml" }],
+  ])("new Queue() rejects %s", (_what, at, options) => {
     expect(() => new Queue(anyClient, at, options as never)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT" }),
     );
@@ -221,12 +221,12 @@ describe("arguments", () => {
     [{ delayMs: -1 }],
     [{ delayMs: Number.POSITIVE_INFINITY }],
     [{ timeoutMs: -1 }],
-  ])("of put: %o", async ([options], { zookeeper }) => {
+  ])("put() rejects the options %o", async ([options], { zookeeper }) => {
     await using client = await zookeeper.connect();
     expect(await failureOf(new Queue(client, path).put(1, options))).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  plainTest("a driver without transactions is refused", () => {
+  plainTest("new Queue() rejects a driver without transactions", () => {
     const client = { driverName: "native", capabilities: new Set() } as never;
     expect(() => new Queue(client, "/jobs")).toThrow(expect.objectContaining({ code: "UNSUPPORTED" }));
   });

@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { expect } from "vitest";
 import type { Queue, QueueItem } from "../../../src/index.ts";
 
-/** Takes and acks so many, and tells what they held. */
+/** Takes and acks `count` items, and returns their values. */
 export async function drained<Value>(queue: Queue<Value>, count: number): Promise<Value[]> {
   const values: Value[] = [];
   for (let index = 0; index < count; index++) {
@@ -13,7 +13,7 @@ export async function drained<Value>(queue: Queue<Value>, count: number): Promis
   return values;
 }
 
-/** Takes and acks what is to be had up to the first value that is `last`, through `consume()`. */
+/** Consumes and acks items up to and including the first one with the value `last`. */
 export async function consumedUpTo<Value>(queue: Queue<Value>, last: Value): Promise<Value[]> {
   const values: Value[] = [];
   for await (const item of queue.consume()) {
@@ -24,12 +24,12 @@ export async function consumedUpTo<Value>(queue: Queue<Value>, last: Value): Pro
   return values;
 }
 
-/** One item that must be there. */
+/** Takes an item that the test expects to be available. */
 export function taken<Value>(queue: Queue<Value>): Promise<QueueItem<Value>> {
   return queue.take({ timeoutMs: 30_000 });
 }
 
-/** By the server: no item, no claim and nothing set aside is there. */
+/** Checks on the server that the queue has no items, claims or dead letters. */
 export async function expectEmpty(client: Client, path: string): Promise<void> {
   await client.sync(path);
   for (const directory of ["items", "claims", "failed"]) {
