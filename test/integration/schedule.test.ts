@@ -24,11 +24,11 @@ afterEach(async () => {
 });
 
 /** Starts another participant, connected to the next server. */
-async function take(options: ScheduleOptions, body: (fire: ScheduledRun, id: string) => unknown): Promise<Client> {
+async function start(options: ScheduleOptions, callback: (run: ScheduledRun, id: string) => unknown): Promise<Client> {
   const id = `p${clients.length}`;
   const client = await connect(members[clients.length % members.length] as string);
   clients.push(client);
-  running.push(new Schedule(client, path, { id, ...options }).run((fire) => body(fire, id), { signal: stop.signal }));
+  running.push(new Schedule(client, path, { id, ...options }).run((run) => callback(run, id), { signal: stop.signal }));
   return client;
 }
 
@@ -36,7 +36,7 @@ describe("Schedule", () => {
   test("executes each run on one of several processes, and leaves only its state znode behind", async () => {
     const ran: string[] = [];
     for (let count = 0; count < 3; count++) {
-      await take({ every: "500ms", catchUp: "all" }, ({ at }, id) => ran.push(`${at.toISOString()} ${id}`));
+      await start({ every: "500ms", catchUp: "all" }, ({ at }, id) => ran.push(`${at.toISOString()} ${id}`));
     }
     await eventually(() => ran.length >= 6);
     stop.abort();
@@ -53,12 +53,12 @@ describe("Schedule", () => {
   test("repeats a run on another process if the first client closes during the run", async () => {
     const ran: string[] = [];
     const options = { every: "500ms", onInterrupted: "rerun" } as const;
-    const first = await take(options, async ({ at, signal }, id) => {
+    const first = await start(options, async ({ at, signal }, id) => {
       ran.push(`${at.toISOString()} ${id}`);
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
     });
     await eventually(() => ran.length === 1);
-    await take(options, ({ at }, id) => ran.push(`${at.toISOString()} ${id}`));
+    await start(options, ({ at }, id) => ran.push(`${at.toISOString()} ${id}`));
     const [outcome] = await Promise.all([Promise.allSettled(running.slice(0, 1)), first.close()]);
     expect(outcome).toMatchObject([{ status: "rejected", reason: { code: "CLOSED" } }]);
     await eventually(() => ran.length > 1);

@@ -33,7 +33,7 @@ interface Member {
   readonly client: Client;
   readonly shards: Shards;
   /** The fencing tokens of the shards whose callbacks are running. */
-  readonly bodies: Map<number, bigint>;
+  readonly tokensByShard: Map<number, bigint>;
   readonly ended: Promise<void>;
   stop(): Promise<void>;
 }
@@ -46,19 +46,19 @@ async function untilAborted({ signal }: Shard): Promise<void> {
 async function start(
   id: string,
   options: Partial<ShardsOptions> = {},
-  body: (shard: Shard) => unknown = untilAborted,
+  callback: (shard: Shard) => unknown = untilAborted,
 ): Promise<Member> {
   const client = await connect(members[running.length % members.length] as string);
   const shards = new Shards(client, path, { count: 12, id, ...options });
   const leaving = new AbortController();
-  const bodies = new Map<number, bigint>();
+  const tokensByShard = new Map<number, bigint>();
   const ended = shards.run(
     async (shard) => {
-      bodies.set(shard.id, shard.fencingToken);
+      tokensByShard.set(shard.id, shard.fencingToken);
       try {
-        await body(shard);
+        await callback(shard);
       } finally {
-        bodies.delete(shard.id);
+        tokensByShard.delete(shard.id);
       }
     },
     { signal: leaving.signal },
@@ -69,7 +69,7 @@ async function start(
     await ended.catch(() => {});
     await client.close();
   };
-  const member = { client, shards, bodies, ended, stop };
+  const member = { client, shards, tokensByShard, ended, stop };
   running.push(member);
   return member;
 }
@@ -89,7 +89,7 @@ test("Shards balances the shards and moves as few as possible when a member join
   for (const member of [a, b]) {
     const own = before.filter(({ id }) => id === member.shards.id);
     expect(member.shards.owned).toEqual(own.map(({ shard }) => shard));
-    expect(new Map(own.map(({ shard, fencingToken }) => [shard, fencingToken]))).toEqual(member.bodies);
+    expect(new Map(own.map(({ shard, fencingToken }) => [shard, fencingToken]))).toEqual(member.tokensByShard);
   }
 
   const c = await start("c");
@@ -161,14 +161,14 @@ test("a callback that returns keeps its shard, and one that hangs loses it after
 });
 
 test("watchOwnership() yields the owners after each change", async () => {
-  const following = new AbortController();
+  const stop = new AbortController();
   const seen: string[] = [];
-  const follow = async (): Promise<void> => {
-    for await (const { count, owners } of watchOwnership(observer, path, { signal: following.signal })) {
+  const watch = async (): Promise<void> => {
+    for await (const { count, owners } of watchOwnership(observer, path, { signal: stop.signal })) {
       seen.push(`${count}: ${owners.map(({ id }) => id).join(" ")}`);
     }
   };
-  const followed = follow();
+  const watching = watch();
   await eventually(() => expect(seen).toEqual(["undefined: "]));
   const a = await start("a", { count: 2 });
   await eventually(() => expect(seen.at(-1)).toBe("2: a a"));
@@ -180,17 +180,17 @@ test("watchOwnership() yields the owners after each change", async () => {
   await owners.return?.();
   await a.stop();
   await eventually(() => expect(seen.at(-1)).toBe("2: "));
-  following.abort();
-  await followed;
+  stop.abort();
+  await watching;
 });
 
 test("a member rejoins and regains its shards after its znode is deleted", async () => {
   const a = await start("a", { count: 3 });
-  await eventually(() => a.bodies.size === 3);
+  await eventually(() => a.tokensByShard.size === 3);
   const [first] = (await a.shards.owners()).map(({ fencingToken }) => fencingToken);
   const [own] = await observer.children(`${path}/members`);
   await observer.delete(`${path}/members/${own}`);
-  await eventually(() => a.bodies.size === 3 && (a.bodies.get(0) as bigint) > (first as bigint));
+  await eventually(() => a.tokensByShard.size === 3 && (a.tokensByShard.get(0) as bigint) > (first as bigint));
 });
 
 test("run() rejects if the same instance is already running", async () => {

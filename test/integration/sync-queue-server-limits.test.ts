@@ -42,19 +42,22 @@ test("consumers get every job once with the right value, although the servers re
   expect([...acked.values()].sort()).toEqual(jobs.sort());
 });
 
-test.for([{ count: 12 }, { bytes: 150 }])("consumers can drain a queue that exceeds a hard quota of %o", async (quota) => {
-  await using client = await connect(ensemble.connectString);
-  const path = `/quota-${Object.keys(quota).join()}`;
-  await client.create(path);
-  await setHardQuota(client, path, quota);
-  const queue = new Queue<string>(client, path);
-  // One transaction overshoots the quota.
-  const jobs = Array.from({ length: 20 }, (_, job) => `job number ${job}`);
-  await queue.putMany(jobs);
-  expect(await failureOf(queue.put("one more"))).toMatchObject({ code: "QUOTA_EXCEEDED" });
-  expect(await drained(queue, jobs.length)).toEqual(jobs);
-  await expectEmpty(client, path);
-});
+test.for([{ count: 12 }, { bytes: 150 }])(
+  "consumers can drain a queue that exceeds a hard quota of %o",
+  async (quota) => {
+    await using client = await connect(ensemble.connectString);
+    const path = `/quota-${Object.keys(quota).join()}`;
+    await client.create(path);
+    await setHardQuota(client, path, quota);
+    const queue = new Queue<string>(client, path);
+    // One transaction overshoots the quota.
+    const jobs = Array.from({ length: 20 }, (_, job) => `job number ${job}`);
+    await queue.putMany(jobs);
+    expect(await failureOf(queue.put("one more"))).toMatchObject({ code: "QUOTA_EXCEEDED" });
+    expect(await drained(queue, jobs.length)).toEqual(jobs);
+    await expectEmpty(client, path);
+  },
+);
 
 test("puts adapt to a jute.maxbuffer that the client does not know", async () => {
   await using client = await connect(ensemble.connectString);

@@ -9,19 +9,19 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connect, QuorateError, SessionExpiredError } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 
-export type Entry =
+export type JournalEntry =
   | { readonly kind: "put"; readonly value: number }
   /** The outcome of the put is unknown. */
-  | { readonly kind: "unsure"; readonly value: number }
+  | { readonly kind: "unknown"; readonly value: number }
   /** Claimed, and about to be processed. */
   | { readonly kind: "processing"; readonly value: number; readonly attempts: number }
   | { readonly kind: "acked"; readonly value: number }
   /** A failed ack, with the error's code. */
-  | { readonly kind: "refused"; readonly value: number; readonly code: string };
+  | { readonly kind: "rejected"; readonly value: number; readonly code: string };
 
 const [role = "", journal = "", first = "0", count = "0"] = argv.slice(2);
 
-function tell(entry: Entry): void {
+function record(entry: JournalEntry): void {
   appendFileSync(journal, `${JSON.stringify(entry)}\n`);
 }
 
@@ -34,10 +34,10 @@ if (role === "producer") {
   for (let value = Number(first); value < Number(first) + Number(count); value++) {
     try {
       await queue.put(value, { priority: value % 3, delayMs: value % 7 === 0 ? 20 : 0 });
-      tell({ kind: "put", value });
+      record({ kind: "put", value });
     } catch (error) {
       if (!(error instanceof SessionExpiredError)) throw error;
-      tell({ kind: "unsure", value });
+      record({ kind: "unknown", value });
     }
   }
 } else {
@@ -45,16 +45,16 @@ if (role === "producer") {
   process.once("SIGTERM", () => stop.abort());
   for await (const item of queue.consume({ signal: stop.signal })) {
     const { value, attempts } = item;
-    tell({ kind: "processing", value, attempts });
+    record({ kind: "processing", value, attempts });
     await pause(40);
     try {
       await item.ack({
         with: (effects) => effects.create(`/queue/acks/${value}-`, null, { mode: "persistent-sequential" }),
       });
-      tell({ kind: "acked", value });
+      record({ kind: "acked", value });
     } catch (error) {
       if (!QuorateError.isQuorateError(error)) throw error;
-      tell({ kind: "refused", value, code: error.code });
+      record({ kind: "rejected", value, code: error.code });
     }
   }
 }

@@ -10,7 +10,7 @@ import { bundled } from "../support/bundled.ts";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { RunningProcess } from "../support/running-process.ts";
-import type { Entry } from "./queue-worker.ts";
+import type { JournalEntry } from "./queue-worker.ts";
 
 const producers = 4;
 const consumers = 4;
@@ -48,19 +48,19 @@ class Worker {
   }
 
   /** The entries of its journal. The last line may be truncated if the process was killed. */
-  async entries(): Promise<Entry[]> {
+  async entries(): Promise<JournalEntry[]> {
     const text = await readFile(this.#journal, "utf8").catch(() => "");
     return text
       .split("\n")
       .slice(0, -1)
-      .map((line) => JSON.parse(line) as Entry);
+      .map((line) => JSON.parse(line) as JournalEntry);
   }
 
   /**
    * Freezes the process and returns its item's value if its journal shows a claimed item. Otherwise resumes the
    * process.
    */
-  async stopInHand(): Promise<number | undefined> {
+  async freezeIfHolding(): Promise<number | undefined> {
     this.process.kill("SIGSTOP");
     // The process may keep running on another core until the signal is delivered.
     await pause(10);
@@ -102,7 +102,7 @@ test("every item is processed at least once and acked exactly once while consume
     for (const [round, progress] of [40, 120, 200, 280].entries()) {
       await eventually(async () => (await acks()) >= progress, { boundMs: 120_000 });
       const victim = running[round] as Worker;
-      const hit = await eventually(() => victim.stopInHand(), { intervalMs: 3 });
+      const hit = await eventually(() => victim.freezeIfHolding(), { intervalMs: 3 });
       if (round % 2 === 0) {
         killed.push(hit);
         victim.process.kill("SIGKILL");
@@ -131,8 +131,9 @@ test("every item is processed at least once and acked exactly once while consume
     expect((await childrenOf("/queue/jobs")).filter((name) => /^(put|clock)-/.test(name))).toEqual([]);
 
     // In the consumers' journals, no item is acked twice, and only acks of killed or frozen consumers are missing.
-    const said = (await Promise.all(all.map((worker) => worker.entries()))).flat();
-    const of = (kind: Entry["kind"]): number[] => said.filter((entry) => entry.kind === kind).map(({ value }) => value);
+    const logged = (await Promise.all(all.map((worker) => worker.entries()))).flat();
+    const of = (kind: JournalEntry["kind"]): number[] =>
+      logged.filter((entry) => entry.kind === kind).map(({ value }) => value);
     const acked = of("acked");
     expect(new Set(acked).size).toBe(acked.length);
     expect(new Set(of("processing")).size).toBe(total);
@@ -144,10 +145,10 @@ test("every item is processed at least once and acked exactly once while consume
     expect(frozen.size).toBe(2);
     for (const [value, worker] of frozen) {
       const kinds = (await worker.entries()).filter((entry) => entry.value === value).map(({ kind }) => kind);
-      expect(kinds.filter((kind) => kind !== "processing")).toEqual([expect.stringMatching(/^(refused|acked)$/)]);
+      expect(kinds.filter((kind) => kind !== "processing")).toEqual([expect.stringMatching(/^(rejected|acked)$/)]);
     }
-    for (const entry of said)
-      if (entry.kind === "refused") expect(entry.code).toMatch(/^(LEASE_LOST|SESSION_EXPIRED)$/);
+    for (const entry of logged)
+      if (entry.kind === "rejected") expect(entry.code).toMatch(/^(LEASE_LOST|SESSION_EXPIRED)$/);
   } finally {
     for (const { process } of [...putting, ...all]) process.kill("SIGKILL");
   }

@@ -80,16 +80,19 @@ scenario("Shards gives all shards to the newer of two live members with the same
   expect(members.sizes).toEqual([0, 4]);
 });
 
-scenario("a member logs a warning if its shards exceed the session's limit on ephemeral paths", async ({ zookeeper }, world) => {
-  const warnings: string[] = [];
-  const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
-  world.process("member", async () => {
-    const client = await connect(zookeeper.connectString, { logger, maxRequestBytes: 4_096 });
-    await new Shards(client, path, { count: 100 }).run(() => {});
-  });
-  await world.run("90s");
-  expect(warnings).toContainEqual(expect.stringContaining("limit on ephemeral paths; add members"));
-});
+scenario(
+  "a member logs a warning if its shards exceed the session's limit on ephemeral paths",
+  async ({ zookeeper }, world) => {
+    const warnings: string[] = [];
+    const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
+    world.process("member", async () => {
+      const client = await connect(zookeeper.connectString, { logger, maxRequestBytes: 4_096 });
+      await new Shards(client, path, { count: 100 }).run(() => {});
+    });
+    await world.run("90s");
+    expect(warnings).toContainEqual(expect.stringContaining("limit on ephemeral paths; add members"));
+  },
+);
 
 describe("during a change of count, new members wait until the old shards are released", () => {
   const faults: Record<string, (operator: Client, members: Members, oldMember: string) => unknown> = {

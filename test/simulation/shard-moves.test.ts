@@ -17,9 +17,9 @@ test("Shards moves as few shards as possible when members join and leave", () =>
       world.process(name, async () => {
         await using client = await connected(zookeeper);
         await new Shards(client, "/shards", { count, id: name }).run(
-          async ({ id, fencingToken: token, signal: toEnd }) => {
+          async ({ id, fencingToken: token, signal: shardSignal }) => {
             running.set(id, { name, token });
-            await new Promise((resolve) => toEnd.addEventListener("abort", resolve));
+            await new Promise((resolve) => shardSignal.addEventListener("abort", resolve));
           },
           { signal },
         );
@@ -52,16 +52,16 @@ test("Shards restarts a shard that is reassigned to a member while its old callb
     const zookeeper = world.ensemble(quick);
     const leaving = new AbortController();
     const [started, ended] = [new Map<string, number>(), new Map<string, number>()];
-    const told = (map: Map<string, number>, name: string): number => (map.get(name) ?? 0) + 1;
+    const incremented = (map: Map<string, number>, name: string): number => (map.get(name) ?? 0) + 1;
     const start = (name: string, signal?: AbortSignal) =>
       world.process(name, async () => {
         await using client = await connected(zookeeper);
         await new Shards(client, "/shards", { count: 2, id: name }).run(
           async (shard) => {
-            started.set(name, told(started, name));
+            started.set(name, incremented(started, name));
             await new Promise((resolve) => shard.signal.addEventListener("abort", resolve));
             await new Promise((resolve) => setTimeout(resolve, 5_000));
-            ended.set(name, told(ended, name));
+            ended.set(name, incremented(ended, name));
           },
           { signal },
         );

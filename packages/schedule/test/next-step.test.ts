@@ -7,8 +7,8 @@ function time(text: string): Date {
   return new Date(`2026-01-01T${text}:00.000Z`);
 }
 
-function turnAt(now: string, turn: Partial<StepContext> & { readonly there?: string } = {}): StepContext {
-  const { there = "00:00", ...others } = turn;
+function contextAt(now: string, context: Partial<StepContext> & { readonly joined?: string } = {}): StepContext {
+  const { joined = "00:00", ...others } = context;
   return {
     timetable: { every: "1h" },
     catchUp: "latest",
@@ -18,7 +18,7 @@ function turnAt(now: string, turn: Partial<StepContext> & { readonly there?: str
     by: "b",
     run: "turn-2",
     now: time(now).getTime(),
-    since: time(there).getTime(),
+    since: time(joined).getTime(),
     ...others,
   };
 }
@@ -33,60 +33,60 @@ function stateOf(settledUntil: string, ...fires: StoredRun[]): ScheduleState {
 }
 
 /** Describes the step, followed by the resulting history, such as `03:00 skipped`. */
-function inWords(step: Step): string[] {
+function summarize(step: Step): string[] {
   const short = (date: Date): string => date.toISOString().slice(11, 16);
   if (step.kind === "wait") return [`wait until ${short(new Date(step.until))}`];
-  const told = step.state.fires.map(({ at, outcome }) => `${short(at)} ${outcome}`);
-  return [step.kind === "run" ? `run ${short(step.at)}` : "note", ...told];
+  const history = step.state.fires.map(({ at, outcome }) => `${short(at)} ${outcome}`);
+  return [step.kind === "run" ? `run ${short(step.at)}` : "note", ...history];
 }
 
 describe("nextStep() with no late run", () => {
   it("waits for the next scheduled time", () => {
-    expect(inWords(nextStep(stateOf("02:00"), turnAt("02:10")))).toEqual(["wait until 03:00"]);
+    expect(summarize(nextStep(stateOf("02:00"), contextAt("02:10")))).toEqual(["wait until 03:00"]);
   });
 
   it("starts the due run and advances settledUntil to it", () => {
-    const step = nextStep(stateOf("02:00", ran("02:00", "02:00", "02:01")), turnAt("03:00"));
-    expect(inWords(step)).toEqual(["run 03:00", "02:00 done", "03:00 running"]);
+    const step = nextStep(stateOf("02:00", ran("02:00", "02:00", "02:01")), contextAt("03:00"));
+    expect(summarize(step)).toEqual(["run 03:00", "02:00 done", "03:00 running"]);
     const { state } = step as Step & { kind: "run" };
     expect(state.settledUntil).toEqual(time("03:00"));
-    const fire = { at: time("03:00"), by: "b", startedAt: time("03:00"), outcome: "running", run: "turn-2" };
-    expect(state.fires.at(-1)).toEqual(fire);
+    const record = { at: time("03:00"), by: "b", startedAt: time("03:00"), outcome: "running", run: "turn-2" };
+    expect(state.fires.at(-1)).toEqual(record);
   });
 
   it("does not repeat a run that a process with a faster clock has executed", () => {
-    expect(inWords(nextStep(stateOf("03:00", ran("03:00", "03:00", "03:01")), turnAt("02:55")))).toEqual([
+    expect(summarize(nextStep(stateOf("03:00", ran("03:00", "03:00", "03:01")), contextAt("02:55")))).toEqual([
       "wait until 04:00",
     ]);
   });
 });
 
 describe("nextStep() with runs that were missed while no process was up", () => {
-  const late = turnAt("05:10", { there: "05:05" });
+  const late = contextAt("05:10", { joined: "05:05" });
   const state = stateOf("02:00");
 
   it.each([
     ["none", ["note", "03:00 skipped", "04:00 skipped", "05:00 skipped"]],
     ["latest", ["run 05:00", "03:00 skipped", "04:00 skipped", "05:00 running"]],
     ["all", ["run 03:00", "03:00 running"]],
-  ] as const)("applies catchUp %s", (catchUp, words) => {
-    expect(inWords(nextStep(state, { ...late, catchUp }))).toEqual(words);
+  ] as const)("applies catchUp %s", (catchUp, expected) => {
+    expect(summarize(nextStep(state, { ...late, catchUp }))).toEqual(expected);
   });
 
   it("records at most historyLimit skipped runs", () => {
     const step = nextStep({ ...state, settledUntil: new Date("2020-01-01T00:00:00Z") }, { ...late, historyLimit: 3 });
-    expect(inWords(step)).toEqual(["run 05:00", "03:00 skipped", "04:00 skipped", "05:00 running"]);
+    expect(summarize(step)).toEqual(["run 05:00", "03:00 skipped", "04:00 skipped", "05:00 running"]);
   });
 
   it("does not count a run as missed if the process was already waiting when it became due", () => {
-    const step = nextStep(state, turnAt("03:01", { there: "02:59", catchUp: "none" }));
-    expect(inWords(step)).toEqual(["run 03:00", "03:00 running"]);
+    const step = nextStep(state, contextAt("03:01", { joined: "02:59", catchUp: "none" }));
+    expect(summarize(step)).toEqual(["run 03:00", "03:00 running"]);
   });
 });
 
 describe("nextStep() with runs that became due during another run", () => {
   const state = stateOf("02:00", ran("02:00", "02:00", "04:30"));
-  const turn = turnAt("04:30");
+  const context = contextAt("04:30");
 
   it.each([
     ["wait", "latest", ["run 04:00", "02:00 done", "03:00 skipped", "04:00 running"]],
@@ -94,13 +94,13 @@ describe("nextStep() with runs that became due during another run", () => {
     ["wait", "none", ["note", "02:00 done", "03:00 skipped", "04:00 skipped"]],
     ["skip", "latest", ["note", "02:00 done", "03:00 skipped", "04:00 skipped"]],
     ["skip", "all", ["note", "02:00 done", "03:00 skipped", "04:00 skipped"]],
-  ] as const)("applies onOverlap %s and catchUp %s", (onOverlap, catchUp, words) => {
-    expect(inWords(nextStep(state, { ...turn, onOverlap, catchUp }))).toEqual(words);
+  ] as const)("applies onOverlap %s and catchUp %s", (onOverlap, catchUp, expected) => {
+    expect(summarize(nextStep(state, { ...context, onOverlap, catchUp }))).toEqual(expected);
   });
 
   it("with onOverlap skip still starts a run that became due afterwards", () => {
-    const step = nextStep(state, turnAt("05:00", { onOverlap: "skip", catchUp: "all" }));
-    expect(inWords(step)).toEqual(["run 05:00", "02:00 done", "03:00 skipped", "04:00 skipped", "05:00 running"]);
+    const step = nextStep(state, contextAt("05:00", { onOverlap: "skip", catchUp: "all" }));
+    expect(summarize(step)).toEqual(["run 05:00", "02:00 done", "03:00 skipped", "04:00 skipped", "05:00 running"]);
   });
 });
 
@@ -108,13 +108,13 @@ describe("nextStep() with a run whose process has died", () => {
   const state = stateOf("03:00", ran("03:00", "03:00", undefined, "running"));
 
   it("marks the run as interrupted and does not repeat it with onInterrupted skip", () => {
-    expect(inWords(nextStep(state, turnAt("03:10")))).toEqual(["wait until 04:00"]);
-    expect(inWords(nextStep(state, turnAt("04:00")))).toEqual(["run 04:00", "03:00 interrupted", "04:00 running"]);
+    expect(summarize(nextStep(state, contextAt("03:10")))).toEqual(["wait until 04:00"]);
+    expect(summarize(nextStep(state, contextAt("04:00")))).toEqual(["run 04:00", "03:00 interrupted", "04:00 running"]);
   });
 
   it("repeats the run before any other with onInterrupted rerun", () => {
-    const step = nextStep(state, turnAt("05:10", { onInterrupted: "rerun" }));
-    expect(inWords(step)).toEqual(["run 03:00", "03:00 interrupted", "03:00 running"]);
+    const step = nextStep(state, contextAt("05:10", { onInterrupted: "rerun" }));
+    expect(summarize(step)).toEqual(["run 03:00", "03:00 interrupted", "03:00 running"]);
     expect(step).toMatchObject({ state: { settledUntil: time("03:00") } });
   });
 });
@@ -123,16 +123,16 @@ describe("nextStep() with a changed spec", () => {
   const halfPast = { cron: "30 * * * *", timeZone: "UTC" };
 
   it("applies the new spec from the time at which its process joined", () => {
-    const step = nextStep(stateOf("02:00"), turnAt("02:50", { there: "02:40", timetable: halfPast }));
+    const step = nextStep(stateOf("02:00"), contextAt("02:50", { joined: "02:40", timetable: halfPast }));
     expect(step).toMatchObject({ kind: "note", state: { timetable: halfPast, settledUntil: time("02:40") } });
     const { state } = step as Step & { kind: "note" };
-    const later = turnAt("02:50", { there: "02:40", timetable: halfPast });
-    expect(inWords(nextStep(state, later))).toEqual(["wait until 03:30"]);
+    const later = contextAt("02:50", { joined: "02:40", timetable: halfPast });
+    expect(summarize(nextStep(state, later))).toEqual(["wait until 03:30"]);
   });
 
   it("still starts a run that was due under the previous spec", () => {
-    const turn = turnAt("03:10", { there: "03:05", timetable: halfPast });
-    const step = nextStep(stateOf("02:00"), turn);
-    expect(inWords(step)).toEqual(["run 03:00", "03:00 running"]);
+    const context = contextAt("03:10", { joined: "03:05", timetable: halfPast });
+    const step = nextStep(stateOf("02:00"), context);
+    expect(summarize(step)).toEqual(["run 03:00", "03:00 running"]);
   });
 });

@@ -37,12 +37,12 @@ class Cluster {
     return connect(this.zookeeper.connectString, { logger, sessionTimeoutMs: 20_000 });
   }
 
-  start(name: string, options: ScheduleOptions, work: (fire: ScheduledRun) => unknown = () => {}): SimulatedProcess {
+  start(name: string, options: ScheduleOptions, work: (run: ScheduledRun) => unknown = () => {}): SimulatedProcess {
     return this.world.process(name, async () => {
-      await new Schedule(await this.connect(), path, options).run((fire) => {
-        const atMs = fire.at.getTime() - this.#epoch;
-        this.runs.push({ at: atMs / 1000, lateMs: this.#startedAt + this.world.now - fire.at.getTime() });
-        return work(fire);
+      await new Schedule(await this.connect(), path, options).run((run) => {
+        const atMs = run.at.getTime() - this.#epoch;
+        this.runs.push({ at: atMs / 1000, lateMs: this.#startedAt + this.world.now - run.at.getTime() });
+        return work(run);
       });
     });
   }
@@ -81,15 +81,18 @@ function sleep(ms: number): Promise<void> {
 
 describe("Schedule with a wrong clock", () => {
   for (const offsetMs of [-dayMs, -20 * minuteMs, 20 * minuteMs, dayMs]) {
-    scenario(`runs on time when a process's clock is off by ${offsetMs} ms and is then corrected`, async (cluster, world) => {
-      const wrong = cluster.start("a", { every: "10s" });
-      wrong.setClockOffset(offsetMs);
-      world.at("25s", () => cluster.start("b", { every: "10s" }));
-      world.at("45s", () => wrong.setClockOffset(0));
-      await world.run("95s");
-      expect(cluster.times).toEqual(range(10, 90, 10));
-      expect(cluster.runs.filter(({ lateMs }) => lateMs < 0 || lateMs > 1_000)).toEqual([]);
-    });
+    scenario(
+      `runs on time when a process's clock is off by ${offsetMs} ms and is then corrected`,
+      async (cluster, world) => {
+        const wrong = cluster.start("a", { every: "10s" });
+        wrong.setClockOffset(offsetMs);
+        world.at("25s", () => cluster.start("b", { every: "10s" }));
+        world.at("45s", () => wrong.setClockOffset(0));
+        await world.run("95s");
+        expect(cluster.times).toEqual(range(10, 90, 10));
+        expect(cluster.runs.filter(({ lateMs }) => lateMs < 0 || lateMs > 1_000)).toEqual([]);
+      },
+    );
   }
 
   scenario("keeps running after the leader's clock was a day ahead", async (cluster, world) => {
@@ -123,7 +126,7 @@ describe("Schedule with a wrong clock", () => {
   });
 });
 
-describe("Schedule with catchUp \"none\"", () => {
+describe('Schedule with catchUp "none"', () => {
   for (const [endsAt, times] of [
     ["10.5m", [600]],
     ["12m", []],
@@ -210,10 +213,10 @@ scenario("run() warns and waits if the cron expression's year has passed", async
 describe("a callback that blocks past the session timeout and returns", () => {
   const options = { every: "10m", onInterrupted: "rerun" } as const;
   /** Pauses the process in the middle of each callback. */
-  function startBlocking(cluster: Cluster, name: string, more: object, use: (fire: ScheduledRun) => unknown): void {
+  function startBlocking(cluster: Cluster, name: string, more: object, use: (run: ScheduledRun) => unknown): void {
     const { world } = cluster;
-    const process: SimulatedProcess = cluster.start(name, { ...options, ...more }, async (fire) => {
-      use(fire);
+    const process: SimulatedProcess = cluster.start(name, { ...options, ...more }, async (run) => {
+      use(run);
       world.at(world.now + 1, () => process.pause());
       world.at(world.now + 30_000, () => process.resume());
       await sleep(31_000);
@@ -221,49 +224,58 @@ describe("a callback that blocks past the session timeout and returns", () => {
   }
 
   scenario("is recorded as done if it could not have noticed the lost lease", async (cluster, world) => {
-    startBlocking(cluster, "a", {}, (fire) => fire.assertHeld());
+    startBlocking(cluster, "a", {}, (run) => run.assertHeld());
     await world.run("15m");
     expect(await cluster.outcomes()).toEqual(["done"]);
   });
 
   scenario("is rerun once if it uses run.signal", async (cluster, world) => {
-    startBlocking(cluster, "a", {}, (fire) => fire.signal);
+    startBlocking(cluster, "a", {}, (run) => run.signal);
     await world.run("15m");
     expect(await cluster.outcomes()).toEqual(["interrupted", "ended"]);
   });
 
   for (const historyLimit of [1, 50]) {
-    scenario(`is not rerun back and forth between two processes, with historyLimit ${historyLimit}`, async (cluster, world) => {
-      for (const name of ["a", "b"]) startBlocking(cluster, name, { historyLimit }, () => {});
-      await world.run("15m");
-      expect(cluster.times).toEqual([600, 600]);
-    });
+    scenario(
+      `is not rerun back and forth between two processes, with historyLimit ${historyLimit}`,
+      async (cluster, world) => {
+        for (const name of ["a", "b"]) startBlocking(cluster, name, { historyLimit }, () => {});
+        await world.run("15m");
+        expect(cluster.times).toEqual([600, 600]);
+      },
+    );
   }
 });
 
 describe("a waiting process", () => {
   for (const id of ["looping", undefined]) {
-    scenario(`keeps the schedule running while another process with id ${id} is in a crash loop`, async (cluster, world) => {
-      cluster.start("healthy", { every: "2s", id: id && "healthy" });
-      await world.run("1s");
-      const looping = cluster.start("looping", { every: "2s", id });
-      for (const ms of range(2_300, 60_300, 1_000)) world.at(ms, () => looping.restart());
-      await world.run("60.5s");
-      expect(cluster.times).toEqual(range(2, 60, 2));
-    });
+    scenario(
+      `keeps the schedule running while another process with id ${id} is in a crash loop`,
+      async (cluster, world) => {
+        cluster.start("healthy", { every: "2s", id: id && "healthy" });
+        await world.run("1s");
+        const looping = cluster.start("looping", { every: "2s", id });
+        for (const ms of range(2_300, 60_300, 1_000)) world.at(ms, () => looping.restart());
+        await world.run("60.5s");
+        expect(cluster.times).toEqual(range(2, 60, 2));
+      },
+    );
   }
 
-  scenario("executes all runs while another process keeps crashing in its callback and restarting", async (cluster, world) => {
-    cluster.start("healthy", { every: "2s" });
-    await world.run("6s");
-    const looping: SimulatedProcess = cluster.start("looping", { every: "2s" }, () => {
-      world.at(world.now + 1, () => looping.restart());
-      return sleep(1_000);
-    });
-    for (const ms of range(9_300, 39_300, 5_000)) world.at(ms, () => looping.restart());
-    await world.run("34.5s");
-    expect(cluster.times).toEqual(range(2, 40, 2));
-  });
+  scenario(
+    "executes all runs while another process keeps crashing in its callback and restarting",
+    async (cluster, world) => {
+      cluster.start("healthy", { every: "2s" });
+      await world.run("6s");
+      const looping: SimulatedProcess = cluster.start("looping", { every: "2s" }, () => {
+        world.at(world.now + 1, () => looping.restart());
+        return sleep(1_000);
+      });
+      for (const ms of range(9_300, 39_300, 5_000)) world.at(ms, () => looping.restart());
+      await world.run("34.5s");
+      expect(cluster.times).toEqual(range(2, 40, 2));
+    },
+  );
 
   scenario("does not evict a running process whose record was removed by a restore", async (cluster, world) => {
     const aborted: boolean[] = [];
@@ -295,17 +307,20 @@ describe("runCoordinator()", () => {
     cluster.expectWarning("ahead of the server time");
   });
 
-  scenario("grants each run once to a single machine whose clock is a day ahead, and still grants today's runs", async (cluster) => {
-    await cluster.operate(async (client) => {
-      const [right, wrong] = [runCoordinator(client, "/schedules"), runCoordinator(client, "/schedules")];
-      const keys = range(86_400, 86_500, 1).map((second) => `report:${cluster.iso(second)}`);
-      for (const key of keys) expect(await wrong.shouldRun(key)).toBe(true);
-      for (const key of keys) expect(await right.shouldRun(key)).toBe(false);
-      expect(await right.shouldRun(`report:${cluster.iso(1)}`)).toBe(true);
-      return true;
-    });
-    cluster.expectWarning("has already started, early");
-  });
+  scenario(
+    "grants each run once to a single machine whose clock is a day ahead, and still grants today's runs",
+    async (cluster) => {
+      await cluster.operate(async (client) => {
+        const [right, wrong] = [runCoordinator(client, "/schedules"), runCoordinator(client, "/schedules")];
+        const keys = range(86_400, 86_500, 1).map((second) => `report:${cluster.iso(second)}`);
+        for (const key of keys) expect(await wrong.shouldRun(key)).toBe(true);
+        for (const key of keys) expect(await right.shouldRun(key)).toBe(false);
+        expect(await right.shouldRun(`report:${cluster.iso(1)}`)).toBe(true);
+        return true;
+      });
+      cluster.expectWarning("has already started, early");
+    },
+  );
 
   for (const name of ["in the future", "unreadable"]) {
     scenario(`replaces a state that is ${name}`, async (cluster) => {

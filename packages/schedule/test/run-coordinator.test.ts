@@ -25,7 +25,7 @@ describe("runCoordinator() with node-cron", () => {
     });
     await eventually(() => ran.length >= 3 && skipped.length >= 2);
     for (const task of tasks) await task.destroy();
-    expect(skipped.filter((fire) => !fire.endsWith(" not-elected"))).toEqual([]);
+    expect(skipped.filter((run) => !run.endsWith(" not-elected"))).toEqual([]);
     await eventually(async () => {
       const { timetable, history = [] } = (await readSchedule(one, "/schedules/mail%2Fdigest")) ?? {};
       expect(timetable).toBeUndefined();
@@ -51,8 +51,8 @@ describe("runCoordinator()", () => {
     await using other = await zookeeper.connect();
     const [a, b] = [runCoordinator(one, "/at-once"), runCoordinator(other, "/at-once")];
     for (let minute = 0; minute < 10; minute++) {
-      const answers = await Promise.all([a, b, a, b].map((coordinator) => coordinator.shouldRun(key(minute), 1)));
-      expect(answers.filter((isOurs) => isOurs)).toHaveLength(1);
+      const results = await Promise.all([a, b, a, b].map((coordinator) => coordinator.shouldRun(key(minute), 1)));
+      expect(results.filter((isOurs) => isOurs)).toHaveLength(1);
     }
   });
 

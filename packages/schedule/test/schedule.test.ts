@@ -7,7 +7,7 @@ import { type RunRecord, readSchedule, Schedule, type ScheduledRun, type Schedul
 const path = "/schedules/report";
 const minuteMs = 60_000;
 
-type Work = (fire: ScheduledRun) => unknown;
+type Work = (run: ScheduledRun) => unknown;
 
 /** Several processes and one server in virtual time, which starts at the beginning of 2026. */
 class Fleet {
@@ -27,9 +27,9 @@ class Fleet {
     const process = this.world.process(name, async () => {
       await sleep(aheadMs);
       await using client = await connect(this.#servers);
-      await new Schedule(client, path, { id: name, ...options }).run(async (fire) => {
-        this.ran.push(`${name} ${timeOf(fire.at)}`);
-        await work(fire);
+      await new Schedule(client, path, { id: name, ...options }).run(async (run) => {
+        this.ran.push(`${name} ${timeOf(run.at)}`);
+        await work(run);
       });
     });
     // Running the clock this fast for one millisecond puts it ahead by `aheadMs`.
@@ -44,19 +44,19 @@ class Fleet {
   }
 
   /** Runs a function with a new client in its own process. */
-  async ask<T>(question: (client: Client) => Promise<T>): Promise<T> {
-    const answers: T[] = [];
+  async query<T>(action: (client: Client) => Promise<T>): Promise<T> {
+    const results: T[] = [];
     this.world.process("reader", async () => {
       await using client = await connect(this.#servers);
-      answers.push(await question(client));
+      results.push(await action(client));
     });
-    while (answers.length === 0) await this.world.run("1s");
-    return answers[0] as T;
+    while (results.length === 0) await this.world.run("1s");
+    return results[0] as T;
   }
 
   /** The history, oldest first, with entries such as `10:05 done by a`. */
   async history(): Promise<string[]> {
-    const { history = [] } = (await this.ask((client) => readSchedule(client, path))) ?? {};
+    const { history = [] } = (await this.query((client) => readSchedule(client, path))) ?? {};
     return history.toReversed().map(({ at, outcome, by }) => `${timeOf(at)} ${outcome} by ${by}`);
   }
 }
@@ -77,9 +77,9 @@ describe("Schedule with several processes", () => {
   inFleet("executes each run once and rotates between the processes", async (fleet) => {
     for (const name of ["a", "b", "c"]) fleet.process(name, { every: "1m" });
     await fleet.world.run("6.5m");
-    expect(fleet.ran.map((fire) => fire.slice(2))).toEqual(["00:01", "00:02", "00:03", "00:04", "00:05", "00:06"]);
-    expect(new Set(fleet.ran.slice(0, 3).map((fire) => fire.slice(0, 1))).size).toBe(3);
-    expect(await fleet.history()).toEqual(fleet.ran.map((fire) => `${fire.slice(2)} done by ${fire.slice(0, 1)}`));
+    expect(fleet.ran.map((run) => run.slice(2))).toEqual(["00:01", "00:02", "00:03", "00:04", "00:05", "00:06"]);
+    expect(new Set(fleet.ran.slice(0, 3).map((run) => run.slice(0, 1))).size).toBe(3);
+    expect(await fleet.history()).toEqual(fleet.ran.map((run) => `${run.slice(2)} done by ${run.slice(0, 1)}`));
   });
 
   inFleet("executes each run once and on time when the local clocks are minutes off", async (fleet) => {
@@ -89,8 +89,8 @@ describe("Schedule with several processes", () => {
     fleet.process("b", { every: "1m" }, work, 5 * minuteMs);
     fleet.process("c", { every: "1m" }, work, 12 * minuteMs);
     await fleet.world.run("6.5m");
-    expect(fleet.ran.map((fire) => fire.slice(2))).toEqual(["00:01", "00:02", "00:03", "00:04", "00:05", "00:06"]);
-    expect(new Set(fleet.ran.map((fire) => fire.slice(0, 1))).size).toBe(3);
+    expect(fleet.ran.map((run) => run.slice(2))).toEqual(["00:01", "00:02", "00:03", "00:04", "00:05", "00:06"]);
+    expect(new Set(fleet.ran.map((run) => run.slice(0, 1))).size).toBe(3);
     expect(Math.min(...lateMs)).toBeGreaterThanOrEqual(0);
     expect(Math.max(...lateMs)).toBeLessThan(1_000);
   });
@@ -111,14 +111,14 @@ describe("Schedule after a period with no process", () => {
     ["none", ["00:02 skipped", "00:03 skipped", "00:04 skipped", "00:05 done"]],
     ["latest", ["00:02 skipped", "00:03 skipped", "00:04 done", "00:05 done"]],
     ["all", ["00:02 done", "00:03 done", "00:04 done", "00:05 done"]],
-  ] as const)("handles the missed runs according to catchUp %s", (catchUp, told) =>
+  ] as const)("handles the missed runs according to catchUp %s", (catchUp, outcomes) =>
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       const first = fleet.process("a", { every: "1m", catchUp });
       world.at("90s", () => first.kill());
       world.at("4.5m", () => first.restart());
       await world.run("5.5m");
-      expect(await fleet.history()).toEqual(["00:01 done", ...told].map((fire) => `${fire} by a`));
+      expect(await fleet.history()).toEqual(["00:01 done", ...outcomes].map((run) => `${run} by a`));
     }),
   );
 });
@@ -127,7 +127,7 @@ describe("Schedule when a process dies during a run", () => {
   it.each([
     ["skip", ["a 00:01", "b 00:02"], ["00:01 interrupted by a", "00:02 done by b"]],
     ["rerun", ["a 00:01", "b 00:01", "b 00:02"], ["00:01 interrupted by a", "00:01 done by b", "00:02 done by b"]],
-  ] as const)("handles the run according to onInterrupted %s", (onInterrupted, ran, told) =>
+  ] as const)("handles the run according to onInterrupted %s", (onInterrupted, ran, outcomes) =>
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       const first = fleet.process("a", { every: "1m", onInterrupted }, () => sleep(10 * minuteMs));
@@ -137,7 +137,7 @@ describe("Schedule when a process dies during a run", () => {
       expect(await fleet.history()).toEqual(["00:01 running by a"]);
       await world.run("90s");
       expect(fleet.ran).toEqual(ran);
-      expect(await fleet.history()).toEqual(told);
+      expect(await fleet.history()).toEqual(outcomes);
     }),
   );
 
@@ -154,7 +154,7 @@ describe("Schedule when a run becomes due during another run", () => {
   it.each([
     ["wait", ["00:01 done", "00:02 skipped", "00:03 done", "00:04 done"]],
     ["skip", ["00:01 done", "00:02 skipped", "00:03 skipped", "00:04 done"]],
-  ] as const)("handles the run according to onOverlap %s", (onOverlap, told) =>
+  ] as const)("handles the run according to onOverlap %s", (onOverlap, outcomes) =>
     simulate({ runs: 3 }, async (world) => {
       const fleet = new Fleet(world);
       let running = 0;
@@ -165,7 +165,7 @@ describe("Schedule when a run becomes due during another run", () => {
       };
       for (const name of ["a", "b"]) fleet.process(name, { every: "1m", onOverlap }, work);
       await world.run("4.5m");
-      expect((await fleet.history()).map((fire) => fire.slice(0, -" by a".length))).toEqual(told);
+      expect((await fleet.history()).map((run) => run.slice(0, -" by a".length))).toEqual(outcomes);
     }),
   );
 });
@@ -178,7 +178,7 @@ describe("Schedule after a deployment with a new spec", () => {
     fleet.process("new", { cron: "*/5 * * * *" });
     await fleet.world.run("8m");
     expect(fleet.ran).toEqual(["old 00:02", "new 00:05", "new 00:10"]);
-    const stored = await fleet.ask((client) => readSchedule(client, path));
+    const stored = await fleet.query((client) => readSchedule(client, path));
     expect(stored?.timetable).toEqual({ cron: "*/5 * * * *", timeZone: "UTC" });
   });
 });
@@ -193,21 +193,21 @@ describe("Schedule callback", () => {
   });
 
   inFleet("sees its signal abort when the lease is lost, and its fenced writes then fail", async (fleet) => {
-    const told: unknown[] = [];
-    const process = fleet.process("a", { every: "1m" }, async (fire) => {
-      fire.assertHeld();
+    const outcomes: unknown[] = [];
+    const process = fleet.process("a", { every: "1m" }, async (run) => {
+      run.assertHeld();
       await fire.transaction().create("/proof").commit();
-      await new Promise((resolve) => fire.signal.addEventListener("abort", resolve));
-      told.push((await failureOf(fire.transaction().create("/too-late").commit())).code);
+      await new Promise((resolve) => run.signal.addEventListener("abort", resolve));
+      outcomes.push((await failureOf(fire.transaction().create("/too-late").commit())).code);
     });
     await fleet.world.run("61s");
-    await fleet.ask(async (client) => {
-      const [turn = ""] = (await client.children(path)).filter((name) => name !== "state");
-      await client.delete(`${path}/${turn}`);
+    await fleet.query(async (client) => {
+      const [leaseName = ""] = (await client.children(path)).filter((name) => name !== "state");
+      await client.delete(`${path}/${leaseName}`);
     });
     await fleet.world.run("1s");
-    expect(told).toEqual(["LEASE_LOST"]);
-    expect(await fleet.ask((client) => client.children("/"))).toEqual(expect.not.arrayContaining(["too-late"]));
+    expect(outcomes).toEqual(["LEASE_LOST"]);
+    expect(await fleet.query((client) => client.children("/"))).toEqual(expect.not.arrayContaining(["too-late"]));
     expect(await fleet.history()).toEqual(["00:01 interrupted by a"]);
     process.kill();
   });
@@ -226,30 +226,33 @@ describe("Schedule callback", () => {
 
 describe("run()", () => {
   /** Defines a test that runs with a client in its own simulated process. */
-  function withClient(title: string, body: (client: Client, world: World) => Promise<void>): void {
-    inFleet(title, (fleet) => fleet.ask((client) => body(client, fleet.world)));
+  function withClient(title: string, action: (client: Client, world: World) => Promise<void>): void {
+    inFleet(title, (fleet) => fleet.query((client) => action(client, fleet.world)));
   }
 
-  withClient("resolves after its signal aborts, once the running callback has finished and is recorded", async (client) => {
-    const stop = new AbortController();
-    const schedule = new Schedule(client, path, { every: "1m", id: "a" });
-    let isDone = false;
-    const work = async ({ signal }: ScheduledRun): Promise<void> => {
-      stop.abort();
-      await sleep(5_000);
-      isDone = !signal.aborted;
-    };
-    expect(await schedule.run(work, { signal: stop.signal })).toBeUndefined();
-    expect(isDone).toBe(true);
-    expect(await schedule.history()).toMatchObject([{ outcome: "done", by: "a" }]);
-    expect(await client.children(path)).toEqual(["state"]);
-    // It resolves immediately if the signal has already aborted.
-    await schedule.run(work, { signal: stop.signal });
-  });
+  withClient(
+    "resolves after its signal aborts, once the running callback has finished and is recorded",
+    async (client) => {
+      const stop = new AbortController();
+      const schedule = new Schedule(client, path, { every: "1m", id: "a" });
+      let isDone = false;
+      const work = async ({ signal }: ScheduledRun): Promise<void> => {
+        stop.abort();
+        await sleep(5_000);
+        isDone = !signal.aborted;
+      };
+      expect(await schedule.run(work, { signal: stop.signal })).toBeUndefined();
+      expect(isDone).toBe(true);
+      expect(await schedule.history()).toMatchObject([{ outcome: "done", by: "a" }]);
+      expect(await client.children(path)).toEqual(["state"]);
+      // It resolves immediately if the signal has already aborted.
+      await schedule.run(work, { signal: stop.signal });
+    },
+  );
 
   inFleet("with onInterrupted rerun lets another process repeat a run that a shutdown interrupted", async (fleet) => {
     const options = { every: "1m", onInterrupted: "rerun" } as const;
-    await fleet.ask(async (client) => {
+    await fleet.query(async (client) => {
       const stop = new AbortController();
       const work = (): void => {
         fleet.process("b", options);
@@ -304,16 +307,16 @@ describe("run()", () => {
 });
 
 describe("Schedule", () => {
-  const refusals: [object, string][] = [
-[{}, 'either "cron" or "every", got neither'],
-[{ every: "1h", catchUp: "some" }, 'catchUp must be one of "none", "latest", "all", got "some"'],
-[{ every: "1h", onOverlap: true }, 'onOverlap must be one of "wait", "skip", got true'],
-[{ every: "1h", onInterrupted: "retry" }, 'onInterrupted must be one of "skip", "rerun", got "retry"'],
-[{ every: "1h", historyLimit: 0 }, "historyLimit must be an integer from 1 to 1000, got 0"],
+  const invalidOptions: [object, string][] = [
+    [{}, 'either "cron" or "every", got neither'],
+    [{ every: "1h", catchUp: "some" }, 'catchUp must be one of "none", "latest", "all", got "some"'],
+    [{ every: "1h", onOverlap: true }, 'onOverlap must be one of "wait", "skip", got true'],
+    [{ every: "1h", onInterrupted: "retry" }, 'onInterrupted must be one of "skip", "rerun", got "retry"'],
+    [{ every: "1h", historyLimit: 0 }, "historyLimit must be an integer from 1 to 1000, got 0"],
     [{ every: "1h", id: "x".repeat(101) }, "at most 100 characters"],
     [{ every: "1h", timezone: "UTC" }, "did you mean timeZone?"],
   ];
-  it.each(refusals)("the constructor rejects the options %o", async (options, message) => {
+  it.each(invalidOptions)("the constructor rejects the options %o", async (options, message) => {
     const error = await failureOf(() => new Schedule({} as Client, path, options));
     expect(error).toMatchObject({ code: "INVALID_ARGUMENT", path, message: expect.stringContaining(message) });
   });
@@ -321,12 +324,12 @@ describe("Schedule", () => {
   inFleet("history() returns at most historyLimit runs, newest first", async (fleet) => {
     fleet.process("a", { every: "1m", historyLimit: 3 });
     await fleet.world.run("6.5m");
-    const history = await fleet.ask((client) => new Schedule(client, path, { every: "1m" }).history());
+    const history = await fleet.query((client) => new Schedule(client, path, { every: "1m" }).history());
     expect(history.map(({ at }) => timeOf(at))).toEqual(["00:06", "00:05", "00:04"]);
   });
 
   inFleet("history() is empty if the schedule has never run", async (fleet) => {
-    expect(await fleet.ask((client) => new Schedule(client, path, { every: "1m" }).history())).toEqual([]);
+    expect(await fleet.query((client) => new Schedule(client, path, { every: "1m" }).history())).toEqual([]);
   });
 });
 

@@ -3,8 +3,8 @@ import { nextRuns, normalizeSpec, type ScheduleSpec, timesOf } from "../src/spec
 
 const context = { op: "test", path: "/s" };
 
-function after(timetable: ScheduleSpec, from: string, count: number): string[] {
-  const times = timesOf(timetable, context);
+function after(spec: ScheduleSpec, from: string, count: number): string[] {
+  const times = timesOf(spec, context);
   const found: string[] = [];
   for (let at = times.after(Date.parse(from)); at !== undefined && found.length < count; at = times.after(at)) {
     found.push(new Date(at).toISOString().replace(":00.000Z", "Z"));
@@ -82,14 +82,14 @@ describe("an interval", () => {
 
 describe("a schedule spec", () => {
   it.each([
-[{}, 'either "cron" or "every", got neither'],
-[{ cron: "0 3 * * *", every: "1h" }, 'either "cron" or "every", got both'],
-[{ every: "1h", timeZone: "Europe/Berlin" }, 'option "timeZone" requires "cron"'],
-[{ every: "15" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "15"'],
-[{ every: "0s" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "0s"'],
-[{ every: "1.5h" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "1.5h"'],
-[{ every: "1000000000ms" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "1000000000ms"'],
-[{ every: 900 as unknown as string }, "every must be an interval such as 30s, 15m, 2h or 1d, got 900"],
+    [{}, 'either "cron" or "every", got neither'],
+    [{ cron: "0 3 * * *", every: "1h" }, 'either "cron" or "every", got both'],
+    [{ every: "1h", timeZone: "Europe/Berlin" }, 'option "timeZone" requires "cron"'],
+    [{ every: "15" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "15"'],
+    [{ every: "0s" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "0s"'],
+    [{ every: "1.5h" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "1.5h"'],
+    [{ every: "1000000000ms" }, 'every must be an interval such as 30s, 15m, 2h or 1d, got "1000000000ms"'],
+    [{ every: 900 as unknown as string }, "every must be an interval such as 30s, 15m, 2h or 1d, got 900"],
     [{ cron: "61 3 * * *" }, "61"],
     [{ cron: "0 3 * *" }, "must have five, six or seven fields"],
     [{ cron: "2030-01-01T00:00:00" }, "must have five, six or seven fields"],
@@ -98,8 +98,8 @@ describe("a schedule spec", () => {
     [{ cron: "0 3 * * *", timeZone: "Europe/Bärlin" }, "Europe/Bärlin"],
     [{ cron: "0 3 * * *", timeZone: "" }, "time zone"],
     [{ cron: "0 0 30 2 *" }, "matches no date"],
-  ])("normalizeSpec() rejects %o", (timetable, message) => {
-    expect(() => normalizeSpec(timetable, context)).toThrow(
+  ])("normalizeSpec() rejects %o", (spec, message) => {
+    expect(() => normalizeSpec(spec, context)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/s", message: expect.stringContaining(message) }),
     );
   });

@@ -33,10 +33,10 @@ function fewestMoves(count: number, sizesBefore: readonly number[]): number {
 const changes = fc.array(fc.oneof(fc.constant("joins" as const), fc.nat()), { minLength: 1, maxLength: 30 });
 
 /** Applies a sequence of changes to a group: a member joins, or the member at the given index leaves. */
-function* courseOf(count: number, course: readonly ("joins" | number)[], weightOf: (index: number) => number) {
+function* plansFor(count: number, steps: readonly ("joins" | number)[], weightOf: (index: number) => number) {
   let members = [memberOf("first", { count, weight: weightOf(0) })];
   let plan = nextPlan(undefined, members);
-  for (const [index, change] of course.entries()) {
+  for (const [index, change] of steps.entries()) {
     if (change === "joins") members = [...members, memberOf(`m${index}`, { count, weight: weightOf(index + 1) })];
     else if (members.length > 1) members = members.toSpliced(change % members.length, 1);
     const before = plan;
@@ -48,8 +48,8 @@ function* courseOf(count: number, course: readonly ("joins" | number)[], weightO
 describe("nextPlan() for any sequence of joins and leaves", () => {
   test("assigns every shard once, balances the loads to within one, and moves as few shards as possible", () => {
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 100 }), changes, (count, course) => {
-        for (const { before, plan, members } of courseOf(count, course, () => 1)) {
+      fc.property(fc.integer({ min: 1, max: 100 }), changes, (count, steps) => {
+        for (const { before, plan, members } of plansFor(count, steps, () => 1)) {
           expect([...ownersIn(plan).keys()].sort((a, b) => a - b)).toEqual(Array.from({ length: count }, (_, i) => i));
           expect(sizesIn(plan).reduce((sum, size) => sum + size, 0)).toBe(count);
           expect(Math.max(...sizesIn(plan)) - Math.min(...sizesIn(plan))).toBeLessThanOrEqual(1);
@@ -67,8 +67,8 @@ describe("nextPlan() for any sequence of joins and leaves", () => {
         fc.integer({ min: 1, max: 100 }),
         changes,
         fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 31, maxLength: 31 }),
-        (count, course, weights) => {
-          for (const { plan, members } of courseOf(count, course, (index) => weights[index] as number)) {
+        (count, steps, weights) => {
+          for (const { plan, members } of plansFor(count, steps, (index) => weights[index] as number)) {
             const total = members.reduce((sum, { weight }) => sum + weight, 0);
             expect(ownersIn(plan).size).toBe(count);
             for (const { key, weight } of members) {
@@ -117,9 +117,9 @@ test("nextPlan() repairs a plan with duplicate and missing shards", () => {
       ["b", [1, 3]],
     ]),
   };
-  const mended = nextPlan(broken, [memberOf("a", { count: 4 }), memberOf("b", { count: 4 })]);
-  expect([...mended.shards.values()].flat().toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3]);
-  expect(sizesIn(mended)).toEqual([2, 2]);
+  const repaired = nextPlan(broken, [memberOf("a", { count: 4 }), memberOf("b", { count: 4 })]);
+  expect([...repaired.shards.values()].flat().toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3]);
+  expect(sizesIn(repaired)).toEqual([2, 2]);
 });
 
 describe("stored format", () => {

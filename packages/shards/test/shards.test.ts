@@ -12,29 +12,29 @@ beforeAll(async () => {
 afterAll(() => client.close());
 
 test.each([
-["a missing count", {}, "count must be an integer from 1 to 10000, got undefined"],
-["a count of 0", { count: 0 }, "count must be an integer from 1 to 10000, got 0"],
-["a fractional count", { count: 1.5 }, "count must be an integer from 1 to 10000, got 1.5"],
-["a count above the limit", { count: 10_001 }, "count must be an integer from 1 to 10000, got 10001"],
-["a count that is a string", { count: "7" }, 'count must be an integer from 1 to 10000, got "7"'],
-["an unknown option", { count: 7, weigth: 2 }, "did you mean weight?"],
-["an id that is not a string", { count: 7, id: 7 }, "id must be a string, got 7"],
-["a weight of 0", { count: 7, weight: 0 }, "weight must be an integer from 1 to 1000, got 0"],
-["a fractional weight", { count: 7, weight: 0.5 }, "weight must be an integer from 1 to 1000, got 0.5"],
-["a negative drain timeout", { count: 7, drainTimeoutMs: -1 }, "drainTimeoutMs must be a number >= 0, got -1"],
-["a drain timeout of NaN", { count: 7, drainTimeoutMs: Number.NaN }, "drainTimeoutMs must be a number >= 0, got NaN"],
+  ["a missing count", {}, "count must be an integer from 1 to 10000, got undefined"],
+  ["a count of 0", { count: 0 }, "count must be an integer from 1 to 10000, got 0"],
+  ["a fractional count", { count: 1.5 }, "count must be an integer from 1 to 10000, got 1.5"],
+  ["a count above the limit", { count: 10_001 }, "count must be an integer from 1 to 10000, got 10001"],
+  ["a count that is a string", { count: "7" }, 'count must be an integer from 1 to 10000, got "7"'],
+  ["an unknown option", { count: 7, weigth: 2 }, "did you mean weight?"],
+  ["an id that is not a string", { count: 7, id: 7 }, "id must be a string, got 7"],
+  ["a weight of 0", { count: 7, weight: 0 }, "weight must be an integer from 1 to 1000, got 0"],
+  ["a fractional weight", { count: 7, weight: 0.5 }, "weight must be an integer from 1 to 1000, got 0.5"],
+  ["a negative drain timeout", { count: 7, drainTimeoutMs: -1 }, "drainTimeoutMs must be a number >= 0, got -1"],
+  ["a drain timeout of NaN", { count: 7, drainTimeoutMs: Number.NaN }, "drainTimeoutMs must be a number >= 0, got NaN"],
   ["an unknown policy", { count: 7, onSuspended: "x" }, 'onSuspended "x"'],
 ])("new Shards() rejects %s and names the option", (_, options, message) => {
-  const refused = { code: "INVALID_ARGUMENT", message: expect.stringContaining(message) };
-  expect(() => new Shards(client, "/shards", options as ShardsOptions)).toThrow(expect.objectContaining(refused));
+  const invalid = { code: "INVALID_ARGUMENT", message: expect.stringContaining(message) };
+  expect(() => new Shards(client, "/shards", options as ShardsOptions)).toThrow(expect.objectContaining(invalid));
 });
 
 test("Shards rejects an invalid path, a callback that is not a function, and an unknown option of run()", async () => {
-  const refused = { code: "INVALID_ARGUMENT" };
-  expect(() => new Shards(client, "shards", { count: 7 })).toThrow(expect.objectContaining(refused));
+  const invalid = { code: "INVALID_ARGUMENT" };
+  expect(() => new Shards(client, "shards", { count: 7 })).toThrow(expect.objectContaining(invalid));
   const shards = new Shards(client, "/shards", { count: 7 });
-  await expect(shards.run("work" as never)).rejects.toMatchObject(refused);
-  await expect(shards.run(() => {}, { until: 7 } as never)).rejects.toMatchObject(refused);
+  await expect(shards.run("work" as never)).rejects.toMatchObject(invalid);
+  await expect(shards.run(() => {}, { until: 7 } as never)).rejects.toMatchObject(invalid);
   expect(shards.owned).toEqual([]);
 });
 

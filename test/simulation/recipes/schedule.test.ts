@@ -14,23 +14,27 @@ const clocksAheadMs = { a: 0, b: 3_100, c: 7_000 };
 
 scenario("Schedule starts each run once and records every run, despite clock offsets", 40, async (world) => {
   const { started, ended, holds, history } = await play(world, { catchUp: "all", historyLimit: 1_000 });
-  assert.deepEqual(doubles(started), [], "started twice");
+  assert.deepEqual(duplicates(started), [], "started twice");
   assertGapless(history);
-  assertTrue(history, { started, ended });
+  assertAccurate(history, { started, ended });
   assert.deepEqual(holds.clashes(), []);
   holds.assertOrder();
 });
 
-scenario("Schedule with onInterrupted rerun eventually completes every run, and never runs two concurrently", 40, async (world) => {
-  const rules = { catchUp: "all", onInterrupted: "rerun", historyLimit: 1_000 } as const;
-  const { started, ended, holds, history } = await play(world, rules);
-  assertGapless(history);
-  assertTrue(history, { started, ended });
-  const undone = history.filter(({ at }) => !ended.includes(at.getTime()));
-  assert.deepEqual(undone, [], "was not done");
-  assert.deepEqual(holds.clashes(), []);
-  holds.assertOrder();
-});
+scenario(
+  "Schedule with onInterrupted rerun eventually completes every run, and never runs two concurrently",
+  40,
+  async (world) => {
+    const policy = { catchUp: "all", onInterrupted: "rerun", historyLimit: 1_000 } as const;
+    const { started, ended, holds, history } = await play(world, policy);
+    assertGapless(history);
+    assertAccurate(history, { started, ended });
+    const undone = history.filter(({ at }) => !ended.includes(at.getTime()));
+    assert.deepEqual(undone, [], "was not done");
+    assert.deepEqual(holds.clashes(), []);
+    holds.assertOrder();
+  },
+);
 
 interface Played {
   /** The scheduled times of the callbacks that started, and of those that finished. */
@@ -57,11 +61,11 @@ async function play(world: World, options: ScheduleOptions): Promise<Played> {
       const timer = setInterval(() => {
         if (isOver) stop.abort();
       }, 100);
-      const work = async (fire: ScheduledRun): Promise<void> => {
-        started.push(fire.at.getTime());
-        await holds.act(name, fire);
-        fire.assertHeld();
-        ended.push(fire.at.getTime());
+      const work = async (run: ScheduledRun): Promise<void> => {
+        started.push(run.at.getTime());
+        await holds.act(name, run);
+        run.assertHeld();
+        ended.push(run.at.getTime());
       };
       await schedule.run(work, { signal: stop.signal });
       clearInterval(timer);
@@ -85,7 +89,7 @@ async function play(world: World, options: ScheduleOptions): Promise<Played> {
   return { started, ended, holds, history };
 }
 
-function doubles(times: readonly number[]): readonly number[] {
+function duplicates(times: readonly number[]): readonly number[] {
   return times.filter((time, index) => times.indexOf(time) !== index);
 }
 
@@ -102,10 +106,10 @@ function assertGapless(history: readonly RunRecord[]): void {
 }
 
 /** Checks that the history matches what the callbacks did. */
-function assertTrue(history: readonly RunRecord[], { started, ended }: Pick<Played, "started" | "ended">): void {
-  const told = new Set(history.map(({ at }) => at.getTime()));
+function assertAccurate(history: readonly RunRecord[], { started, ended }: Pick<Played, "started" | "ended">): void {
+  const recorded = new Set(history.map(({ at }) => at.getTime()));
   assert.deepEqual(
-    started.filter((time) => !told.has(time)),
+    started.filter((time) => !recorded.has(time)),
     [],
     "a run started but is not in the history",
   );

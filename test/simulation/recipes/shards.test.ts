@@ -36,17 +36,17 @@ scenario("Shards gives each shard one owner at a time, and balances all shards a
   for (const name of names) {
     world.process(name, async () => {
       await using client = await connected(zookeeper);
-      const body = async (shard: Shard): Promise<void> => {
+      const callback = async (shard: Shard): Promise<void> => {
         // Some callbacks ignore the signal and work for as long as they hold the lease.
-        const isDeaf = Math.random() < 0.2;
-        while (isHeld(shard) && (isDeaf || !shard.signal.aborted)) {
+        const ignoresSignal = Math.random() < 0.2;
+        while (isHeld(shard) && (ignoresSignal || !shard.signal.aborted)) {
           await holds[shard.id]?.act(name, shard, { ms: 150 });
         }
       };
       while (!isOver) {
         const shards = new Shards(client, "/shards", { count, id: name, drainTimeoutMs: 1_000 });
         const leaving = new AbortController();
-        const running = shards.run(body, { signal: leaving.signal });
+        const running = shards.run(callback, { signal: leaving.signal });
         const leavesAt =
           world.now < storm.until ? performance.now() + 15_000 * Math.random() : Number.POSITIVE_INFINITY;
         while (!isOver && performance.now() < leavesAt) {
@@ -77,37 +77,41 @@ scenario("Shards gives each shard one owner at a time, and balances all shards a
   }
 });
 
-scenario("Shards starts members with a new count only after the last member with the old count has left", 20, async (world) => {
-  const zookeeper = world.ensemble(quick);
-  const holds = new Holds(world);
-  const owned = new Map<string, readonly number[]>();
-  const [old, next] = [3, 4];
-  let isOver = false;
-  for (const [index, name] of names.entries()) {
-    world.process(name, async () => {
-      await using client = await connected(zookeeper);
-      const runAs = async (count: number, isToEnd: () => boolean): Promise<void> => {
-        const shards = new Shards(client, "/shards", { count, id: name });
-        const leaving = new AbortController();
-        const running = shards.run(
-          async (shard) => {
-            while (isHeld(shard) && !shard.signal.aborted) await holds.act(String(count), shard, { ms: 150 });
-          },
-          { signal: leaving.signal },
-        );
-        for (; !isToEnd(); await pause(200)) owned.set(name, shards.owned);
-        leaving.abort();
-        await running;
-      };
-      const releasedAt = 3_000 * (index + 1);
-      await runAs(old, () => world.now >= releasedAt);
-      await runAs(next, () => isOver);
-    });
-  }
-  await throughStorm(world);
-  await eventually(world, () => assert.deepEqual(inOrder([...owned.values()].flat()), upTo(next)));
-  isOver = true;
-  await leavesBehind(world, zookeeper);
-  const clashes = holds.clashes(({ name }, others) => others.every((other) => other.name === name));
-  assert.deepEqual(clashes, [], "two counts ran concurrently");
-});
+scenario(
+  "Shards starts members with a new count only after the last member with the old count has left",
+  20,
+  async (world) => {
+    const zookeeper = world.ensemble(quick);
+    const holds = new Holds(world);
+    const owned = new Map<string, readonly number[]>();
+    const [old, next] = [3, 4];
+    let isOver = false;
+    for (const [index, name] of names.entries()) {
+      world.process(name, async () => {
+        await using client = await connected(zookeeper);
+        const runAs = async (count: number, shouldStop: () => boolean): Promise<void> => {
+          const shards = new Shards(client, "/shards", { count, id: name });
+          const leaving = new AbortController();
+          const running = shards.run(
+            async (shard) => {
+              while (isHeld(shard) && !shard.signal.aborted) await holds.act(String(count), shard, { ms: 150 });
+            },
+            { signal: leaving.signal },
+          );
+          for (; !shouldStop(); await pause(200)) owned.set(name, shards.owned);
+          leaving.abort();
+          await running;
+        };
+        const releasedAt = 3_000 * (index + 1);
+        await runAs(old, () => world.now >= releasedAt);
+        await runAs(next, () => isOver);
+      });
+    }
+    await throughStorm(world);
+    await eventually(world, () => assert.deepEqual(inOrder([...owned.values()].flat()), upTo(next)));
+    isOver = true;
+    await leavesBehind(world, zookeeper);
+    const clashes = holds.clashes(({ name }, others) => others.every((other) => other.name === name));
+    assert.deepEqual(clashes, [], "two counts ran concurrently");
+  },
+);

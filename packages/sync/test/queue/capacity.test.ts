@@ -51,16 +51,16 @@ describe("a queue with maxItems", () => {
   // The abort arrives in different phases: checking the capacity, joining the wait queue, and waiting.
   test.for([0, 1, 2, 3, 4, 8])(
     "a put() that is aborted after %i event loop iterations does not block other producers",
-    async (turns, { zookeeper }) => {
+    async (ticks, { zookeeper }) => {
       await using client = await zookeeper.connect();
       await using other = await zookeeper.connect();
       const queue = new Queue<number>(client, path, { maxItems: 1 });
       await queue.put(1);
       const controller = new AbortController();
-      const givenUp = failureOf(queue.put(2, { signal: controller.signal }));
-      for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
+      const aborted = failureOf(queue.put(2, { signal: controller.signal }));
+      for (let tick = 0; tick < ticks; tick++) await new Promise((resolve) => setImmediate(resolve));
       controller.abort();
-      expect(await givenUp).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
+      expect(await aborted).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
       const putting = new Queue<number>(other, path, { maxItems: 1 }).put(3);
       expect(await drained(queue, 2)).toEqual([1, 3]);
       await putting;

@@ -42,7 +42,7 @@ describe("a claimed item", () => {
     await using two = await zookeeper.connect();
     const mine = new Queue<number>(one, path);
     await mine.put(1);
-    for (const holder of ["nobody", "another"] as const) {
+    for (const holder of ["none", "another"] as const) {
       const stale = await taken(mine);
       await two.delete(`${path}/claims/${stale.id}`);
       const other = holder === "another" ? await taken(new Queue<number>(two, path)) : undefined;
@@ -57,7 +57,9 @@ describe("a claimed item", () => {
     await expectEmpty(two, path);
   });
 
-  test("can be acked only once; afterwards ack() and deadLetter() reject and release() does nothing", async ({ zookeeper }) => {
+  test("can be acked only once; afterwards ack() and deadLetter() reject and release() does nothing", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -77,8 +79,8 @@ describe("a claimed item", () => {
     const queue = new Queue<number>(client, path);
     await queue.put(1);
     const item = await taken(queue);
-    const refused = item.ack({ with: (effects) => effects.create(`${path}/done`).set("/missing", "x") });
-    expect(await failureOf(refused)).toMatchObject({ code: "NO_NODE", path: "/missing", index: 1 });
+    const failing = item.ack({ with: (effects) => effects.create(`${path}/done`).set("/missing", "x") });
+    expect(await failureOf(failing)).toMatchObject({ code: "NO_NODE", path: "/missing", index: 1 });
     item.assertHeld();
     expect(await client.exists(`${path}/done`)).toBeUndefined();
     await item.ack({ with: (effects) => effects.create(`${path}/done`, "1") });
@@ -104,9 +106,7 @@ describe("a claimed item", () => {
     await other.ack();
   });
 
-  test("can be taken again by the same Queue after its lease is lost, even before release()", async ({
-    zookeeper,
-  }) => {
+  test("can be taken again by the same Queue after its lease is lost, even before release()", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<number>(client, path);
     await queue.put(1);
@@ -198,7 +198,9 @@ describe("release()", () => {
 });
 
 describe("dead letters", () => {
-  test("an item that is released maxAttempts times is dead-lettered with its attempts and data", async ({ zookeeper }) => {
+  test("an item that is released maxAttempts times is dead-lettered with its attempts and data", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path, { maxAttempts: 3 });
     await queue.put("poison", { priority: 7 });
@@ -221,7 +223,9 @@ describe("dead letters", () => {
     expect(await queue.size()).toBe(0);
   });
 
-  test("an item whose consumers crash maxAttempts times is dead-lettered by the next consumer", async ({ zookeeper }) => {
+  test("an item whose consumers crash maxAttempts times is dead-lettered by the next consumer", async ({
+    zookeeper,
+  }) => {
     await using survivor = await zookeeper.connect();
     const queue = new Queue<string>(survivor, path, { maxAttempts: 2 });
     await queue.put("poison");
@@ -269,7 +273,7 @@ describe("dead letters", () => {
     await using client = await zookeeper.connect();
     const queue = new Queue<string>(client, path);
     await queue.putMany(["a", "b"], { priority: 4 });
-for (let count = 0; count < 2; count++) await (await taken(queue)).deadLetter();
+    for (let count = 0; count < 2; count++) await (await taken(queue)).deadLetter();
     const [a, b] = await queue.failed.list();
     expect([a?.value, b?.value]).toEqual(["a", "b"]);
     expect(await queue.failed.list({ limit: 1 })).toHaveLength(1);
@@ -284,16 +288,16 @@ for (let count = 0; count < 2; count++) await (await taken(queue)).deadLetter();
     await expectEmpty(client, path);
   });
 
-test("the deprecated setAside() and putBack() work like deadLetter() and retry()", async ({ zookeeper }) => {
-await using client = await zookeeper.connect();
-const queue = new Queue<string>(client, path);
-await queue.put("a");
-// oxlint-disable-next-line typescript/no-deprecated -- tests the alias
-await (await taken(queue)).setAside();
-const [failed] = await queue.failed.list();
-// oxlint-disable-next-line typescript/no-deprecated -- tests the alias
-await queue.failed.putBack(failed?.id ?? "");
-expect(await drained(queue, 1)).toEqual(["a"]);
-await expectEmpty(client, path);
-});
+  test("the deprecated setAside() and putBack() work like deadLetter() and retry()", async ({ zookeeper }) => {
+    await using client = await zookeeper.connect();
+    const queue = new Queue<string>(client, path);
+    await queue.put("a");
+    // oxlint-disable-next-line typescript/no-deprecated -- tests the alias
+    await (await taken(queue)).setAside();
+    const [failed] = await queue.failed.list();
+    // oxlint-disable-next-line typescript/no-deprecated -- tests the alias
+    await queue.failed.putBack(failed?.id ?? "");
+    expect(await drained(queue, 1)).toEqual(["a"]);
+    await expectEmpty(client, path);
+  });
 });

@@ -50,7 +50,7 @@ test("a holder's id defaults to pid@hostname, and is undefined for a claim of an
 
 test("list() rejects a limit of 0, and the constructor rejects an empty id", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
-  const refused = { code: "INVALID_ARGUMENT" };
-  expect(await failureOf(new Queue(client, "/q").list({ limit: 0 }))).toMatchObject(refused);
+  const invalid = { code: "INVALID_ARGUMENT" };
+  expect(await failureOf(new Queue(client, "/q").list({ limit: 0 }))).toMatchObject(invalid);
   expect(() => new Queue(client, "/q", { id: "" })).toThrow('id must be a non-empty string, got ""');
 });

@@ -66,7 +66,9 @@ describe("putting items", () => {
     expect(await drained(queue, 1)).toEqual([new Uint8Array([7])]);
   });
 
-  test("putMany() validates all values before it writes, and keeps an invalid value out of the error message", async ({ zookeeper }) => {
+  test("putMany() validates all values before it writes, and keeps an invalid value out of the error message", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     const queue = new Queue(client, path, { schema: z.object({ job: z.number() }) });
     const failure = await failureOf(queue.putMany([{ job: 1 }, { job: "secret" } as never]));
@@ -202,13 +204,13 @@ describe("arguments", () => {
   const anyClient = { driverName: "any", capabilities: new Set(["transactions"]) } as never;
 
   plainTest.each([
-["a relative path", "jobs", {}],
-["a maxItems of 0", "/jobs", { maxItems: 0 }],
-["a fractional maxItems", "/jobs", { maxItems: 1.5 }],
-["a maxAttempts of 0", "/jobs", { maxAttempts: 0 }],
-["an unknown onSuspended policy", "/jobs", { onSuspended: "wait" }],
-["an invalid schema", "/jobs", { schema: {} }],
-["an unknown codec", "/jobs", { codec: "xml" }],
+    ["a relative path", "jobs", {}],
+    ["a maxItems of 0", "/jobs", { maxItems: 0 }],
+    ["a fractional maxItems", "/jobs", { maxItems: 1.5 }],
+    ["a maxAttempts of 0", "/jobs", { maxAttempts: 0 }],
+    ["an unknown onSuspended policy", "/jobs", { onSuspended: "wait" }],
+    ["an invalid schema", "/jobs", { schema: {} }],
+    ["an unknown codec", "/jobs", { codec: "xml" }],
   ])("new Queue() rejects %s", (_what, at, options) => {
     expect(() => new Queue(anyClient, at, options as never)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT" }),
