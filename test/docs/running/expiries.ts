@@ -228,7 +228,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ...requests(64),
     continues: (stage, running) => Promise.all([ownsAllShards(stage, running), requests(64).continues(stage, running)]),
   },
-  "docs/recipes/shards.md#who-has-what": reports(runsShards, "64 of 64"),
+  "docs/recipes/shards.md#reading-the-owners": reports(runsShards, "64 of 64"),
   "docs/recipes/counters-and-values.md#shared-values": {
     ...reports(sets("/shared/routing", '{"zone":"c","weight":1}'), "zone: 'c'"),
     ready: (_, running) => running.says("} 1\n"),

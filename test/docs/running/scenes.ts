@@ -177,14 +177,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/operating/production.md#tls": { tls: true },
   "docs/operating/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
   "docs/recipes/queues.md#put-and-consume": { shows: /^migrating 18\nmigrating 19\nmigrating 17\n/, isEndless: true },
-  "docs/recipes/queues.md#an-item-in-hand": {
+  "docs/recipes/queues.md#claimed-items": {
     before: async ({ client }) => {
       await client.create("/invoices");
       await new Queue(client, "/queues/invoices").put({ id: "2026-1" });
     },
     shows: /^$/,
   },
-  "docs/recipes/queues.md#failed-items": {
+  "docs/recipes/queues.md#dead-letters": {
     before: async ({ client }) => {
       const queue = new Queue(client, "/queues/invoices");
       await queue.put({ id: "2026-1" });
@@ -248,7 +248,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       running.kill("SIGTERM");
     },
   },
-  "docs/recipes/shards.md#who-has-what": { shows: /^\[\]\n0 of 64 shards are run\n/, isEndless: true },
+  "docs/recipes/shards.md#reading-the-owners": { shows: /^\[\]\n0 of 64 shards have an owner\n/, isEndless: true },
   "docs/recipes/barriers.md#double-barrier": { meanwhile: fourMembers(10), shows: /^$/ },
   "docs/recipes/barriers.md#countdown-latch": {
     before: ({ client }) => {
