@@ -24,7 +24,9 @@ afterAll(async () => {
   if (directory !== undefined) await rm(directory, { recursive: true, force: true });
 });
 
-/** Three processes, long holds, and these faults for whoever holds the mutex. What the checker finds, rule by rule. */
+/**
+ * Runs three processes with long holds, injects these faults into the mutex holder, and returns the violations by rule.
+ */
 async function findings(
   options: Pick<RoundOptions, "recipes" | "minimums">,
   faults: readonly ContenderFault[],
@@ -44,12 +46,12 @@ async function findings(
   expect(lacking).toEqual([]);
   const found: Partial<Record<RuleName, string[]>> = {};
   for (const { rule, what } of check(history)) found[rule] = [...(found[rule] ?? []), what];
-  // Broken as it is, it comes to an end: it is not found out for something else.
+  // Even a broken lock must terminate cleanly, so that the checker finds the planted bug and not an unrelated one.
   expect(found.endings).toBeUndefined();
   return found;
 }
 
-/** Each of these faults so often. */
+/** Runs the mutex with this implementation until each fault has occurred `times` times. */
 function mutexAs(
   implementation: Implementation,
   faults: readonly ContenderFault[],
@@ -59,31 +61,31 @@ function mutexAs(
   return findings({ recipes: { mutex: implementation }, minimums }, faults);
 }
 
-describe("lost sessions of holders", () => {
-  test("do no harm to a lock that is whole", async () => {
+describe("when holders lose their sessions, the checker", () => {
+  test("finds no violation in the real mutex", async () => {
     expect(await mutexAs("quorate", ["early-loss", "freeze", "expire", "evict"])).toEqual({});
   });
 
-  test("show a lock that does not ask who owns its znode", async () => {
+  test("detects a lock that does not check the owner of its znode", async () => {
     const found = await mutexAs("no-ownership-check", ["early-loss"], 3);
     expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held at once at zxid /));
     expect(found.tokens).toContainEqual(expect.stringMatching(/ has the token of /));
   });
 
-  test("show a lock whose holders are not told, and whose writes nothing guards", async () => {
+  test("detects a lock that neither notifies its holder nor fences writes", async () => {
     const found = await mutexAs("never-told", ["freeze", "expire"], 2);
     expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held at once at zxid /));
     expect(found.fencing).toContainEqual(expect.stringMatching(/^mutex: after zxid .* a write of /));
   });
 
-  test("show a lock that tells its holders of everything, and whose writes nothing guards", async () => {
+  test("detects a lock that notifies its holder but does not fence writes", async () => {
     const found = await mutexAs("no-fence", ["evict"], 5);
     expect(found.exclusion).toBeUndefined();
     expect(found.fencing).toContainEqual(expect.stringMatching(/^mutex: a write of .* was applied .* its znode gone/));
   });
 });
 
-test("each recipe is found out when everybody has it at once", async () => {
+test("the checker detects every recipe that grants itself to all contenders concurrently", async () => {
   const recipes = {
     mutex: "no-waiting",
     "read-write": "no-waiting",

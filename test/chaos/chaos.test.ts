@@ -19,7 +19,7 @@ test(`eight processes share four recipes through a minute of faults (seed ${seed
   const round = await runRound({ ensemble, seed, schedule, faultMs: 60_000, minimums: minimumsOf(1), directory });
   const violations = check(round.history);
   console.log(report(round.coverage, violations));
-  expect(violations, `what everybody saw is in ${directory}`).toEqual([]);
+  expect(violations, `the logs are in ${directory}`).toEqual([]);
   expect(round.lacking).toEqual([]);
   await rm(directory, { recursive: true });
 });

@@ -1,7 +1,7 @@
 import type { Minimums } from "./report/coverage.ts";
 import { contenderFaults, memberFaults } from "./schedule/faults.ts";
 
-/** What so many minutes of faults must have been made of. The faults go on until there was that much. */
+/** The minimum coverage for this many minutes of faults. Faults continue until it is reached. */
 export function minimumsOf(minutes: number): Minimums {
   return {
     holdsEach: 25 * minutes,

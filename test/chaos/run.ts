@@ -1,6 +1,6 @@
 /**
- * The long form: `npm run chaos -- --minutes 30 --seed 7`. Rounds of two minutes of faults, each with the seed after the one before, until
- * there were so many minutes; ends with status 1 at the first violation. See docs/internals/chaos.md.
+ * The long chaos run: `npm run chaos -- --minutes 30 --seed 7`. Runs two-minute rounds with consecutive seeds until the
+ * given time is used, and exits with status 1 after the first round with a violation. See docs/internals/chaos.md.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -30,7 +30,7 @@ const rounds = Math.ceil((numberOption("minutes", values.minutes, 1) * 60_000) /
 const processes = numberOption("processes", values.processes, 1);
 
 const interrupted = new AbortController();
-// For good: a listener of a dependency kills the process when it finds itself alone.
+// Keep the listeners installed: a dependency's signal handler kills the process if it is the only listener.
 for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => interrupted.abort(new Error(name)));
 
 const directory = await mkdtemp(join(tmpdir(), "quorate-chaos-"));
@@ -56,8 +56,8 @@ for (let round = 0; round < rounds && process.exitCode === undefined; round++) {
   done.push(coverage);
   found.push(...violations);
   if (violations.length > 0 || lacking.length > 0) {
-    console.log(`too little of: ${lacking.join(", ") || "nothing"}`);
-    console.log(`what everybody saw is in ${join(directory, String(seed))}`);
+    console.log(`unmet minimums: ${lacking.join(", ") || "none"}`);
+    console.log(`the logs are in ${join(directory, String(seed))}`);
     console.log(`replay: npm run chaos -- --minutes 2 --seed ${seed} --processes ${processes}`);
     process.exitCode = 1;
   }

@@ -1,7 +1,10 @@
 import type { Entry, History, Hold, Register, Write } from "../history/history.ts";
 import { holdsOf } from "./spans.ts";
 
-/** What the writers say of their writes is what the servers have: nothing lost, nothing twice, nothing that was called refused. */
+/**
+ * Checks the writers' logs against the servers' data: no write is lost, applied twice, or applied although it was
+ * rejected.
+ */
 export function books(history: History): string[] {
   return history.registers.flatMap((register) => [
     ...ofServers(history, register),
@@ -18,7 +21,7 @@ function ofServers(history: History, { recipe, version, entries }: Register): st
   for (const entry of entries) {
     const hold = holds.get(entry.hold);
     const write = hold?.writes.find(({ number }) => number === entry.write);
-    if (hold === undefined || write === undefined) found.push(`${recipe}: nobody knows of ${inWords(entry)}`);
+    if (hold === undefined || write === undefined) found.push(`${recipe}: no writer logged ${inWords(entry)}`);
     else if (hold.token !== entry.token) found.push(`${recipe}: ${inWords(entry)} has the token ${entry.token}`);
     else if (write.outcome === "refused") found.push(`${recipe}: ${inWords(entry)} was refused (${write.code})`);
     if (seen.has(keyOf(entry))) found.push(`${recipe}: ${inWords(entry)} was applied twice`);
@@ -41,7 +44,7 @@ function ofWriters(history: History, { recipe, entries }: Register): string[] {
   );
 }
 
-/** Two answers with one version contradict each other, whatever clients do: the servers have lost a write that they had acknowledged. */
+/** Two responses with the same version prove that the servers lost an acknowledged write, whatever the clients did. */
 function sameVersionTwice(history: History, { recipe }: Register): string[] {
   const first = new Map<number, string>();
   return holdsOf(history, recipe).flatMap((hold) =>
@@ -55,7 +58,7 @@ function sameVersionTwice(history: History, { recipe }: Register): string[] {
 }
 
 function told({ id }: Hold, write: Extract<Write, { outcome: "applied" }>): string {
-  return `write ${write.number} of ${id} was answered with zxid ${write.zxid}, version ${write.version}`;
+  return `write ${write.number} of ${id} was acknowledged with zxid ${write.zxid}, version ${write.version}`;
 }
 
 function keyOf({ hold, write }: Pick<Entry, "hold" | "write">): string {

@@ -11,7 +11,7 @@ function mutex(token: number, alive: readonly number[], more: Partial<HandMade> 
   return { recipe: "mutex", token, alive, ...more };
 }
 
-/** With its only hold, or its contender, otherwise. */
+/** Returns a copy of the history with changes to one contender and its only hold. */
 function changed(history: History, index: number, hold: Partial<Hold>, contender: Partial<Contender> = {}): History {
   const contenders = history.contenders.map((one, at) =>
     at === index ? { ...one, holds: one.holds.map((held) => ({ ...held, ...hold })), ...contender } : one,
@@ -21,7 +21,7 @@ function changed(history: History, index: number, hold: Partial<Hold>, contender
 
 const fine = historyWith([mutex(10, [11, 15], { written: [12] }), mutex(13, [17, 19], { written: [18] })]);
 
-test("a history in which all is well", () => {
+test("check() finds no violation in a correct history", () => {
   expect(found(fine)).toEqual([]);
 });
 
@@ -31,7 +31,7 @@ describe("exclusion", () => {
     expect.stringMatching(`^exclusion: ${recipe}: held at once at clock .* p1/1 .* and p2/1 `),
   ];
 
-  test.each(["mutex", "latch"] as const)("two holders of a %s", (recipe) => {
+  test.each(["mutex", "latch"] as const)("reports two concurrent holders of a %s", (recipe) => {
     const history = historyWith([
       { recipe, token: 10, alive: [11, 17] },
       { recipe, token: 13, alive: [16, 19] },
@@ -39,14 +39,14 @@ describe("exclusion", () => {
     expect(found(history)).toEqual(bothAxes(recipe));
   });
 
-  test("one within the other, and three at once", () => {
+  test("reports nested holds and three concurrent holders", () => {
     const history = historyWith([mutex(10, [11, 40]), mutex(13, [20, 22]), mutex(14, [21, 30])]);
     expect(found(history).filter((what) => what.includes("zxid 21"))).toEqual([
       expect.stringMatching(/p1\/1 .* and p2\/1 .* and p3\/1 /),
     ]);
   });
 
-  test("by the clock alone: between the moments that the cluster knows of", () => {
+  test("reports an overlap that only the clock shows, between two known zxids", () => {
     const history = changed(fine, 0, {
       alive: [
         { at: 11_000, zxid: 11n },
@@ -56,7 +56,7 @@ describe("exclusion", () => {
     expect(found(history)).toEqual([expect.stringMatching(/^exclusion: mutex: held at once at clock 17000/)]);
   });
 
-  test("by the cluster alone", () => {
+  test("reports an overlap that only the zxids show", () => {
     const history = changed(fine, 0, {
       alive: [
         { at: 11_000, zxid: 11n },
@@ -66,7 +66,7 @@ describe("exclusion", () => {
     expect(found(history)).toContainEqual(expect.stringMatching(/^exclusion: mutex: held at once at zxid 17/));
   });
 
-  test("readers share", () => {
+  test("allows concurrent readers", () => {
     const reader = { recipe: "read-write", isShared: true } as const;
     expect(
       found(
@@ -82,7 +82,7 @@ describe("exclusion", () => {
     ["a reader and a writer", true, false],
     ["a writer and a reader", false, true],
     ["two writers", false, false],
-  ])("%s", (_, first, second) => {
+  ])("reports an overlap of %s", (_, first, second) => {
     const history = historyWith([
       { recipe: "read-write", isShared: first, token: 10, alive: [12, 20] },
       { recipe: "read-write", isShared: second, token: 11, alive: [13, 19] },
@@ -90,7 +90,7 @@ describe("exclusion", () => {
     expect(found(history)).toEqual(bothAxes("read-write"));
   });
 
-  test("as many permits as there are, and one more", () => {
+  test("allows a semaphore's holders up to its limit, and reports one permit more", () => {
     const holder = (token: number, permits: number, from: number, to: number): HandMade => {
       return { recipe: "semaphore", token, permits, alive: [from, to] };
     };
@@ -98,24 +98,24 @@ describe("exclusion", () => {
     expect(found(historyWith([holder(10, 2, 12, 20), holder(11, 2, 13, 19)]))).toEqual(bothAxes("semaphore"));
   });
 
-  test("what a holder believed after its eviction does not count, what it believed long after does", () => {
+  test("ignores an overlap just after an eviction, but reports a holder that never notices the eviction", () => {
     const evictions = [{ recipe: "mutex", token: 10n, zxid: 14n, at: 13_500 }] as const;
     const history = historyWith([mutex(10, [11, 17]), mutex(13, [16, 19])], { evictions });
     expect(found(history)).toEqual([]);
     const deaf = changed(history, 0, { alive: [{ at: 20_000_000, zxid: undefined }] });
-    expect(found(deaf)).toEqual(["endings: p1/1: believed in the mutex long after its znode was deleted"]);
+    expect(found(deaf)).toEqual(["endings: p1/1: still held the mutex long after its znode was deleted"]);
   });
 });
 
 describe("tokens", () => {
-  test("one that is below that of the holder before", () => {
+  test("reports a token that is lower than the previous holder's", () => {
     expect(found(historyWith([mutex(14, [15, 16]), mutex(13, [17, 19])]))).toEqual([
       expect.stringMatching(/^tokens: mutex: by zxid p2\/1 .* came after p1\/1 /),
       expect.stringMatching(/^tokens: mutex: by clock p2\/1 .* came after p1\/1 /),
     ]);
   });
 
-  test("the same twice", () => {
+  test("reports a duplicate token", () => {
     expect(found(historyWith([mutex(10, [11, 12]), mutex(10, [17, 19])]))).toContain(
       "tokens: mutex: p2/1 (token 10) has the token of p1/1",
     );
@@ -130,7 +130,7 @@ describe("tokens", () => {
     ).toHaveLength(1);
   });
 
-  test("readers come in any order, but not before the writer that was before them", () => {
+  test("allows readers' tokens in any order, but not out of order with a writer's", () => {
     const reader = { recipe: "read-write", isShared: true } as const;
     expect(
       found(
@@ -152,7 +152,7 @@ describe("tokens", () => {
     ).toHaveLength(2);
   });
 
-  test("held before there was a znode", () => {
+  test("reports a hold that precedes the creation of its znode", () => {
     expect(found(historyWith([mutex(14, [12, 16])]))).toEqual([
       "tokens: mutex: p1/1 (token 14) held at zxid 12, before its token",
     ]);
@@ -160,19 +160,19 @@ describe("tokens", () => {
 });
 
 describe("fencing", () => {
-  test("a write of one holder after the next one held", () => {
+  test("reports a write that was applied after the next holder acquired the lock", () => {
     const history = historyWith([mutex(10, [11], { written: [18] }), mutex(13, [17, 19])]);
     expect(found(history)).toEqual([
       expect.stringMatching(/^fencing: mutex: after zxid 17, when p2\/1 .* held, a write of p1\/1 /),
     ]);
   });
 
-  test("a write of one holder after the next one wrote, neither of them ever seen alive", () => {
+  test("reports a write that was applied after the next holder's write, even without liveness records", () => {
     const history = historyWith([mutex(10, [], { written: [11, 18] }), mutex(13, [], { written: [17] })]);
     expect(found(history)).toHaveLength(1);
   });
 
-  test("a reader's write after the next writer's, a semaphore's by one too many", () => {
+  test("reports a reader's write after the next writer's, and a write beyond a semaphore's limit", () => {
     const writer = { recipe: "read-write", token: 13, written: [17, 20] } as const;
     expect(
       found(historyWith([{ recipe: "read-write", isShared: true, token: 10, written: [11, 18] }, writer])),
@@ -186,7 +186,7 @@ describe("fencing", () => {
     expect(found(historyWith([holder(10, [11, 18]), holder(13, [17, 20])]))).toHaveLength(1);
   });
 
-  test("a write after the eviction", () => {
+  test("reports a write that was applied after an eviction", () => {
     const evictions = [{ recipe: "mutex", token: 10n, zxid: 14n, at: 13_500 }] as const;
     expect(found(historyWith([mutex(10, [11], { written: [12, 15] })], { evictions }))).toEqual([
       "fencing: mutex: a write of p1/1 (token 10) was applied at zxid 15, its znode gone since 14",
@@ -195,13 +195,13 @@ describe("fencing", () => {
 });
 
 describe("books", () => {
-  test("a write that was refused, and applied", () => {
+  test("reports a rejected write that was applied", () => {
     expect(found(changed(fine, 0, { writes: [{ number: 1, outcome: "refused", code: "LEASE_LOST" }] }))).toEqual([
       "books: mutex: write 1 of p1/1 at zxid 12 was refused (LEASE_LOST)",
     ]);
   });
 
-  test("a write of which nobody knew whether it was applied may or may not be there", () => {
+  test("allows a write with an unknown outcome to be present or absent", () => {
     expect(
       found(
         changed(fine, 0, {
@@ -214,7 +214,7 @@ describe("books", () => {
     ).toEqual([]);
   });
 
-  test("an answered write that is not there, or elsewhere", () => {
+  test("reports an acknowledged write that is missing or has a different zxid or version", () => {
     const write = { number: 1, outcome: "applied", version: 1 } as const;
     expect(
       found(
@@ -225,12 +225,12 @@ describe("books", () => {
           ],
         }),
       ),
-    ).toEqual(["books: mutex: write 2 of p1/1 was answered with zxid 14, version 3; the servers have nothing"]);
+    ).toEqual(["books: mutex: write 2 of p1/1 was acknowledged with zxid 14, version 3; the servers have nothing"]);
     expect(found(changed(fine, 0, { writes: [{ ...write, zxid: 13n }] }))).toHaveLength(1);
     expect(found(changed(fine, 0, { writes: [{ ...write, version: 7, zxid: 12n }] }))).toHaveLength(1);
   });
 
-  test("two writes answered with one version: the servers lost one of them", () => {
+  test("reports a lost write when two writes are acknowledged with the same version", () => {
     const writes = [{ number: 1, outcome: "applied", version: 1, zxid: 18n }] as const;
     expect(found(changed(fine, 1, { writes }))).toContainEqual(
       expect.stringMatching(
@@ -239,7 +239,7 @@ describe("books", () => {
     );
   });
 
-  test("an entry of nobody, with another's token, twice, or without its write", () => {
+  test("reports an entry that is missing, unknown, duplicated or has the wrong token", () => {
     const [register] = fine.registers;
     const [first, second] = register?.entries ?? [];
     if (register === undefined || first === undefined || second === undefined) throw new Error("no register");
@@ -248,7 +248,7 @@ describe("books", () => {
     };
     expect(withRegister({ version: 3 })).toEqual(["books: mutex: written 3 times, 2 entries"]);
     expect(withRegister({ entries: [first, { ...second, write: 7 }] })).toContain(
-      "books: mutex: nobody knows of write 7 of p2/1 at zxid 18",
+      "books: mutex: no writer logged write 7 of p2/1 at zxid 18",
     );
     expect(withRegister({ entries: [first, { ...second, token: 1n }] })).toEqual([
       "books: mutex: write 1 of p2/1 at zxid 18 has the token 1",
@@ -262,28 +262,28 @@ describe("books", () => {
 describe("endings", () => {
   const withContender = (change: Partial<Contender>): string[] => found(changed(fine, 0, {}, change));
 
-  test("a wait without an answer", () => {
+  test("reports a wait that never ended", () => {
     const wait = { id: "p1/2", recipe: "mutex", asked: "try", at: 5, outcome: undefined } as const;
     expect(withContender({ waits: [wait] })).toEqual([
-      "endings: p1/2: waited for the mutex (try) and was never answered",
+      "endings: p1/2: waited for the mutex (try) and the wait never ended",
     ]);
   });
 
-  test("a release without an end", () => {
+  test("reports a release that never ended", () => {
     expect(found(changed(fine, 0, { releasedAt: undefined }))).toEqual([
       "endings: p1/1: the release of the mutex never ended",
     ]);
   });
 
-  test("one who is killed owes nothing", () => {
+  test("ignores the unfinished calls of a killed process", () => {
     const change = { ending: { kind: "killed" }, saidBye: false, finishingAt: undefined } as const;
     expect(found(changed(fine, 0, { releasedAt: undefined }, change))).toEqual([]);
   });
 
-  test("a process that hung, that failed, that met what it must not meet", () => {
+  test("reports a process that hung, exited with an error or logged a failure", () => {
     expect(withContender({ ending: { kind: "hung" }, saidBye: false })).toEqual([
-      "endings: p1: did not end",
-      "endings: p1: did not come to its end",
+      "endings: p1: did not exit",
+      "endings: p1: did not shut down cleanly",
     ]);
     expect(withContender({ ending: { kind: "exited", status: 1, stderr: "oh" } })).toEqual([
       "endings: p1: ended with status 1: oh",
@@ -291,14 +291,14 @@ describe("endings", () => {
     expect(withContender({ failures: ["oh"] })).toEqual(["endings: p1: oh"]);
   });
 
-  test("a process that never had a recipe again", () => {
-    expect(withContender({ finishingAt: 2 })).toEqual(["endings: p1: never had the mutex after the faults were over"]);
+  test("reports a process that never acquired a recipe after the faults", () => {
+    expect(withContender({ finishingAt: 2 })).toEqual(["endings: p1: never acquired the mutex after the faults were over"]);
     expect(withContender({ recipes: ["mutex", "latch"] })).toEqual([
-      "endings: p1: never had the latch after the faults were over",
+      "endings: p1: never acquired the latch after the faults were over",
     ]);
   });
 
-  test("something left behind", () => {
+  test("reports a session that is left in ZooKeeper", () => {
     expect(found({ ...fine, left: ["session 0x1"] })).toEqual(["endings: left in ZooKeeper: session 0x1"]);
   });
 });

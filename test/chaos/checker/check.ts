@@ -13,7 +13,7 @@ export interface Violation {
   readonly what: string;
 }
 
-/** All that is wrong with a history. Pure. */
+/** Returns all violations in a history. It has no side effects. */
 export function check(history: History): Violation[] {
   return (Object.keys(rules) as RuleName[]).flatMap((rule) => rules[rule](history).map((what) => ({ rule, what })));
 }

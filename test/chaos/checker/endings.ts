@@ -1,11 +1,11 @@
 import type { Contender, History } from "../history/history.ts";
 
-/** Microseconds. Far more than a watch takes; a holder cut off from the servers is told by its deadline before. */
+/** In microseconds. Much longer than a watch takes; a partitioned holder reaches its lease deadline sooner. */
 const evictionToldWithin = 15_000_000;
 
 /**
- * Everything came to its end: each wait was answered and each lease given back, each process went by itself when told to, after it had
- * held everything once more, and met no error it must not meet. And nothing is left in ZooKeeper.
+ * Checks that everything terminated: every wait and every release ended, and nothing is left in ZooKeeper. Each process
+ * must also have acquired every recipe once more after the faults, exited on request, and logged no unexpected error.
  */
 export function endings(history: History): string[] {
   return [
@@ -21,11 +21,11 @@ export function endings(history: History): string[] {
 function endOf({ name, recipes, ending, finishingAt, saidBye, waits, holds }: Contender): string[] {
   if (ending.kind === "killed") return [];
   const found: string[] = [];
-  if (ending.kind === "hung") found.push(`${name}: did not end`);
+  if (ending.kind === "hung") found.push(`${name}: did not exit`);
   else if (ending.status !== 0) found.push(`${name}: ended with status ${ending.status}: ${ending.stderr}`);
-  if (!saidBye) found.push(`${name}: did not come to its end`);
+  if (!saidBye) found.push(`${name}: did not shut down cleanly`);
   for (const { id, recipe, asked, outcome } of waits) {
-    if (outcome === undefined) found.push(`${id}: waited for the ${recipe} (${asked}) and was never answered`);
+    if (outcome === undefined) found.push(`${id}: waited for the ${recipe} (${asked}) and the wait never ended`);
   }
   for (const { id, recipe, releasedAt } of holds) {
     if (releasedAt === undefined) found.push(`${id}: the release of the ${recipe} never ended`);
@@ -33,18 +33,18 @@ function endOf({ name, recipes, ending, finishingAt, saidBye, waits, holds }: Co
   for (const recipe of recipes) {
     const since = finishingAt ?? Number.POSITIVE_INFINITY;
     if (!holds.some((hold) => hold.recipe === recipe && hold.askedAt >= since)) {
-      found.push(`${name}: never had the ${recipe} after the faults were over`);
+      found.push(`${name}: never acquired the ${recipe} after the faults were over`);
     }
   }
   return found;
 }
 
-/** Whoever was evicted learns it. */
+/** Checks that every evicted holder noticed its eviction. */
 function deafness({ contenders, evictions }: History): string[] {
   return evictions.flatMap(({ recipe, token, at }) =>
     contenders
       .flatMap(({ holds }) => holds.filter((hold) => hold.recipe === recipe && hold.token === token))
       .filter(({ alive }) => alive.some((moment) => moment.at > at + evictionToldWithin))
-      .map(({ id }) => `${id}: believed in the ${recipe} long after its znode was deleted`),
+      .map(({ id }) => `${id}: still held the ${recipe} long after its znode was deleted`),
   );
 }

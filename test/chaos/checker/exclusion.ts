@@ -2,7 +2,10 @@ import type { History } from "../history/history.ts";
 import { type RecipeName, recipes } from "../history/records.ts";
 import { aliveSpans, axes, capacityOf, nameOf, type Span, weightOf } from "./spans.ts";
 
-/** Never more is held at once than may be: by the cluster's order, and by the common clock, which looks between the writes. */
+/**
+ * Checks that concurrent holds never exceed a recipe's capacity, both in zxid order and by the shared clock, which
+ * covers the time between writes.
+ */
 export function exclusion(history: History): string[] {
   return recipes.flatMap((recipe) =>
     axes.flatMap((axis) =>
@@ -19,7 +22,11 @@ export interface Crowd {
   readonly holds: readonly Span[];
 }
 
-/** Each beginning of a span at which there is more than fits. @param spans in the order of their beginnings */
+/**
+ * Finds each start of a span at which the capacity is exceeded.
+ *
+ * @param spans ordered by their start
+ */
 export function crowds(spans: readonly Span[], capacity: number): Crowd[] {
   const found: Crowd[] = [];
   let current: Span[] = [];
@@ -31,7 +38,7 @@ export function crowds(spans: readonly Span[], capacity: number): Crowd[] {
   return found;
 }
 
-/** How often a hold began while another one was in force: for recipes that allow it. */
+/** Counts the holds that began while another was active, for recipes that allow it. */
 export function sharings(history: History, recipe: RecipeName): number {
   return crowds(aliveSpans(history, recipe, "zxid"), 0).filter(({ holds }) => holds.length > 1).length;
 }

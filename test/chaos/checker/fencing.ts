@@ -3,8 +3,8 @@ import { crowds } from "./exclusion.ts";
 import { aliveSpans, byBeginning, capacityOf, evictionOf, holdsOf, nameOf, spanOf } from "./spans.ts";
 
 /**
- * No fenced write of a stale holder was applied. By the cluster's order alone: none after the first sign of a successor it would have to
- * exclude, and none after the holder's znode was deleted by an operator.
+ * Checks, in zxid order, that no fenced write of a stale holder was applied: none after the first sign of a conflicting
+ * successor, and none after an operator deleted the holder's znode.
  */
 export function fencing(history: History): string[] {
   return history.registers.flatMap((register) => [...stale(history, register), ...afterEviction(history, register)]);

@@ -1,18 +1,18 @@
 import type { Contender, Entry, History, Hold, Write } from "../history/history.ts";
 import type { RecipeName } from "../history/records.ts";
 
-/** Hand-made histories, for the tests of the checker. */
+/** A hold in a synthetic history, for the checker's tests. */
 export interface HandMade extends Partial<Omit<Hold, "alive" | "token">> {
   readonly recipe: RecipeName;
   readonly token: number;
-  /** Zxids at which it was alive; the clock shows a thousand times as much. */
+  /** The zxids at which the lease was valid. The clock time of each is the zxid times 1,000. */
   readonly alive?: readonly number[];
   readonly written?: readonly number[];
 }
 
 /**
- * One contender per hold, all in order but for what `holds` say, and for the differences to that. `written` zxids are both in the register and
- * in the writers' books.
+ * Builds a history with one contender per hold. It is correct except for what `holds` and `differences` specify. The
+ * `written` zxids appear both in the register and in the writers' logs.
  */
 export function historyWith(holds: readonly HandMade[], differences: Partial<History> = {}): History {
   const entries: (Entry & { recipe: RecipeName })[] = [];

@@ -1,27 +1,27 @@
 import type { Eviction, History, Hold } from "../history/history.ts";
 import type { RecipeName } from "../history/records.ts";
 
-/** The two orders a history can be read in: the cluster's, and that of the clock all processes of the machine share. */
+/** The two orderings of a history: by zxid, and by the clock that all processes on the machine share. */
 export const axes = ["zxid", "clock"] as const;
 export type Axis = (typeof axes)[number];
 
-/** From the first to the last moment at which a hold is known to have been in force. */
+/** The interval during which a hold is known to have been active. */
 export interface Span {
   readonly hold: Hold;
   readonly from: bigint;
   readonly to: bigint;
 }
 
-/** Room for as many readers as there may ever be. */
+/** The capacity of a read-write lock: more readers than any run has. */
 const readersAtOnce = 1_000_000;
 
-/** How much of a recipe may be held at once. */
+/** The total weight of holds that a recipe allows concurrently. */
 export function capacityOf(recipe: RecipeName, { limit }: History): number {
   if (recipe === "semaphore") return limit;
   return recipe === "read-write" ? readersAtOnce : 1;
 }
 
-/** How much of it a hold takes: a writer all there is. */
+/** The share of the capacity that a hold uses. A writer uses all of it. */
 export function weightOf({ recipe, isShared, permits }: Hold): number {
   if (recipe === "semaphore") return permits;
   return recipe === "read-write" && !isShared ? readersAtOnce : 1;
@@ -32,8 +32,8 @@ export function holdsOf({ contenders }: History, recipe: RecipeName): Hold[] {
 }
 
 /**
- * The holds of a recipe for as long as their leases said that they were good, in the order of their beginnings. Of an evicted one only up to
- * its eviction: what it believed in the moments after, until its watch told it, is no fault of the lock.
+ * The intervals during which the leases of a recipe reported themselves valid, ordered by start. An evicted hold counts
+ * only up to its eviction, because the holder cannot notice that before its watch fires.
  */
 export function aliveSpans(history: History, recipe: RecipeName, axis: Axis): Span[] {
   const spans = holdsOf(history, recipe).flatMap((hold) => {
@@ -67,7 +67,7 @@ function momentOf({ zxid, at }: Eviction, axis: Axis): bigint {
   return axis === "zxid" ? zxid : BigInt(at);
 }
 
-/** For messages. */
+/** Describes a hold for a message. */
 export function nameOf({ id, isShared, permits, token, recipe }: Hold): string {
   const as = recipe === "read-write" ? (isShared ? ", reading" : ", writing") : "";
   return `${id} (token ${token}${as}${recipe === "semaphore" ? `, ${permits} permits` : ""})`;

@@ -3,8 +3,8 @@ import { recipes } from "../history/records.ts";
 import { aliveSpans, axes, holdsOf, nameOf, type Span } from "./spans.ts";
 
 /**
- * Tokens strictly increase from holder to holder. Readers are no successors of each other, nor are the holders of a semaphore: there no two
- * are the same. And none was handed out before its znode was made.
+ * Checks that fencing tokens strictly increase from holder to holder. Readers are not ordered among themselves, nor are
+ * semaphore holders, so their tokens only have to be unique. No hold may precede the creation of its znode.
  */
 export function tokens(history: History): string[] {
   const found: string[] = [];
@@ -28,7 +28,7 @@ export function tokens(history: History): string[] {
   return found;
 }
 
-/** Each holder whose token is below that of one before it, with that one. */
+/** Pairs each holder whose token is out of order with the earlier holder that has a higher token. */
 function disorder(spans: readonly Span[]): [Span, Span][] {
   const found: [Span, Span][] = [];
   let greatest: Span | undefined;

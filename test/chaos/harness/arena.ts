@@ -13,14 +13,14 @@ export interface ArenaOptions {
   readonly limit: number;
   readonly longHolds: number;
   readonly sessionTimeoutMs: number;
-  /** For the logs. */
+  /** The local directory for the logs. */
   readonly directory: string;
 }
 
-/** Where contenders meet: the ensemble, a directory of their own in it, and one who looks on. */
+/** The setup of one round: the ensemble, a root znode, the contenders and an observer client. */
 export class Arena implements AsyncDisposable {
   readonly ensemble: ZooKeeperEnsemble;
-  /** On the members' own proxies, as the witnesses. */
+  /** Connected through the members' own proxies, like the witnesses. */
   readonly observer: Client;
   readonly root: string;
   readonly slots: Slot[] = [];
@@ -31,7 +31,7 @@ export class Arena implements AsyncDisposable {
     this.root = root;
   }
 
-  /** Resolves when all contenders run. */
+  /** Resolves when all contenders have started. */
   static async open(options: ArenaOptions): Promise<Arena> {
     const { ensemble, seed, processes, directory, limit, longHolds, sessionTimeoutMs } = options;
     const observer = await connect(ensemble.connectString);
@@ -63,7 +63,7 @@ export class Arena implements AsyncDisposable {
     }
   }
 
-  /** One who is in the middle of a hold and may be hit, by the processes' own words. */
+  /** A contender whose log shows that it holds the recipe, and that has no fault in progress. */
   holderOf(recipe: RecipeName): Slot | undefined {
     return this.slots.find(({ isBusy, process }) => !isBusy && process.holding((begun) => begun.recipe === recipe));
   }

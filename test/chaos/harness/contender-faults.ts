@@ -17,12 +17,16 @@ interface Hit {
   readonly signal: AbortSignal;
 }
 
-/** Generous: there may be no leader to end a session for a while. */
+/** Generous, because there may be no leader to expire a session for a while. */
 const sessionEndBoundMs = 90_000;
 const replyBoundMs = 5_000;
 const longHoldBoundMs = 10_000;
 
-/** Does it to its end: afterwards the contender can do what it likes again. @returns whether it came about */
+/**
+ * Injects a fault into a contender and removes it again.
+ *
+ * @returns whether the fault took effect
+ */
 export async function hitContender(arena: Arena, step: ContenderStep, signal: AbortSignal): Promise<boolean> {
   const slot = step.fault === "evict" ? await longHolder(arena) : victim(arena, step);
   if (slot === undefined) return false;
@@ -41,7 +45,7 @@ function victim(arena: Arena, { holderOf, choice }: ContenderStep): Slot | undef
   return free[Math.floor(choice * free.length)];
 }
 
-/** One who has only begun a long hold, so that its znode is still there when it is to be deleted. */
+/** A contender that has just begun a long hold, so that its znode still exists when the fault deletes it. */
 function longHolder({ slots }: Arena): Promise<Slot | undefined> {
   const find = (): Slot | undefined => slots.find(({ isBusy, process }) => !isBusy && process.holding(isLong));
   return eventually(find, { boundMs: longHoldBoundMs }).catch(() => undefined);
@@ -142,7 +146,7 @@ const faults: Readonly<Record<ContenderFault, (hit: Hit) => Promise<boolean>>> =
     const { recipe, token } = begun;
     const path = await holderPath(observer, pathsOf(root, recipe).lock, BigInt(token));
     if (path === undefined) return false;
-    // It shall write before it can know.
+    // Delay the holder's connection, so that it writes before it learns of the deletion.
     const restore = delayed(slot, step.delayMs);
     try {
       await pause(step.delayMs, signal);
@@ -154,7 +158,7 @@ const faults: Readonly<Record<ContenderFault, (hit: Hit) => Promise<boolean>>> =
       await pause(2 * step.delayMs, signal);
       return true;
     } catch (error) {
-      // It went by itself, or no server answers.
+      // The holder has released the znode, or no server responds.
       if (error instanceof QuorateError) return false;
       throw error;
     } finally {
@@ -170,7 +174,7 @@ const requests: Readonly<Record<DroppedRequest, ReplyMatch>> = {
   read: { op: ["getChildren2", "getChildren", "exists", "getData"] },
 };
 
-/** Whether its session, which can do nothing for itself, came to its end at the servers. */
+/** Waits until the servers have expired the contender's session. Returns false if it has no session. */
 async function sessionEnd({ ensemble }: Arena, { process }: Slot): Promise<boolean> {
   const id = process.sessionId();
   if (id === undefined) return false;
@@ -190,7 +194,7 @@ function delayed({ routes }: Slot, delayMs: number): () => void {
   };
 }
 
-/** The holder's znode; undefined if it is gone, or no server answers. */
+/** The path of the holder's znode. Undefined if it is gone or no server responds. */
 async function holderPath(observer: Client, lock: string, token: bigint): Promise<string | undefined> {
   try {
     for (const directory of [lock, `${lock}/leases`]) {

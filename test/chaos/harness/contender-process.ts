@@ -36,7 +36,7 @@ export class ContenderProcess {
     return this.settings.name;
   }
 
-  /** How it ended; undefined while it runs. */
+  /** How the process ended. Undefined while it runs. */
   get ending(): Ending | undefined {
     return this.#ending;
   }
@@ -49,7 +49,7 @@ export class ContenderProcess {
     return this.records().some(({ kind }) => kind === "started");
   }
 
-  /** What it holds just now, of these; the newest of several. */
+  /** The newest active hold that matches the predicate. */
   holding(which: (begun: Begun) => boolean): Begun | undefined {
     const records = this.records();
     const over = new Set<number>();
@@ -60,20 +60,20 @@ export class ContenderProcess {
     return undefined;
   }
 
-  /** Its newest session with the servers, be it over. */
+  /** The id of its newest session, even if that session has ended. */
   sessionId(): bigint | undefined {
     const record = this.records().findLast((one) => one.kind === "session" && one.of === "contender");
     return record?.kind === "session" ? BigInt(record.id) : undefined;
   }
 
-  /** Whether it knows that this session is over. */
+  /** Whether the process has noticed that this session ended. */
   knowsEndOf(sessionId: bigint): boolean {
     return this.records().some(
       (record) => record.kind === "session-ended" && record.of === "contender" && BigInt(record.id) === sessionId,
     );
   }
 
-  /** SIGSTOP: not one instruction more until `thaw()`. */
+  /** Sends SIGSTOP. The process does not run until `thaw()`. */
   freeze(): void {
     this.#child.kill("SIGSTOP");
   }
@@ -82,14 +82,18 @@ export class ContenderProcess {
     this.#child.kill("SIGCONT");
   }
 
-  /** SIGKILL. @param why what is noted as its ending if it still ran */
+  /**
+   * Sends SIGKILL.
+   *
+   * @param why the exit reason to record if the process was still running
+   */
   async kill(why: "killed" | "hung"): Promise<void> {
     this.#ending ??= { kind: why };
     this.#child.kill("SIGKILL");
     await this.#exited;
   }
 
-  /** Tells it to finish and waits until it is gone, by force after `boundMs`. */
+  /** Asks the process to finish and waits for its exit. Kills it after `timeoutMs`. */
   async finish(boundMs: number): Promise<void> {
     this.#child.stdin?.end();
     let timer: ReturnType<typeof setTimeout> | undefined;

@@ -2,7 +2,7 @@ import { closeSync, existsSync, openSync, readSync } from "node:fs";
 
 const chunkBytes = 65_536;
 
-/** A file of JSON lines that others still write to. */
+/** Reads a file of JSON lines while another process appends to it. */
 export class JsonLines<T> {
   readonly #path: string;
   readonly #records: T[] = [];
@@ -13,7 +13,7 @@ export class JsonLines<T> {
     this.#path = path;
   }
 
-  /** Everything so far. A line that is not whole yet is left for the next time. */
+  /** All records so far. An incomplete last line is left for the next call. */
   records(): readonly T[] {
     if (!existsSync(this.#path)) return this.#records;
     const file = openSync(this.#path, "r");

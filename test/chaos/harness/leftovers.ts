@@ -4,9 +4,12 @@ import { recipes } from "../history/records.ts";
 import { pathsOf } from "../worker/paths.ts";
 import type { Arena } from "./arena.ts";
 
-/** What is in ZooKeeper that nobody should have left: asked until there is nothing, as sessions of the killed take their time. */
+/**
+ * Lists leaked sessions and znodes. Polls until there are none, because the sessions of killed processes take time to
+ * expire.
+ */
 export async function leftovers(arena: Arena): Promise<readonly string[]> {
-  let left: readonly string[] = ["could not look"];
+  let left: readonly string[] = ["could not check for leftovers"];
   const look = async (): Promise<boolean> => {
     left = [...(await sessions(arena)), ...(await contenders(arena))];
     return left.length === 0;
@@ -15,7 +18,7 @@ export async function leftovers(arena: Arena): Promise<readonly string[]> {
   return left;
 }
 
-/** Sessions but the observer's, and ephemeral znodes, in the leader's words. */
+/** All sessions except the observer's, and all ephemeral znodes, according to the leader. */
 async function sessions({ ensemble, observer }: Arena): Promise<string[]> {
   const leader = await eventually(() => ensemble.leader());
   const dump = await ensemble.fourLetter(leader.id, "dump");
@@ -37,7 +40,7 @@ async function contenders({ observer, root }: Arena): Promise<string[]> {
     try {
       left.push(...(await observer.children(directory)).map((name) => `${directory}/${name}`));
     } catch (error) {
-      // Nobody came, or the servers have reaped the container.
+      // The recipe was never used, or the servers have removed the container.
       if (!(error instanceof NoNodeError)) throw error;
     }
   }

@@ -2,7 +2,11 @@ import { pause } from "@quorate/core/internal";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import type { MemberFault, MemberStep } from "../schedule/faults.ts";
 
-/** Does it to its end: afterwards all members serve again. @returns false if there was nobody to do it to */
+/**
+ * Injects a fault into an ensemble member, and waits until all members serve again.
+ *
+ * @returns false if no member has the role that the fault targets
+ */
 export async function hitMember(ensemble: ZooKeeperEnsemble, step: MemberStep, signal: AbortSignal): Promise<boolean> {
   const statuses = await ensemble.status();
   const chosen = (mode: "leader" | "follower"): number | undefined => {

@@ -5,7 +5,7 @@ import { evictionsOf, pathsOf } from "../worker/paths.ts";
 
 const atOnce = 200;
 
-/** What the servers have of all fenced writes. */
+/** Reads the servers' record of all fenced writes. */
 export async function readRegisters(client: Client, root: string): Promise<Register[]> {
   await client.sync(root);
   return Promise.all(

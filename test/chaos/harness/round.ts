@@ -19,18 +19,18 @@ export interface RoundOptions {
   readonly ensemble: ZooKeeperEnsemble;
   readonly seed: number;
   readonly schedule: Schedule;
-  /** How long faults go on, milliseconds; longer, at most `extraMs`, while there was too little of something. */
+  /** How long faults are injected. This is extended by up to `extraMs` until the minimums are met. */
   readonly faultMs: number;
   readonly extraMs?: number;
   readonly minimums: Minimums;
-  /** For logs; made if it is missing. */
+  /** The local directory for the logs. It is created if it is missing. */
   readonly directory: string;
   readonly processes?: number;
-  /** Default: all, as they are in the product. */
+  /** Default: all recipes, with their real implementations. */
   readonly recipes?: Settings["recipes"];
-  /** How many holds are long, in [0, 1]. Default one in twenty. */
+  /** The fraction of holds that are long. Default 0.05. */
   readonly longHolds?: number;
-  /** Told of every fault. */
+  /** Called with a log line for each fault. */
   readonly tell?: (line: string) => void;
   readonly signal?: AbortSignal;
 }
@@ -38,16 +38,18 @@ export interface RoundOptions {
 export interface Round {
   readonly history: History;
   readonly coverage: Coverage;
-  /** What there was too little of. */
+  /** The minimums that were not met. */
   readonly lacking: readonly string[];
 }
 
 const limit = 3;
 const sessionTimeoutMs = 3_000;
-/** For everybody to have everything once more and to go. */
+/** The time that the contenders have to acquire each recipe once more and exit. */
 const finishBoundMs = 120_000;
 
-/** Contenders come, faults are done to them and to the ensemble, faults end, contenders finish: and what everybody saw. */
+/**
+ * Starts the contenders, injects faults into them and the ensemble, lets them finish, and returns the combined history.
+ */
 export async function runRound(options: RoundOptions): Promise<Round> {
   const { ensemble, seed, directory, minimums, signal, processes = 8, longHolds = 0.05 } = options;
   const implementations = options.recipes ?? Object.fromEntries(recipes.map((recipe) => [recipe, "quorate"]));
@@ -72,7 +74,7 @@ export async function runRound(options: RoundOptions): Promise<Round> {
   return { history, coverage, lacking: lacking(coverage, minimums) };
 }
 
-/** All lanes at once, until it was long and varied enough. */
+/** Runs all fault lanes concurrently, until `faultMs` has passed and the minimums are met. */
 async function storm(arena: Arena, options: RoundOptions, faults: Partial<Record<Fault, number>>): Promise<void> {
   const { schedule, faultMs, extraMs = 240_000, minimums, tell = () => {}, signal } = options;
   const over = new AbortController();
@@ -90,7 +92,7 @@ async function storm(arena: Arena, options: RoundOptions, faults: Partial<Record
       const from = elapsed();
       const cameAbout = await hit(step);
       if (cameAbout) faults[step.fault] = (faults[step.fault] ?? 0) + 1;
-      tell(`${seconds(from)}..${seconds(elapsed())} ${step.fault}${cameAbout ? "" : " (did not come about)"}`);
+      tell(`${seconds(from)}..${seconds(elapsed())} ${step.fault}${cameAbout ? "" : " (no effect)"}`);
     }
   };
   const lanes = [
@@ -103,7 +105,7 @@ async function storm(arena: Arena, options: RoundOptions, faults: Partial<Record
     while (!over.signal.aborted && elapsed() < faultMs + extraMs && !isEnough()) await pause(1_000, over.signal);
   };
   try {
-    // A lane that fails ends the storm at once.
+    // An error in any lane ends the faults immediately.
     await Promise.race([watch(), ...lanes.map((lane) => lane.then(() => new Promise<never>(() => {})))]);
   } finally {
     off();

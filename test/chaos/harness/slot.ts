@@ -7,16 +7,16 @@ import { ContenderProcess } from "./contender-process.ts";
 
 type Common = Omit<Settings, "name" | "connectString" | "witnessConnectString" | "logFile">;
 
-/** One contender over its lives: a process, and when that was killed the next one, on the same way to the servers. */
+/** One contender across restarts. A killed process is replaced by a new one that uses the same proxies. */
 export class Slot {
   readonly routes: Routes;
-  /** All of its processes, the one of now last. */
+  /** All of its processes. The current one is last. */
   readonly lives: ContenderProcess[] = [];
   readonly #base: string;
   readonly #common: Common;
   readonly #witnessConnectString: string;
   readonly #directory: string;
-  /** Whether a fault is being done to it. */
+  /** Whether a fault is in progress on this contender. */
   isBusy = false;
 
   private constructor(base: string, routes: Routes, ensemble: ZooKeeperEnsemble, directory: string, common: Common) {
@@ -28,7 +28,7 @@ export class Slot {
     this.start();
   }
 
-  /** With its first process on the way. */
+  /** Opens the proxies and spawns the first process. */
   static async open(base: string, ensemble: ZooKeeperEnsemble, directory: string, common: Common): Promise<Slot> {
     return new Slot(base, await Routes.open(ensemble), ensemble, directory, common);
   }

@@ -32,7 +32,7 @@ const records: LogRecord[] = [
   { kind: "bye", at: 16 },
 ];
 
-test("what a log tells", () => {
+test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
   const ending = { kind: "exited", status: 0, stderr: "" } as const;
   const contender = contenderFrom("p1.1", ["semaphore"], records, ending);
   expect(contender).toMatchObject({ finishingAt: 14, saidBye: true, failures: ["oh"], ending });
@@ -60,13 +60,13 @@ test("what a log tells", () => {
   ]);
 });
 
-test("what a killed process's log tells: what had begun has no end", () => {
+test("contenderFrom() leaves the last hold and write of a killed process unfinished", () => {
   const contender = contenderFrom("p1.1", ["semaphore"], records.slice(0, 6), { kind: "killed" });
   expect(contender.saidBye).toBe(false);
   expect(contender.holds[0]).toMatchObject({ releasedAt: undefined, writes: [{ number: 1, outcome: "unknown" }] });
 });
 
-test("a lease that was lost before it could be looked at was never alive", () => {
+test("contenderFrom() records no valid moment for a lease that was lost before its first check", () => {
   const [, wait, waited] = records as [LogRecord, LogRecord, LogRecord];
   const contender = contenderFrom("p1.1", ["semaphore"], [wait, waited, { ...began, isAlive: false }], {
     kind: "hung",

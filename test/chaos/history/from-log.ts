@@ -7,7 +7,7 @@ interface HoldDraft extends Draft<Omit<Hold, "alive" | "writes">> {
   readonly writes: Map<number, Write>;
 }
 
-/** What one process's log tells. Pure. */
+/** Builds a contender's history from its log. It has no side effects. */
 export function contenderFrom(
   name: string,
   recipes: readonly RecipeName[],
@@ -92,6 +92,6 @@ function pick({ recipe, asked }: Pick<Wait, "recipe" | "asked">): Pick<Wait, "re
 
 function need<T>(found: ReadonlyMap<number, T>, number: number): T {
   const value = found.get(number);
-  if (value === undefined) throw new Error(`the log speaks of ${number} before it began`);
+  if (value === undefined) throw new Error(`the log refers to wait or hold ${number} before its start`);
   return value;
 }

@@ -1,17 +1,19 @@
 import type { Asked, RecipeName } from "./records.ts";
 
-/** What was seen of one run, by everyone: what the checker judges. */
+/** Everything that was observed in one round. This is the checker's input. */
 export interface History {
   readonly contenders: readonly Contender[];
   readonly registers: readonly Register[];
   readonly evictions: readonly Eviction[];
-  /** What was still in ZooKeeper after everybody had gone, in words. */
+  /** Descriptions of the sessions and znodes that remained after all contenders had exited. */
   readonly left: readonly string[];
-  /** Permits of the semaphore. */
+  /** The semaphore's number of permits. */
   readonly limit: number;
 }
 
-/** How a process ended: by itself with a status, killed by the schedule, or not at all until it was killed in the end. */
+/**
+ * How a process ended: it exited with a status, a fault killed it, or it hung and was killed at the end of the round.
+ */
 export type Ending =
   | { readonly kind: "exited"; readonly status: number | null; readonly stderr: string }
   | { readonly kind: "killed" }
@@ -36,42 +38,42 @@ export interface Wait {
   readonly outcome: string | undefined;
 }
 
-/** One lease, from the moment it was handed out. */
+/** One lease, from the moment it was acquired. */
 export interface Hold {
-  /** Of the contender and the wait: unique. */
+  /** A unique id, made of the contender's name and the number of the wait. */
   readonly id: string;
   readonly recipe: RecipeName;
-  /** Whether others may hold beside it: readers. */
+  /** Whether this is a read lease, which other readers may share. */
   readonly isShared: boolean;
   readonly permits: number;
   readonly token: bigint;
   readonly askedAt: number;
-  /** Moments at which the lease was good by its own word. */
+  /** The moments at which the lease reported itself valid. */
   readonly alive: readonly Alive[];
   readonly writes: readonly Write[];
   readonly lost: { readonly at: number; readonly reason: string } | undefined;
   readonly releasedAt: number | undefined;
 }
 
-/** By the processes' common clock, in microseconds, and, where a write of the same moment tells it, by the order of the cluster. */
+/** A moment by the shared clock, in microseconds, with the zxid of a write at the same moment if there was one. */
 export interface Alive {
   readonly at: number;
   readonly zxid: bigint | undefined;
 }
 
-/** A fenced write, as far as its writer knows. */
+/** A fenced write, with the outcome that its writer saw. */
 export type Write = { readonly number: number } & (
   | { readonly outcome: "applied"; readonly zxid: bigint; readonly version: number }
   | { readonly outcome: "refused"; readonly code: string }
   | { readonly outcome: "unknown" }
 );
 
-/** What a recipe guards: a znode of which each write also left an entry, in one transaction. */
+/** The resource that a recipe protects: a znode whose every write also creates an entry in the same transaction. */
 export interface Register {
   readonly recipe: RecipeName;
-  /** How often it was written by the servers' count. */
+  /** The znode's version, which counts its writes. */
   readonly version: number;
-  /** In the order of the cluster. */
+  /** In zxid order. */
   readonly entries: readonly Entry[];
 }
 
@@ -82,11 +84,11 @@ export interface Entry {
   readonly token: bigint;
 }
 
-/** A holder's znode was deleted by an operator, against all rules: its holder cannot know before its watch tells. */
+/** An operator's deletion of a holder's znode. The holder cannot notice it before its watch fires. */
 export interface Eviction {
   readonly recipe: RecipeName;
   readonly token: bigint;
   readonly zxid: bigint;
-  /** Before the deletion was sent. */
+  /** A time before the deletion was sent. */
   readonly at: number;
 }

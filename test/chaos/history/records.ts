@@ -2,21 +2,21 @@
 export const recipes = ["mutex", "read-write", "semaphore", "latch"] as const;
 export type RecipeName = (typeof recipes)[number];
 
-/** How a contender asked: waiting for ever, not at all, for a time, or until its signal aborted. */
+/** How a contender tried to acquire: waiting forever, without waiting, with a timeout, or until its signal aborted. */
 export type Asked = "wait" | "try" | "timeout" | "abort";
 
 /**
- * One line of a contender's own log. `at` is the machine's monotonic clock in microseconds, which all its processes share; zxids and tokens
- * are the servers', in decimal.
+ * One line of a contender's log. `at` is the machine's monotonic clock in microseconds, which all processes share.
+ * Zxids and tokens are decimal strings.
  */
 export type LogRecord = { readonly at: number } & (
   | { readonly kind: "started"; readonly pid: number }
   | { readonly kind: "session"; readonly of: "contender" | "witness"; readonly id: string }
   | { readonly kind: "session-ended"; readonly of: "contender" | "witness"; readonly id: string; readonly why: string }
   | { readonly kind: "wait"; readonly wait: number; readonly recipe: RecipeName; readonly asked: Asked }
-  /** `outcome`: `held`, `not-held` for a lock that was taken, or the code of the error. */
+  /** `outcome` is `held`, `not-held` if the lock was unavailable, or the error's code. */
   | { readonly kind: "waited"; readonly wait: number; readonly outcome: string }
-  /** `hold` is the number of the wait it came from. */
+  /** `hold` is the number of the wait that acquired it. */
   | {
       readonly kind: "begin";
       readonly hold: number;
@@ -25,10 +25,10 @@ export type LogRecord = { readonly at: number } & (
       readonly permits: number;
       readonly token: string;
       readonly isAlive: boolean;
-      /** Whether it means to hold for long. */
+      /** Whether this is meant to be a long hold. */
       readonly isLong: boolean;
     }
-  /** The lease was good at this time, and when the servers applied this unguarded write. */
+  /** The lease was valid at this time, and when the servers applied the unfenced write with this zxid. */
   | { readonly kind: "alive"; readonly hold: number; readonly zxid: string }
   | { readonly kind: "writing"; readonly hold: number; readonly write: number }
   | {
@@ -39,8 +39,8 @@ export type LogRecord = { readonly at: number } & (
       readonly version: number;
     }
   /**
-   * `isRefused`: by the error it was not applied; otherwise nobody can tell. `code`: of the error, or `fenced` if the lease was good when it
-   * was sent and the servers had to refuse it.
+   * `isRejected` means that the error proves the write was not applied; otherwise the outcome is unknown. `code` is the
+   * error's code, or `fenced` if the lease looked valid when the write was sent and the servers rejected it.
    */
   | {
       readonly kind: "not-written";
@@ -53,9 +53,9 @@ export type LogRecord = { readonly at: number } & (
   | { readonly kind: "lost"; readonly hold: number; readonly reason: string }
   | { readonly kind: "release"; readonly hold: number }
   | { readonly kind: "released"; readonly hold: number }
-  /** Something a contender must never meet. */
+  /** An unexpected error. */
   | { readonly kind: "failure"; readonly what: string }
-  /** It was told to finish: what is asked from now on must be had. */
+  /** The process was asked to finish. Every later wait must succeed. */
   | { readonly kind: "finishing" }
   | { readonly kind: "bye" }
 );

@@ -6,17 +6,17 @@ import type { Fault } from "../schedule/faults.ts";
 
 export type Counts<Name extends string = string> = Readonly<Partial<Record<Name, number>>>;
 
-/** What a run was made of: a run in which nothing happened proves nothing. */
+/** Counts of the events in a round. A round in which nothing happened proves nothing. */
 export interface Coverage {
-  /** Holds that the cluster's order knows of. */
+  /** Holds that have at least one known zxid. */
   readonly holds: Counts<RecipeName>;
-  /** Holds that began while another was in force. */
+  /** Holds that began while another was active. */
   readonly shared: Counts<RecipeName>;
   readonly waits: Counts;
-  /** By reason. */
+  /** Lost leases, by reason. */
   readonly losses: Counts;
   readonly writes: Counts;
-  /** Faults that came about. */
+  /** Faults that took effect. */
   readonly faults: Counts<Fault>;
 }
 
@@ -43,7 +43,7 @@ export function coverageOf(history: History, faults: Counts<Fault>): Coverage {
   };
 }
 
-/** What there was too little of, in words. */
+/** Describes each minimum that was not met. */
 export function lacking({ holds, shared, losses, writes, faults }: Coverage, minimums: Minimums): string[] {
   const found: string[] = [];
   const need = (what: string, count = 0, least = 0): void => {
@@ -52,7 +52,7 @@ export function lacking({ holds, shared, losses, writes, faults }: Coverage, min
   for (const recipe of Object.keys(holds) as RecipeName[]) {
     need(`holds of the ${recipe}`, holds[recipe], minimums.holdsEach);
     const isShared = recipe === "read-write" || recipe === "semaphore";
-    if (isShared) need(`holds beside others of the ${recipe}`, shared[recipe], minimums.sharedEach);
+    if (isShared) need(`shared holds of the ${recipe}`, shared[recipe], minimums.sharedEach);
   }
   for (const [reason, least] of Object.entries(minimums.losses ?? {})) need(`losses, ${reason}`, losses[reason], least);
   for (const [outcome, least] of Object.entries(minimums.writes ?? {}))
@@ -61,13 +61,13 @@ export function lacking({ holds, shared, losses, writes, faults }: Coverage, min
   return found;
 }
 
-/** Those somebody contended for. */
+/** Counts only the recipes that a contender used. */
 function eachRecipe(history: History, count: (recipe: RecipeName) => number): Counts<RecipeName> {
   const used = recipes.filter((recipe) => history.contenders.some((contender) => contender.recipes.includes(recipe)));
   return Object.fromEntries(used.map((recipe) => [recipe, count(recipe)]));
 }
 
-/** Those the servers had to refuse apart. */
+/** Counts the writes that the servers fenced separately from other rejected writes. */
 function nameOfOutcome(write: Write): string {
   return write.outcome === "refused" && write.code === "fenced" ? "fenced" : write.outcome;
 }

@@ -1,12 +1,12 @@
 import type { Violation } from "../checker/check.ts";
 import type { Counts, Coverage } from "./coverage.ts";
 
-/** What happened in a run, for people to read. */
+/** Formats the coverage and the violations for the console. */
 export function report(coverage: Coverage, violations: readonly Violation[]): string {
   const { holds, shared, waits, losses, writes, faults } = coverage;
   return [
     `holds     ${inWords(holds)}`,
-    `beside    ${inWords(shared)}`,
+    `shared    ${inWords(shared)}`,
     `waits     ${inWords(waits)}`,
     `losses    ${inWords(losses)}`,
     `writes    ${inWords(writes)}`,

@@ -1,6 +1,6 @@
 import type { RecipeName } from "../history/records.ts";
 
-/** What is done to the members of the ensemble. */
+/** The faults that affect ensemble members. */
 export const memberFaults = [
   "kill-leader",
   "kill-follower",
@@ -12,49 +12,52 @@ export const memberFaults = [
 ] as const;
 export type MemberFault = (typeof memberFaults)[number];
 
-/** What is done to one contender or its own connections; see `harness/contender-faults.ts`. */
+/** The faults that affect one contender or its connections. See `harness/contender-faults.ts`. */
 export const contenderFaults = [
-  /** SIGSTOP for longer than its session. */
+  /** SIGSTOP until its session has expired. */
   "freeze",
-  /** SIGSTOP for a moment. */
+  /** A brief SIGSTOP. */
   "hiccup",
   "kill",
   "cut",
   "refuse",
   "blackhole",
   "delay",
-  /** The servers apply a request, and the answer never comes. */
+  /** The servers apply a request, but the response is dropped. */
   "drop-reply",
-  /** Cut off until the servers have ended its session. */
+  /** A partition that lasts until the servers have expired its session. */
   "expire",
-  /** Cut off until it has given its session up, and let back in before the servers have. */
+  /** A partition that ends after the client has abandoned its session, but before the servers have expired it. */
   "early-loss",
-  /** A holder's znode is deleted by somebody else. */
+  /** Another client deletes a holder's znode. */
   "evict",
 ] as const;
 export type ContenderFault = (typeof contenderFaults)[number];
 export type Fault = MemberFault | ContenderFault;
 
-/** Requests whose answers get lost. */
+/** The requests whose responses can be dropped. */
 export const droppedRequests = ["create", "delete", "multi", "read"] as const;
 export type DroppedRequest = (typeof droppedRequests)[number];
 
 interface Timed {
-  /** Before it begins, milliseconds after the step before has ended. */
+  /** The delay after the end of the previous step. */
   readonly afterMs: number;
-  /** How long it lasts, where nothing else ends it. */
+  /** How long the fault lasts, unless a condition ends it. */
   readonly forMs: number;
 }
 
 export interface MemberStep extends Timed {
   readonly fault: MemberFault;
-  /** In [0, 1): which of the members in question. */
+  /** A number in [0, 1) that selects one of the eligible members. */
   readonly choice: number;
 }
 
 export interface ContenderStep extends Timed {
   readonly fault: ContenderFault;
-  /** Whoever holds this at the moment, or else by `choice`, in [0, 1). Undefined: by `choice` alone. */
+  /**
+   * Targets the current holder of this recipe. If it is undefined or has no holder, `choice`, in [0, 1), selects the
+   * target.
+   */
   readonly holderOf: RecipeName | undefined;
   readonly choice: number;
   readonly delayMs: number;

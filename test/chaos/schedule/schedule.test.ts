@@ -16,13 +16,13 @@ function lanesOf(seed: number): unknown[][] {
   return [first(50, members), ...contenders.map((lane) => first(50, lane))];
 }
 
-test("the same seed gives the same steps; lanes and seeds differ", () => {
+test("scheduleOf() is deterministic, and differs between lanes and between seeds", () => {
   expect(lanesOf(7)).toEqual(lanesOf(7));
   const lanes = [...lanesOf(7), ...lanesOf(8)].map((lane) => JSON.stringify(lane));
   expect(new Set(lanes).size).toBe(lanes.length);
 });
 
-test("every fault comes before any comes again", () => {
+test("scheduleOf() uses every fault once before it repeats any", () => {
   const { members, contenders } = scheduleOf(3);
   expect(new Set(first(memberFaults.length, members).map(({ fault }) => fault))).toEqual(new Set(memberFaults));
   for (const lane of contenders) {

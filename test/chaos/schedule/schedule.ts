@@ -9,7 +9,10 @@ import {
   memberFaults,
 } from "./faults.ts";
 
-/** Faults of members come one after the other, those of contenders in several lanes at once. All lanes are endless and pure. */
+/**
+ * Member faults run in sequence, and contender faults in several concurrent lanes. Each lane is infinite and
+ * deterministic.
+ */
 export interface Schedule {
   readonly members: Iterable<MemberStep>;
   readonly contenders: readonly Iterable<ContenderStep>[];
@@ -17,7 +20,7 @@ export interface Schedule {
 
 const contenderLanes = 2;
 
-/** The same seed gives the same steps, however far they are followed. */
+/** The same seed always produces the same steps. */
 export function scheduleOf(seed: number): Schedule {
   return {
     members: { [Symbol.iterator]: () => memberSteps(laneOf(seed, 0)) },
@@ -27,7 +30,7 @@ export function scheduleOf(seed: number): Schedule {
   };
 }
 
-/** Steps of these faults only, always on whoever holds the recipe. */
+/** Steps that use only these faults and always target the holder of the recipe. */
 export function* aimedAt(
   holderOf: ContenderStep["holderOf"],
   faults: readonly ContenderFault[],
@@ -55,7 +58,7 @@ function* contenderSteps(
         fault,
         afterMs: random.between(100, 1_200),
         forMs: random.between(100, 1_500),
-        // Those who hold have the most to lose.
+        // Faults on holders are the most likely to expose a bug.
         holderOf: random.float() < 0.7 ? random.pick(recipes) : undefined,
         choice: random.float(),
         delayMs: random.between(20, 300),
@@ -65,12 +68,12 @@ function* contenderSteps(
   }
 }
 
-/** Lanes of one seed, and of neighbouring seeds, must not resemble each other. */
+/** Mixes the seed, so that the lanes of one seed and of adjacent seeds are uncorrelated. */
 function laneOf(seed: number, lane: number): Seeded {
   return new Seeded(Math.imul(seed, 0x9e3779b1) ^ Math.imul(lane + 1, 0x85ebca6b));
 }
 
-/** Like a deck of cards: each of them comes up before any comes again. */
+/** A random permutation of the items. */
 function shuffled<T>(items: readonly T[], random: Seeded): T[] {
   const rest = [...items];
   const drawn: T[] = [];

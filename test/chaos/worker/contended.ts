@@ -1,6 +1,6 @@
 import type { Lease } from "@quorate/core";
 
-/** What was got, and how it is given back. */
+/** An acquired lease and the function that releases it. */
 export interface Got {
   readonly lease: Lease;
   readonly isShared: boolean;
@@ -8,17 +8,17 @@ export interface Got {
   release(): Promise<void>;
 }
 
-/** How to ask: without waiting for others, or with bounds. */
+/** How to acquire: without waiting, or waiting with an optional timeout or signal. */
 export type Asking = { readonly kind: "try" } | { readonly kind: "wait"; readonly bounds: Bounds };
 export interface Bounds {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** One recipe as a contender sees it. */
+/** A contender's uniform interface to a recipe. */
 export interface Contended {
-  /** Whether it can be asked not to wait, or for a time only; by a signal any wait can be ended. */
+  /** Whether the recipe supports acquiring without waiting and with a timeout. Every recipe supports a signal. */
   readonly canTry: boolean;
-  /** @returns undefined if it is not to be had */
+  /** @returns undefined if the recipe was not acquired */
   ask(asking: Asking): Promise<Got | undefined>;
 }

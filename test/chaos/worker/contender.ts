@@ -10,7 +10,7 @@ import { pathsOf } from "./paths.ts";
 import { product } from "./product.ts";
 import type { Settings } from "./settings.ts";
 
-/** What waits with bounds may end with. Waits without bounds end with a lease and nothing else. */
+/** The error codes that each kind of wait may reject with. An unlimited wait must end with a lease. */
 const allowed: Readonly<Record<Asked, ReadonlySet<string>>> = {
   wait: new Set(),
   timeout: new Set(["TIMEOUT"]),
@@ -18,7 +18,7 @@ const allowed: Readonly<Record<Asked, ReadonlySet<string>>> = {
   try: new Set(["SESSION_EXPIRED"]),
 };
 
-/** One recipe of one process: asks for it, holds it and gives it back, until the process finishes. */
+/** Repeatedly acquires, holds and releases one recipe, until the process finishes. */
 export class RecipeLoop {
   readonly #settings: Settings;
   readonly #recipe: RecipeName;
@@ -48,7 +48,7 @@ export class RecipeLoop {
     this.#nextNumber = nextNumber;
   }
 
-  /** Afterwards once more, without bounds. */
+  /** After `finishing` aborts, acquires the recipe once more with an unlimited wait. */
   async run(finishing: AbortSignal): Promise<void> {
     const random = this.#random;
     while (!finishing.aborted) {
@@ -82,13 +82,13 @@ export class RecipeLoop {
     try {
       const got = await this.#contended.ask(asking);
       this.#log.add({ kind: "waited", wait: number, outcome: got === undefined ? "not-held" : "held" });
-      if (got === undefined && asked === "wait") this.#fail(`a wait for the ${this.#recipe} ended without it`);
+      if (got === undefined && asked === "wait") this.#fail(`a wait for the ${this.#recipe} ended without a lease`);
       return got;
     } catch (error) {
       const code = error instanceof QuorateError ? error.code : "none";
       this.#log.add({ kind: "waited", wait: number, outcome: code });
       if (!allowed[asked].has(code)) this.#fail(`waiting for the ${this.#recipe} (${asked}): ${textOf(error)}`);
-      if (error instanceof AbortedError && !ending.signal.aborted) this.#fail(`aborted by nobody: ${textOf(error)}`);
+      if (error instanceof AbortedError && !ending.signal.aborted) this.#fail(`aborted although the signal was not: ${textOf(error)}`);
       return undefined;
     } finally {
       clearTimeout(timer);
@@ -102,9 +102,9 @@ export class RecipeLoop {
     const token = String(lease.fencingToken);
     const recipe = this.#recipe;
     const begun = { at, hold: number, recipe, isShared, permits, token, isAlive: isAlive(lease) };
-    // Leaders lead for longer.
+    // Leadership is held for a long time more often than a lock.
     const isLong = random.float() < (recipe === "latch" ? 2 * longHolds : longHolds);
-    // Where the servers are slow, others need as long to come in beside it.
+    // When the servers are slow, other holders need about as long to acquire their permits and overlap this hold.
     const leastMs = recipe === "semaphore" ? Math.min(waitedMs, 500) : 0;
     const durationMs = isLong ? random.between(500, 3_500) : Math.max(leastMs, random.between(5, 60));
     this.#log.add({ kind: "begin", ...begun, isLong });

@@ -7,23 +7,23 @@ import type { pathsOf } from "./paths.ts";
 export interface HoldOptions {
   readonly log: Log;
   readonly number: number;
-  /** Of the hold, for the register. */
+  /** The id of the hold, which is written to the register. */
   readonly id: string;
   readonly lease: Lease;
   readonly paths: ReturnType<typeof pathsOf>;
-  /** A client that has nothing to do with the lease. */
+  /** A client whose session is independent of the lease. */
   readonly witness: Client;
   readonly random: Seeded;
   readonly durationMs: number;
 }
 
-/** Errors that an unguarded write may end with while servers come and go. */
+/** The errors that an unfenced write may reject with while servers fail and recover. */
 const expected = new Set(["CONNECTION_LOSS", "TIMEOUT", "SESSION_EXPIRED"]);
 
 const toldWithinMs = 10_000;
 const longMs = 500;
 
-/** Whether the lease is good now, by its own word. */
+/** Whether the lease reports itself valid now. */
 export function isAlive(lease: Lease): boolean {
   if (lease.signal.aborted) return false;
   try {
@@ -35,7 +35,9 @@ export function isAlive(lease: Lease): boolean {
   }
 }
 
-/** Holds on to a lease for a while or until it is lost: claims it, writes by it, and keeps the log. */
+/**
+ * Holds a lease for a while or until it is lost. Meanwhile it records that the lease is valid and makes fenced writes.
+ */
 export async function hold(options: HoldOptions): Promise<void> {
   const { lease, random, durationMs } = options;
   const until = performance.now() + durationMs;
@@ -47,22 +49,22 @@ export async function hold(options: HoldOptions): Promise<void> {
   } while (performance.now() < until && !lease.signal.aborted);
   await claim(options);
   await untilTold(lease);
-  // The end of a long work; and what a holder would do that missed its loss.
+  // Simulates the last write of a long job, or the write of a holder that missed the loss of its lease.
   if (durationMs > longMs || lease.signal.aborted) await writeFenced(options, ++writes);
 }
 
-/** A lease that is not good any more says so by its signal, unless answers that were unread make it good again. */
+/** An invalid lease must abort its signal, unless responses that were still unread make it valid again. */
 async function untilTold(lease: Lease): Promise<void> {
   const deadlineMs = performance.now() + toldWithinMs;
   while (!lease.signal.aborted && !isAlive(lease)) {
-    if (performance.now() > deadlineMs) throw new Error("the lease is lost, and its signal does not tell");
+    if (performance.now() > deadlineMs) throw new Error("the lease is lost, but its signal has not aborted");
     await pause(10);
   }
 }
 
 /**
- * Says that it holds, to the servers, past its own session. If the lease is still good when the answer is there it was so when the servers
- * applied it: the answer tells that moment in the order of the cluster.
+ * Makes an unfenced write through the witness's session. If the lease is still valid when the response arrives, it was
+ * also valid when the servers applied the write, so the write's zxid marks a moment at which the lease was held.
  */
 async function claim({ log, number, id, lease, paths, witness }: HoldOptions): Promise<void> {
   if (!isAlive(lease)) return;
@@ -75,7 +77,7 @@ async function claim({ log, number, id, lease, paths, witness }: HoldOptions): P
   }
 }
 
-/** A fenced write to the register. Its entry is made by the same transaction. */
+/** Makes a fenced write to the register. The same transaction creates its entry. */
 async function writeFenced({ log, number, id, lease, paths }: HoldOptions, write: number): Promise<void> {
   const content = JSON.stringify({ hold: id, write, token: String(lease.fencingToken) });
   const wasGood = isAlive(lease);
@@ -86,7 +88,7 @@ async function writeFenced({ log, number, id, lease, paths }: HoldOptions, write
       .set(paths.register, content)
       .create(`${paths.entries}/e-`, content, { mode: "persistent-sequential" })
       .commit({ timeoutMs: 10_000 });
-    if (set?.op !== "set") throw new Error("a transaction was not answered in order");
+    if (set?.op !== "the first result of the transaction is not that of its set") throw new Error("a transaction was not answered in order");
     const { mzxid, version } = set.stat;
     log.add({ kind: "written", hold: number, write, zxid: String(mzxid), version });
   } catch (error) {

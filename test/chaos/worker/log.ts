@@ -4,12 +4,12 @@ import type { LogRecord } from "../history/records.ts";
 
 type WithoutTime<T> = T extends { readonly at: number } ? Omit<T, "at"> & { readonly at?: number } : never;
 
-/** The machine's monotonic clock, in microseconds: the same for all its processes. */
+/** The machine's monotonic clock in microseconds, which is the same for all processes. */
 export function now(): number {
   return Number(hrtime.bigint() / 1000n);
 }
 
-/** Written line by line at once, so that a killed process has told everything. */
+/** Writes each line synchronously, so that the log of a killed process is complete. */
 export class Log {
   readonly #file: number;
 

@@ -1,6 +1,7 @@
 /**
- * One contender, a process of its own: uses every recipe at once, again and again, and logs what it sees (`../history/records.ts`). Finishes
- * when its input ends, and then ends by itself: what keeps it alive was left behind.
+ * One contender process. It uses all recipes concurrently in a loop, and logs what it observes
+ * (`../history/records.ts`). It finishes when stdin closes and must then exit on its own: anything that keeps it alive
+ * is a leak.
  */
 import { argv, pid, ppid, stdin } from "node:process";
 import { type Client, ConnectError, type ConnectOptions, connect } from "@quorate/core";
@@ -17,12 +18,12 @@ stdin.resume().on("end", () => {
   finishing.abort();
 });
 
-// Nobody is left to wait for, and no proxy to connect through, once whoever runs this is gone.
+// Exit if the parent is gone, because its proxies are gone too.
 setInterval(() => {
   if (process.ppid !== ppid) process.exit(1);
 }, 1_000).unref();
 
-/** There may be no quorum just now. */
+/** Retries, because the ensemble may have no quorum at the moment. */
 async function connectAnyway(servers: string, options: ConnectOptions): Promise<Client> {
   for (;;) {
     try {

@@ -1,16 +1,16 @@
 import type { RecipeName } from "../history/records.ts";
 
-/** Where things are in ZooKeeper, below the directory of a run. */
+/** The znodes of a recipe, under the root of a round. */
 export function pathsOf(
   root: string,
   recipe: RecipeName,
 ): Readonly<Record<"lock" | "register" | "entries" | "claims", string>> {
   return {
     lock: `${root}/${recipe}`,
-    /** What fenced writes go to; each also leaves an entry. */
+    /** The target of fenced writes. Each write also creates an entry. */
     register: `${root}/${recipe}-register`,
     entries: `${root}/${recipe}-entries`,
-    /** Set unguarded, by a session that has nothing to do with the lease: the version of the moment tells when. */
+    /** The target of the witness's unfenced writes, whose zxids mark the moments at which a lease was valid. */
     claims: `${root}/${recipe}-claims`,
   };
 }

@@ -7,7 +7,7 @@ import type { Bounds, Contended } from "./contended.ts";
 import { pathsOf } from "./paths.ts";
 import type { Settings } from "./settings.ts";
 
-/** A recipe of the product. */
+/** Wraps the real implementation of a recipe. */
 export function product(client: Client, recipe: RecipeName, settings: Settings, random: Seeded): Contended {
   const { root, name: id, limit } = settings;
   const path = pathsOf(root, recipe).lock;
@@ -52,7 +52,7 @@ function ofLock(
   };
 }
 
-/** A term as a lease: won by iterating, and given up by resigning or by leaving the iteration. */
+/** Treats a leadership term as a lease. Iterating acquires it, and resigning or ending the iteration releases it. */
 function ofLatch(latch: LeaderLatch, random: Seeded): Contended {
   return {
     canTry: false,

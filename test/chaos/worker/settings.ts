@@ -1,23 +1,23 @@
 import type { RecipeName } from "../history/records.ts";
 
-/** What a contender is told, as JSON in its first argument. */
+/** A contender's settings, passed as JSON in its first argument. */
 export interface Settings {
   readonly name: string;
   readonly seed: number;
-  /** Its own way to the servers, where the faults are. */
+  /** The addresses of its own proxies, where contender faults are injected. */
   readonly connectString: string;
-  /** The way of its witness: the members' own faults only. */
+  /** The addresses for its witness, which only member faults affect. */
   readonly witnessConnectString: string;
   readonly sessionTimeoutMs: number;
   readonly logFile: string;
-  /** The directory of the run in ZooKeeper. */
+  /** The root znode of the round. */
   readonly root: string;
   readonly limit: number;
-  /** What to contend for, and with which implementation. */
+  /** The recipes to use, with the implementation of each. */
   readonly recipes: Readonly<Partial<Record<RecipeName, Implementation>>>;
-  /** How many of its holds are long, in [0, 1]. */
+  /** The fraction of its holds that are long. */
   readonly longHolds: number;
 }
 
-/** `quorate`: the product's. The others are broken on purpose: see `broken/`. */
+/** `quorate` is the real implementation. The others have planted bugs: see `broken/`. */
 export type Implementation = "quorate" | "no-ownership-check" | "never-told" | "no-fence" | "no-waiting";

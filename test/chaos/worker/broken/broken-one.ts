@@ -6,7 +6,7 @@ import { noOwnershipCheck } from "./no-ownership-check.ts";
 import { noWaiting } from "./no-waiting.ts";
 import type { BrokenOptions } from "./options.ts";
 
-/** Locks with a fault that real ones had, which the checker must find. */
+/** Creates a lock with a planted bug of a kind that real locks have had. The checker must detect each one. */
 export function brokenOne(client: Client, options: BrokenOptions): Contended {
   switch (options.implementation) {
     case "no-ownership-check":

@@ -3,7 +3,7 @@ import { Mutex } from "@quorate/lock";
 import type { Contended } from "../contended.ts";
 import type { BrokenOptions } from "./options.ts";
 
-/** A mutex whose holder is never told that its session was lost (CURATOR-206), and whose writes nothing guards. */
+/** A mutex that never notifies its holder of a lost session (CURATOR-206) and does not fence writes. */
 export function neverTold(client: Client, { path, id }: BrokenOptions): Contended {
   const mutex = new Mutex(client, path, { id });
   return {

@@ -3,7 +3,7 @@ import { Mutex } from "@quorate/lock";
 import type { Contended } from "../contended.ts";
 import type { BrokenOptions } from "./options.ts";
 
-/** A mutex whose transactions are what the client believes, and nothing the servers could check. */
+/** A mutex whose transactions check the lease only on the client, so the servers cannot fence them. */
 export function noFence(client: Client, { path, id }: BrokenOptions): Contended {
   const mutex = new Mutex(client, path, { id });
   return {

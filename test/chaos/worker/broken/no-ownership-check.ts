@@ -5,8 +5,9 @@ import type { BrokenOptions } from "./options.ts";
 import { SessionLease } from "./session-lease.ts";
 
 /**
- * A mutex that knows its znode by the mark in its name and never asks who owns it (CURATOR-604): after a lost session it finds the znode that
- * the servers have not removed yet, is first with it, and holds what they give to the next one a moment later.
+ * A mutex that recognizes its znode by name and never checks the owner (CURATOR-604). After a lost session it finds its
+ * old znode, which the servers have not removed yet, and takes the lock that they grant to the next contender a moment
+ * later.
  */
 export function noOwnershipCheck(client: Client, { path, id }: BrokenOptions): Contended {
   const mark = `_c_${randomUUID()}-lock-`;

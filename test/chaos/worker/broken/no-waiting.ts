@@ -3,7 +3,7 @@ import type { Contended } from "../contended.ts";
 import type { BrokenOptions } from "./options.ts";
 import { SessionLease } from "./session-lease.ts";
 
-/** Whatever the recipe is called: everybody who asks has it at once. */
+/** A replacement for any recipe that grants a lease to every contender immediately. */
 export function noWaiting(client: Client, { path, id }: BrokenOptions): Contended {
   return {
     canTry: false,

@@ -2,7 +2,7 @@ import type { Implementation } from "../settings.ts";
 
 export interface BrokenOptions {
   readonly implementation: Exclude<Implementation, "quorate">;
-  /** Of the lock's directory. */
+  /** The lock's path. */
   readonly path: string;
   readonly id: string;
 }

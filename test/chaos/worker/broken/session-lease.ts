@@ -8,7 +8,7 @@ import {
 } from "@quorate/core";
 import { retryOnConnectionLoss } from "@quorate/core/recipe";
 
-/** A lease that lasts as long as a session, be the znode whose it may, and does not look after that znode. */
+/** A lease that lasts as long as its session. It neither checks the owner of its znode nor watches it. */
 export class SessionLease implements Lease {
   readonly fencingToken: bigint;
   readonly #session: Session;
