@@ -45,9 +45,9 @@ async function findings(
   const { history, lacking } = await runRound({ ...common, ...options });
   expect(lacking).toEqual([]);
   const found: Partial<Record<RuleName, string[]>> = {};
-  for (const { rule, what } of check(history)) found[rule] = [...(found[rule] ?? []), what];
+  for (const { rule, message } of check(history)) found[rule] = [...(found[rule] ?? []), message];
   // Even a broken lock must terminate cleanly, so that the checker finds the planted bug and not an unrelated one.
-  expect(found.endings).toBeUndefined();
+  expect(found.termination).toBeUndefined();
   return found;
 }
 
@@ -68,13 +68,13 @@ describe("when holders lose their sessions, the checker", () => {
 
   test("detects a lock that does not check the owner of its znode", async () => {
     const found = await mutexAs("no-ownership-check", ["early-loss"], 3);
-    expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held at once at zxid /));
+    expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held concurrently at zxid /));
     expect(found.tokens).toContainEqual(expect.stringMatching(/ has the token of /));
   });
 
   test("detects a lock that neither notifies its holder nor fences writes", async () => {
-    const found = await mutexAs("never-told", ["freeze", "expire"], 2);
-    expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held at once at zxid /));
+    const found = await mutexAs("no-notification", ["freeze", "expire"], 2);
+    expect(found.exclusion).toContainEqual(expect.stringMatching(/^mutex: held concurrently at zxid /));
     expect(found.fencing).toContainEqual(expect.stringMatching(/^mutex: after zxid .* a write of /));
   });
 
@@ -95,7 +95,7 @@ test("the checker detects every recipe that grants itself to all contenders conc
   const found = await findings({ recipes, minimums: { holdsEach: 8 } }, []);
   for (const recipe of Object.keys(recipes)) {
     for (const axis of ["zxid", "clock"]) {
-      expect(found.exclusion).toContainEqual(expect.stringContaining(`${recipe}: held at once at ${axis} `));
+      expect(found.exclusion).toContainEqual(expect.stringContaining(`${recipe}: held concurrently at ${axis} `));
     }
     expect(found.fencing).toContainEqual(expect.stringContaining(`${recipe}: after zxid `));
   }

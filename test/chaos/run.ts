@@ -49,7 +49,7 @@ for (let round = 0; round < rounds && process.exitCode === undefined; round++) {
     processes,
     directory: join(directory, String(seed)),
     signal: interrupted.signal,
-    tell: values.verbose ? console.log : () => {},
+    log: values.verbose ? console.log : () => {},
   });
   const violations = check(history);
   console.log(report(coverage, violations));

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { Contender, History, Hold } from "../history/history.ts";
 import { check } from "./check.ts";
-import { type HandMade, historyWith } from "./histories.ts";
+import { historyWith, type SyntheticHold } from "./histories.ts";
 
 function found(history: History): string[] {
-  return check(history).map(({ rule, what }) => `${rule}: ${what}`);
+  return check(history).map(({ rule, message }) => `${rule}: ${message}`);
 }
 
-function mutex(token: number, alive: readonly number[], more: Partial<HandMade> = {}): HandMade {
+function mutex(token: number, alive: readonly number[], more: Partial<SyntheticHold> = {}): SyntheticHold {
   return { recipe: "mutex", token, alive, ...more };
 }
 
@@ -27,8 +27,8 @@ test("check() finds no violation in a correct history", () => {
 
 describe("exclusion", () => {
   const bothAxes = (recipe: string): unknown => [
-    expect.stringMatching(`^exclusion: ${recipe}: held at once at zxid .* p1/1 .* and p2/1 `),
-    expect.stringMatching(`^exclusion: ${recipe}: held at once at clock .* p1/1 .* and p2/1 `),
+    expect.stringMatching(`^exclusion: ${recipe}: held concurrently at zxid .* p1/1 .* and p2/1 `),
+    expect.stringMatching(`^exclusion: ${recipe}: held concurrently at clock .* p1/1 .* and p2/1 `),
   ];
 
   test.each(["mutex", "latch"] as const)("reports two concurrent holders of a %s", (recipe) => {
@@ -41,7 +41,7 @@ describe("exclusion", () => {
 
   test("reports nested holds and three concurrent holders", () => {
     const history = historyWith([mutex(10, [11, 40]), mutex(13, [20, 22]), mutex(14, [21, 30])]);
-    expect(found(history).filter((what) => what.includes("zxid 21"))).toEqual([
+    expect(found(history).filter((message) => message.includes("zxid 21"))).toEqual([
       expect.stringMatching(/p1\/1 .* and p2\/1 .* and p3\/1 /),
     ]);
   });
@@ -53,7 +53,7 @@ describe("exclusion", () => {
         { at: 17_500, zxid: undefined },
       ],
     });
-    expect(found(history)).toEqual([expect.stringMatching(/^exclusion: mutex: held at once at clock 17000/)]);
+    expect(found(history)).toEqual([expect.stringMatching(/^exclusion: mutex: held concurrently at clock 17000/)]);
   });
 
   test("reports an overlap that only the zxids show", () => {
@@ -63,7 +63,7 @@ describe("exclusion", () => {
         { at: 12_000, zxid: 18n },
       ],
     });
-    expect(found(history)).toContainEqual(expect.stringMatching(/^exclusion: mutex: held at once at zxid 17/));
+    expect(found(history)).toContainEqual(expect.stringMatching(/^exclusion: mutex: held concurrently at zxid 17/));
   });
 
   test("allows concurrent readers", () => {
@@ -91,7 +91,7 @@ describe("exclusion", () => {
   });
 
   test("allows a semaphore's holders up to its limit, and reports one permit more", () => {
-    const holder = (token: number, permits: number, from: number, to: number): HandMade => {
+    const holder = (token: number, permits: number, from: number, to: number): SyntheticHold => {
       return { recipe: "semaphore", token, permits, alive: [from, to] };
     };
     expect(found(historyWith([holder(10, 2, 12, 20), holder(11, 1, 13, 19), holder(12, 2, 21, 22)]))).toEqual([]);
@@ -102,8 +102,8 @@ describe("exclusion", () => {
     const evictions = [{ recipe: "mutex", token: 10n, zxid: 14n, at: 13_500 }] as const;
     const history = historyWith([mutex(10, [11, 17]), mutex(13, [16, 19])], { evictions });
     expect(found(history)).toEqual([]);
-    const deaf = changed(history, 0, { alive: [{ at: 20_000_000, zxid: undefined }] });
-    expect(found(deaf)).toEqual(["endings: p1/1: still held the mutex long after its znode was deleted"]);
+    const unaware = changed(history, 0, { alive: [{ at: 20_000_000, zxid: undefined }] });
+    expect(found(unaware)).toEqual(["termination: p1/1: still held the mutex long after its znode was deleted"]);
   });
 });
 
@@ -177,7 +177,7 @@ describe("fencing", () => {
     expect(
       found(historyWith([{ recipe: "read-write", isShared: true, token: 10, written: [11, 18] }, writer])),
     ).toHaveLength(1);
-    const holder = (token: number, written: readonly number[]): HandMade => ({
+    const holder = (token: number, written: readonly number[]): SyntheticHold => ({
       recipe: "semaphore",
       permits: 2,
       token,
@@ -194,10 +194,10 @@ describe("fencing", () => {
   });
 });
 
-describe("books", () => {
+describe("durability", () => {
   test("reports a rejected write that was applied", () => {
-    expect(found(changed(fine, 0, { writes: [{ number: 1, outcome: "refused", code: "LEASE_LOST" }] }))).toEqual([
-      "books: mutex: write 1 of p1/1 at zxid 12 was refused (LEASE_LOST)",
+    expect(found(changed(fine, 0, { writes: [{ number: 1, outcome: "rejected", code: "LEASE_LOST" }] }))).toEqual([
+      "durability: mutex: write 1 of p1/1 at zxid 12 was rejected (LEASE_LOST)",
     ]);
   });
 
@@ -225,7 +225,9 @@ describe("books", () => {
           ],
         }),
       ),
-    ).toEqual(["books: mutex: write 2 of p1/1 was acknowledged with zxid 14, version 3; the servers have nothing"]);
+    ).toEqual([
+      "durability: mutex: write 2 of p1/1 was acknowledged with zxid 14, version 3; the servers have nothing",
+    ]);
     expect(found(changed(fine, 0, { writes: [{ ...write, zxid: 13n }] }))).toHaveLength(1);
     expect(found(changed(fine, 0, { writes: [{ ...write, version: 7, zxid: 12n }] }))).toHaveLength(1);
   });
@@ -234,7 +236,7 @@ describe("books", () => {
     const writes = [{ number: 1, outcome: "applied", version: 1, zxid: 18n }] as const;
     expect(found(changed(fine, 1, { writes }))).toContainEqual(
       expect.stringMatching(
-        /^books: mutex: the servers lost a write: write 1 of p2\/1 .* version 1; write 1 of p1\/1 /,
+        /^durability: mutex: the servers lost a write: write 1 of p2\/1 .* version 1; write 1 of p1\/1 /,
       ),
     );
   });
@@ -246,59 +248,61 @@ describe("books", () => {
     const withRegister = (change: Partial<typeof register>): string[] => {
       return found({ ...fine, registers: [{ ...register, ...change }] });
     };
-    expect(withRegister({ version: 3 })).toEqual(["books: mutex: written 3 times, 2 entries"]);
+    expect(withRegister({ version: 3 })).toEqual(["durability: mutex: written 3 times, 2 entries"]);
     expect(withRegister({ entries: [first, { ...second, write: 7 }] })).toContain(
-      "books: mutex: no writer logged write 7 of p2/1 at zxid 18",
+      "durability: mutex: no writer logged write 7 of p2/1 at zxid 18",
     );
     expect(withRegister({ entries: [first, { ...second, token: 1n }] })).toEqual([
-      "books: mutex: write 1 of p2/1 at zxid 18 has the token 1",
+      "durability: mutex: write 1 of p2/1 at zxid 18 has the token 1",
     ]);
     expect(withRegister({ version: 3, entries: [first, second, { ...second, zxid: 19n }] })).toContain(
-      "books: mutex: write 1 of p2/1 at zxid 19 was applied twice",
+      "durability: mutex: write 1 of p2/1 at zxid 19 was applied twice",
     );
   });
 });
 
-describe("endings", () => {
+describe("termination", () => {
   const withContender = (change: Partial<Contender>): string[] => found(changed(fine, 0, {}, change));
 
   test("reports a wait that never ended", () => {
     const wait = { id: "p1/2", recipe: "mutex", asked: "try", at: 5, outcome: undefined } as const;
     expect(withContender({ waits: [wait] })).toEqual([
-      "endings: p1/2: waited for the mutex (try) and the wait never ended",
+      "termination: p1/2: waited for the mutex (try) and the wait never ended",
     ]);
   });
 
   test("reports a release that never ended", () => {
     expect(found(changed(fine, 0, { releasedAt: undefined }))).toEqual([
-      "endings: p1/1: the release of the mutex never ended",
+      "termination: p1/1: the release of the mutex never ended",
     ]);
   });
 
   test("ignores the unfinished calls of a killed process", () => {
-    const change = { ending: { kind: "killed" }, saidBye: false, finishingAt: undefined } as const;
+    const change = { ending: { kind: "killed" }, didShutDown: false, finishingAt: undefined } as const;
     expect(found(changed(fine, 0, { releasedAt: undefined }, change))).toEqual([]);
   });
 
   test("reports a process that hung, exited with an error or logged a failure", () => {
-    expect(withContender({ ending: { kind: "hung" }, saidBye: false })).toEqual([
-      "endings: p1: did not exit",
-      "endings: p1: did not shut down cleanly",
+    expect(withContender({ ending: { kind: "hung" }, didShutDown: false })).toEqual([
+      "termination: p1: did not exit",
+      "termination: p1: did not shut down cleanly",
     ]);
     expect(withContender({ ending: { kind: "exited", status: 1, stderr: "oh" } })).toEqual([
-      "endings: p1: ended with status 1: oh",
+      "termination: p1: ended with status 1: oh",
     ]);
-    expect(withContender({ failures: ["oh"] })).toEqual(["endings: p1: oh"]);
+    expect(withContender({ failures: ["oh"] })).toEqual(["termination: p1: oh"]);
   });
 
   test("reports a process that never acquired a recipe after the faults", () => {
-    expect(withContender({ finishingAt: 2 })).toEqual(["endings: p1: never acquired the mutex after the faults were over"]);
+    expect(withContender({ finishingAt: 2 })).toEqual([
+      "termination: p1: never acquired the mutex after the faults were over",
+    ]);
     expect(withContender({ recipes: ["mutex", "latch"] })).toEqual([
-      "endings: p1: never acquired the latch after the faults were over",
+      "termination: p1: never acquired the latch after the faults were over",
     ]);
   });
 
   test("reports a session that is left in ZooKeeper", () => {
-    expect(found({ ...fine, left: ["session 0x1"] })).toEqual(["endings: left in ZooKeeper: session 0x1"]);
+    expect(found({ ...fine, left: ["session 0x1"] })).toEqual(["termination: left in ZooKeeper: session 0x1"]);
   });
 });

@@ -9,15 +9,15 @@ import { aliveSpans, axes, capacityOf, nameOf, type Span, weightOf } from "./spa
 export function exclusion(history: History): string[] {
   return recipes.flatMap((recipe) =>
     axes.flatMap((axis) =>
-      crowds(aliveSpans(history, recipe, axis), capacityOf(recipe, history)).map(
+      overlaps(aliveSpans(history, recipe, axis), capacityOf(recipe, history)).map(
         ({ at, holds }) =>
-          `${recipe}: held at once at ${axis} ${at}: ${holds.map(({ hold }) => nameOf(hold)).join(" and ")}`,
+          `${recipe}: held concurrently at ${axis} ${at}: ${holds.map(({ hold }) => nameOf(hold)).join(" and ")}`,
       ),
     ),
   );
 }
 
-export interface Crowd {
+export interface Overlap {
   readonly at: bigint;
   readonly holds: readonly Span[];
 }
@@ -27,8 +27,8 @@ export interface Crowd {
  *
  * @param spans ordered by their start
  */
-export function crowds(spans: readonly Span[], capacity: number): Crowd[] {
-  const found: Crowd[] = [];
+export function overlaps(spans: readonly Span[], capacity: number): Overlap[] {
+  const found: Overlap[] = [];
   let current: Span[] = [];
   for (const span of spans) {
     current = [...current.filter(({ to }) => to >= span.from), span];
@@ -39,6 +39,6 @@ export function crowds(spans: readonly Span[], capacity: number): Crowd[] {
 }
 
 /** Counts the holds that began while another was active, for recipes that allow it. */
-export function sharings(history: History, recipe: RecipeName): number {
-  return crowds(aliveSpans(history, recipe, "zxid"), 0).filter(({ holds }) => holds.length > 1).length;
+export function countSharedHolds(history: History, recipe: RecipeName): number {
+  return overlaps(aliveSpans(history, recipe, "zxid"), 0).filter(({ holds }) => holds.length > 1).length;
 }

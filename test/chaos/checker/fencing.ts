@@ -1,6 +1,6 @@
-import type { Entry, History, Hold, Register } from "../history/history.ts";
-import { crowds } from "./exclusion.ts";
-import { aliveSpans, byBeginning, capacityOf, evictionOf, holdsOf, nameOf, spanOf } from "./spans.ts";
+import type { History, Hold, Register, RegisterEntry } from "../history/history.ts";
+import { overlaps } from "./exclusion.ts";
+import { aliveSpans, byStart, capacityOf, evictionOf, holdsOf, nameOf, spanOf } from "./spans.ts";
 
 /**
  * Checks, in zxid order, that no fenced write of a stale holder was applied: none after the first sign of a conflicting
@@ -18,7 +18,7 @@ function stale(history: History, { recipe, entries }: Register): string[] {
     const writes = (written.get(hold.id) ?? []).map(({ zxid }) => zxid);
     return spanOf(hold, span === undefined ? writes : [span.from, span.to, ...writes]);
   });
-  return crowds(spans.sort(byBeginning), capacityOf(recipe, history)).flatMap(({ at, holds }) => {
+  return overlaps(spans.sort(byStart), capacityOf(recipe, history)).flatMap(({ at, holds }) => {
     const late = holds.flatMap(({ hold, from }) => (from < at && writtenAfter(at, written.get(hold.id)) ? [hold] : []));
     if (late.length === 0) return [];
     const others = holds.flatMap(({ hold }) => (late.includes(hold) ? [] : nameOf(hold)));
@@ -27,7 +27,7 @@ function stale(history: History, { recipe, entries }: Register): string[] {
   });
 }
 
-function writtenAfter(at: bigint, entries: readonly Entry[] = []): boolean {
+function writtenAfter(at: bigint, entries: readonly RegisterEntry[] = []): boolean {
   return entries.some(({ zxid }) => zxid > at);
 }
 
@@ -41,8 +41,8 @@ function afterEviction(history: History, { recipe, entries }: Register): string[
   });
 }
 
-function byHold(entries: readonly Entry[]): Map<string, Entry[]> {
-  const groups = new Map<string, Entry[]>();
+function byHold(entries: readonly RegisterEntry[]): Map<string, RegisterEntry[]> {
+  const groups = new Map<string, RegisterEntry[]>();
   for (const entry of entries) {
     const group = groups.get(entry.hold);
     if (group === undefined) groups.set(entry.hold, [entry]);

@@ -1,8 +1,8 @@
-import type { Contender, Entry, History, Hold, Write } from "../history/history.ts";
+import type { Contender, History, Hold, RegisterEntry, Write } from "../history/history.ts";
 import type { RecipeName } from "../history/records.ts";
 
 /** A hold in a synthetic history, for the checker's tests. */
-export interface HandMade extends Partial<Omit<Hold, "alive" | "token">> {
+export interface SyntheticHold extends Partial<Omit<Hold, "alive" | "token">> {
   readonly recipe: RecipeName;
   readonly token: number;
   /** The zxids at which the lease was valid. The clock time of each is the zxid times 1,000. */
@@ -14,8 +14,8 @@ export interface HandMade extends Partial<Omit<Hold, "alive" | "token">> {
  * Builds a history with one contender per hold. It is correct except for what `holds` and `differences` specify. The
  * `written` zxids appear both in the register and in the writers' logs.
  */
-export function historyWith(holds: readonly HandMade[], differences: Partial<History> = {}): History {
-  const entries: (Entry & { recipe: RecipeName })[] = [];
+export function historyWith(holds: readonly SyntheticHold[], differences: Partial<History> = {}): History {
+  const entries: (RegisterEntry & { recipe: RecipeName })[] = [];
   for (const [index, { recipe, token, written = [] }] of holds.entries()) {
     for (const [at, zxid] of written.entries()) {
       entries.push({ recipe, zxid: BigInt(zxid), hold: `p${index + 1}/1`, write: at + 1, token: BigInt(token) });
@@ -31,14 +31,14 @@ export function historyWith(holds: readonly HandMade[], differences: Partial<His
   return { contenders, registers, evictions: [], left: [], limit: 3, ...differences };
 }
 
-function contenderWith(handMade: HandMade, index: number, registers: History["registers"]): Contender {
-  const { alive = [], ...given } = handMade;
+function contenderWith(synthetic: SyntheticHold, index: number, registers: History["registers"]): Contender {
+  const { alive = [], ...given } = synthetic;
   const name = `p${index + 1}`;
   const id = `${name}/1`;
   const writes = registers.flatMap(({ recipe, entries }) =>
     recipe === given.recipe
-      ? entries.flatMap(({ hold, write, zxid }, place): Write[] =>
-          hold === id ? [{ number: write, outcome: "applied", zxid, version: place + 1 }] : [],
+      ? entries.flatMap(({ hold, write, zxid }, position): Write[] =>
+          hold === id ? [{ number: write, outcome: "applied", zxid, version: position + 1 }] : [],
         )
       : [],
   );
@@ -60,7 +60,7 @@ function contenderWith(handMade: HandMade, index: number, registers: History["re
     recipes: [given.recipe],
     ending: { kind: "exited", status: 0, stderr: "" },
     finishingAt: 0,
-    saidBye: true,
+    didShutDown: true,
     waits: [wait],
     holds: [hold],
     failures: [],

@@ -13,18 +13,18 @@ export interface Span {
 }
 
 /** The capacity of a read-write lock: more readers than any run has. */
-const readersAtOnce = 1_000_000;
+const maxReaders = 1_000_000;
 
 /** The total weight of holds that a recipe allows concurrently. */
 export function capacityOf(recipe: RecipeName, { limit }: History): number {
   if (recipe === "semaphore") return limit;
-  return recipe === "read-write" ? readersAtOnce : 1;
+  return recipe === "read-write" ? maxReaders : 1;
 }
 
 /** The share of the capacity that a hold uses. A writer uses all of it. */
 export function weightOf({ recipe, isShared, permits }: Hold): number {
   if (recipe === "semaphore") return permits;
-  return recipe === "read-write" && !isShared ? readersAtOnce : 1;
+  return recipe === "read-write" && !isShared ? maxReaders : 1;
 }
 
 export function holdsOf({ contenders }: History, recipe: RecipeName): Hold[] {
@@ -44,7 +44,7 @@ export function aliveSpans(history: History, recipe: RecipeName, axis: Axis): Sp
     });
     return spanOf(hold, points);
   });
-  return spans.sort(byBeginning);
+  return spans.sort(byStart);
 }
 
 export function spanOf(hold: Hold, points: readonly bigint[]): Span[] {
@@ -59,7 +59,7 @@ export function evictionOf({ evictions }: History, { recipe, token }: Hold): Evi
   return evictions.find((eviction) => eviction.recipe === recipe && eviction.token === token);
 }
 
-export function byBeginning(a: Span, b: Span): number {
+export function byStart(a: Span, b: Span): number {
   return a.from < b.from ? -1 : 1;
 }
 

@@ -10,7 +10,7 @@ import { evictionsOf, pathsOf } from "../worker/paths.ts";
 import type { Arena } from "./arena.ts";
 import type { Slot } from "./slot.ts";
 
-interface Hit {
+interface FaultContext {
   readonly arena: Arena;
   readonly slot: Slot;
   readonly step: ContenderStep;
@@ -27,7 +27,7 @@ const longHoldBoundMs = 10_000;
  *
  * @returns whether the fault took effect
  */
-export async function hitContender(arena: Arena, step: ContenderStep, signal: AbortSignal): Promise<boolean> {
+export async function injectContenderFault(arena: Arena, step: ContenderStep, signal: AbortSignal): Promise<boolean> {
   const slot = step.fault === "evict" ? await longHolder(arena) : victim(arena, step);
   if (slot === undefined) return false;
   slot.isBusy = true;
@@ -53,7 +53,7 @@ function longHolder({ slots }: Arena): Promise<Slot | undefined> {
 
 const isLong = (begun: { readonly isLong: boolean }): boolean => begun.isLong;
 
-const faults: Readonly<Record<ContenderFault, (hit: Hit) => Promise<boolean>>> = {
+const faults: Readonly<Record<ContenderFault, (hit: FaultContext) => Promise<boolean>>> = {
   freeze: async ({ arena, slot, step, signal }) => {
     const { process } = slot;
     process.freeze();
@@ -150,10 +150,10 @@ const faults: Readonly<Record<ContenderFault, (hit: Hit) => Promise<boolean>>> =
     const restore = delayed(slot, step.delayMs);
     try {
       await pause(step.delayMs, signal);
-      const told = JSON.stringify({ recipe, token, at: now() });
+      const record = JSON.stringify({ recipe, token, at: now() });
       const transaction = observer.transaction().delete(path);
       await transaction
-        .create(`${evictionsOf(root)}/e-`, told, { mode: "persistent-sequential" })
+        .create(`${evictionsOf(root)}/e-`, record, { mode: "persistent-sequential" })
         .commit({ timeoutMs: 5_000 });
       await pause(2 * step.delayMs, signal);
       return true;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { execPath } from "node:process";
 import { text } from "node:stream/consumers";
 import { bundled } from "../../support/bundled.ts";
-import type { Ending } from "../history/history.ts";
+import type { ProcessExit } from "../history/history.ts";
 import type { LogRecord } from "../history/records.ts";
 import type { Settings } from "../worker/settings.ts";
 import { JsonLines } from "./json-lines.ts";
@@ -17,8 +17,8 @@ export class ContenderProcess {
   readonly settings: Settings;
   readonly #child: ChildProcess;
   readonly #log: JsonLines<LogRecord>;
-  readonly #exited: Promise<Ending>;
-  #ending: Ending | undefined;
+  readonly #exited: Promise<ProcessExit>;
+  #ending: ProcessExit | undefined;
 
   constructor(settings: Settings) {
     this.settings = settings;
@@ -37,7 +37,7 @@ export class ContenderProcess {
   }
 
   /** How the process ended. Undefined while it runs. */
-  get ending(): Ending | undefined {
+  get ending(): ProcessExit | undefined {
     return this.#ending;
   }
 
@@ -94,13 +94,13 @@ export class ContenderProcess {
   }
 
   /** Asks the process to finish and waits for its exit. Kills it after `timeoutMs`. */
-  async finish(boundMs: number): Promise<void> {
+  async finish(timeoutMs: number): Promise<void> {
     this.#child.stdin?.end();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const bound = new Promise<undefined>((resolve) => {
-      timer = setTimeout(() => resolve(undefined), boundMs);
+    const timeout = new Promise<undefined>((resolve) => {
+      timer = setTimeout(() => resolve(undefined), timeoutMs);
     });
-    const ending = await Promise.race([this.#exited, bound]);
+    const ending = await Promise.race([this.#exited, timeout]);
     clearTimeout(timer);
     if (ending === undefined) await this.kill("hung");
   }

@@ -10,11 +10,11 @@ import type { Arena } from "./arena.ts";
  */
 export async function leftovers(arena: Arena): Promise<readonly string[]> {
   let left: readonly string[] = ["could not check for leftovers"];
-  const look = async (): Promise<boolean> => {
+  const isClean = async (): Promise<boolean> => {
     left = [...(await sessions(arena)), ...(await contenders(arena))];
     return left.length === 0;
   };
-  await eventually(look, { boundMs: 60_000, intervalMs: 250 }).catch(() => {});
+  await eventually(isClean, { boundMs: 60_000, intervalMs: 250 }).catch(() => {});
   return left;
 }
 

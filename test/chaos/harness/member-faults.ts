@@ -7,7 +7,11 @@ import type { MemberFault, MemberStep } from "../schedule/faults.ts";
  *
  * @returns false if no member has the role that the fault targets
  */
-export async function hitMember(ensemble: ZooKeeperEnsemble, step: MemberStep, signal: AbortSignal): Promise<boolean> {
+export async function injectMemberFault(
+  ensemble: ZooKeeperEnsemble,
+  step: MemberStep,
+  signal: AbortSignal,
+): Promise<boolean> {
   const statuses = await ensemble.status();
   const chosen = (mode: "leader" | "follower"): number | undefined => {
     const ids = statuses.filter((status) => status.mode === mode).map(({ id }) => id);
@@ -20,27 +24,27 @@ export async function hitMember(ensemble: ZooKeeperEnsemble, step: MemberStep, s
   return true;
 }
 
-type Hit = (ensemble: ZooKeeperEnsemble, id: number, wait: () => Promise<void>) => Promise<void>;
+type Inject = (ensemble: ZooKeeperEnsemble, id: number, wait: () => Promise<void>) => Promise<void>;
 
-const kill: Hit = async (ensemble, id, wait) => {
+const kill: Inject = async (ensemble, id, wait) => {
   await ensemble.kill(id);
   await wait();
   await ensemble.start(id);
 };
 
-const freeze: Hit = async (ensemble, id, wait) => {
+const freeze: Inject = async (ensemble, id, wait) => {
   await ensemble.pause(id);
   await wait();
   await ensemble.resume(id);
 };
 
-const isolate: Hit = async (ensemble, id, wait) => {
+const isolate: Inject = async (ensemble, id, wait) => {
   await ensemble.partition([id]);
   await wait();
   await ensemble.heal();
 };
 
-const faults: Readonly<Record<MemberFault, Hit>> = {
+const faults: Readonly<Record<MemberFault, Inject>> = {
   "kill-leader": kill,
   "kill-follower": kill,
   "pause-leader": freeze,

@@ -1,9 +1,9 @@
 import type { Client } from "@quorate/core";
-import type { Entry, Eviction, Register } from "../history/history.ts";
+import type { Eviction, Register, RegisterEntry } from "../history/history.ts";
 import { type RecipeName, recipes } from "../history/records.ts";
 import { evictionsOf, pathsOf } from "../worker/paths.ts";
 
-const atOnce = 200;
+const batchSize = 200;
 
 /** Reads the servers' record of all fenced writes. */
 export async function readRegisters(client: Client, root: string): Promise<Register[]> {
@@ -24,7 +24,7 @@ export async function readEvictions(client: Client, root: string): Promise<Evict
   });
 }
 
-function entryOf(content: unknown, zxid: bigint): Entry {
+function entryOf(content: unknown, zxid: bigint): RegisterEntry {
   const { hold, write, token } = content as { hold: string; write: number; token: string };
   return { zxid, hold, write, token: BigInt(token) };
 }
@@ -32,8 +32,8 @@ function entryOf(content: unknown, zxid: bigint): Entry {
 async function childrenOf<T>(client: Client, path: string, read: (content: unknown, czxid: bigint) => T): Promise<T[]> {
   const names = await client.children(path);
   const found: T[] = [];
-  for (let from = 0; from < names.length; from += atOnce) {
-    const some = names.slice(from, from + atOnce).map(async (name) => {
+  for (let from = 0; from < names.length; from += batchSize) {
+    const some = names.slice(from, from + batchSize).map(async (name) => {
       const { data, stat } = await client.get(`${path}/${name}`);
       return read(JSON.parse(Buffer.from(data ?? []).toString()), stat.czxid);
     });
@@ -42,6 +42,6 @@ async function childrenOf<T>(client: Client, path: string, read: (content: unkno
   return found;
 }
 
-function byZxid(a: Entry, b: Entry): number {
+function byZxid(a: RegisterEntry, b: RegisterEntry): number {
   return a.zxid < b.zxid ? -1 : 1;
 }

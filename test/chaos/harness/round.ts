@@ -10,9 +10,9 @@ import type { Fault } from "../schedule/faults.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { Settings } from "../worker/settings.ts";
 import { Arena } from "./arena.ts";
-import { hitContender } from "./contender-faults.ts";
+import { injectContenderFault } from "./contender-faults.ts";
 import { leftovers } from "./leftovers.ts";
-import { hitMember } from "./member-faults.ts";
+import { injectMemberFault } from "./member-faults.ts";
 import { readEvictions, readRegisters } from "./read-back.ts";
 
 export interface RoundOptions {
@@ -31,7 +31,7 @@ export interface RoundOptions {
   /** The fraction of holds that are long. Default 0.05. */
   readonly longHolds?: number;
   /** Called with a log line for each fault. */
-  readonly tell?: (line: string) => void;
+  readonly log?: (line: string) => void;
   readonly signal?: AbortSignal;
 }
 
@@ -57,7 +57,7 @@ export async function runRound(options: RoundOptions): Promise<Round> {
   const common = { ensemble, seed, processes, limit, longHolds, sessionTimeoutMs, directory };
   await using arena = await Arena.open({ ...common, recipes: implementations });
   const faults: Partial<Record<Fault, number>> = {};
-  await storm(arena, options, faults);
+  await injectFaults(arena, options, faults);
   signal?.throwIfAborted();
 
   await ensemble.ready();
@@ -75,29 +75,33 @@ export async function runRound(options: RoundOptions): Promise<Round> {
 }
 
 /** Runs all fault lanes concurrently, until `faultMs` has passed and the minimums are met. */
-async function storm(arena: Arena, options: RoundOptions, faults: Partial<Record<Fault, number>>): Promise<void> {
-  const { schedule, faultMs, extraMs = 240_000, minimums, tell = () => {}, signal } = options;
+async function injectFaults(
+  arena: Arena,
+  options: RoundOptions,
+  faults: Partial<Record<Fault, number>>,
+): Promise<void> {
+  const { schedule, faultMs, extraMs = 240_000, minimums, log = () => {}, signal } = options;
   const over = new AbortController();
   const off = onAbort(signal, () => over.abort());
   const beganAt = performance.now();
   const elapsed = (): number => performance.now() - beganAt;
 
-  const follow = async <Step extends { readonly fault: Fault; readonly afterMs: number }>(
+  const runLane = async <Step extends { readonly fault: Fault; readonly afterMs: number }>(
     steps: Iterable<Step>,
-    hit: (step: Step) => Promise<boolean>,
+    inject: (step: Step) => Promise<boolean>,
   ): Promise<void> => {
     for (const step of steps) {
       await pause(step.afterMs, over.signal);
       if (over.signal.aborted) return;
       const from = elapsed();
-      const cameAbout = await hit(step);
-      if (cameAbout) faults[step.fault] = (faults[step.fault] ?? 0) + 1;
-      tell(`${seconds(from)}..${seconds(elapsed())} ${step.fault}${cameAbout ? "" : " (no effect)"}`);
+      const tookEffect = await inject(step);
+      if (tookEffect) faults[step.fault] = (faults[step.fault] ?? 0) + 1;
+      log(`${seconds(from)}..${seconds(elapsed())} ${step.fault}${tookEffect ? "" : " (no effect)"}`);
     }
   };
   const lanes = [
-    follow(schedule.members, (step) => hitMember(arena.ensemble, step, over.signal)),
-    ...schedule.contenders.map((lane) => follow(lane, (step) => hitContender(arena, step, over.signal))),
+    runLane(schedule.members, (step) => injectMemberFault(arena.ensemble, step, over.signal)),
+    ...schedule.contenders.map((lane) => runLane(lane, (step) => injectContenderFault(arena, step, over.signal))),
   ];
   const isEnough = (): boolean => lacking(coverageOf(historyOf(arena, [], [], []), faults), minimums).length === 0;
   const watch = async (): Promise<void> => {

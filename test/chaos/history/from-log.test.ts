@@ -21,10 +21,10 @@ const records: LogRecord[] = [
   { kind: "writing", at: 5, hold: 1, write: 1 },
   { kind: "written", at: 6, hold: 1, write: 1, zxid: "9007199254740997", version: 3 },
   { kind: "writing", at: 7, hold: 1, write: 2 },
-  { kind: "not-written", at: 8, hold: 1, write: 2, isRefused: false, code: "CONNECTION_LOSS" },
+  { kind: "not-written", at: 8, hold: 1, write: 2, isRejected: false, code: "CONNECTION_LOSS" },
   { kind: "lost", at: 9, hold: 1, reason: "deadline-passed" },
   { kind: "writing", at: 10, hold: 1, write: 3 },
-  { kind: "not-written", at: 11, hold: 1, write: 3, isRefused: true, code: "LEASE_LOST" },
+  { kind: "not-written", at: 11, hold: 1, write: 3, isRejected: true, code: "LEASE_LOST" },
   { kind: "release", at: 12, hold: 1 },
   { kind: "released", at: 13, hold: 1 },
   { kind: "finishing", at: 14 },
@@ -35,7 +35,7 @@ const records: LogRecord[] = [
 test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
   const ending = { kind: "exited", status: 0, stderr: "" } as const;
   const contender = contenderFrom("p1.1", ["semaphore"], records, ending);
-  expect(contender).toMatchObject({ finishingAt: 14, saidBye: true, failures: ["oh"], ending });
+  expect(contender).toMatchObject({ finishingAt: 14, didShutDown: true, failures: ["oh"], ending });
   expect(contender.waits).toEqual([{ id: "p1.1/1", recipe: "semaphore", asked: "timeout", at: 1, outcome: "held" }]);
   expect(contender.holds).toEqual([
     {
@@ -52,7 +52,7 @@ test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
       writes: [
         { number: 1, outcome: "applied", zxid: 9007199254740997n, version: 3 },
         { number: 2, outcome: "unknown" },
-        { number: 3, outcome: "refused", code: "LEASE_LOST" },
+        { number: 3, outcome: "rejected", code: "LEASE_LOST" },
       ],
       lost: { at: 9, reason: "deadline-passed" },
       releasedAt: 13,
@@ -62,7 +62,7 @@ test("contenderFrom() rebuilds the waits, holds and writes from a log", () => {
 
 test("contenderFrom() leaves the last hold and write of a killed process unfinished", () => {
   const contender = contenderFrom("p1.1", ["semaphore"], records.slice(0, 6), { kind: "killed" });
-  expect(contender.saidBye).toBe(false);
+  expect(contender.didShutDown).toBe(false);
   expect(contender.holds[0]).toMatchObject({ releasedAt: undefined, writes: [{ number: 1, outcome: "unknown" }] });
 });
 

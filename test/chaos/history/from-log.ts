@@ -1,4 +1,4 @@
-import type { Alive, Contender, Ending, Hold, Wait, Write } from "./history.ts";
+import type { Alive, Contender, Hold, ProcessExit, Wait, Write } from "./history.ts";
 import type { LogRecord, RecipeName } from "./records.ts";
 
 type Draft<T> = { -readonly [Key in keyof T]: T[Key] };
@@ -12,13 +12,13 @@ export function contenderFrom(
   name: string,
   recipes: readonly RecipeName[],
   records: readonly LogRecord[],
-  ending: Ending,
+  ending: ProcessExit,
 ): Contender {
   const waits = new Map<number, Draft<Wait>>();
   const holds = new Map<number, HoldDraft>();
   const failures: string[] = [];
   let finishingAt: number | undefined;
-  let saidBye = false;
+  let didShutDown = false;
   for (const record of records) {
     const { at } = record;
     switch (record.kind) {
@@ -48,8 +48,8 @@ export function contenderFrom(
         break;
       }
       case "not-written": {
-        const { write: number, isRefused, code } = record;
-        if (isRefused) need(holds, record.hold).writes.set(number, { number, outcome: "refused", code });
+        const { write: number, isRejected, code } = record;
+        if (isRejected) need(holds, record.hold).writes.set(number, { number, outcome: "rejected", code });
         break;
       }
       case "lost":
@@ -65,7 +65,7 @@ export function contenderFrom(
         finishingAt = at;
         break;
       case "bye":
-        saidBye = true;
+        didShutDown = true;
         break;
       case "started":
       case "session":
@@ -79,7 +79,7 @@ export function contenderFrom(
     recipes,
     ending,
     finishingAt,
-    saidBye,
+    didShutDown,
     waits: [...waits.values()],
     holds: [...holds.values()].map((hold) => ({ ...hold, writes: [...hold.writes.values()] })),
     failures,

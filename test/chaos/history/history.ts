@@ -1,4 +1,4 @@
-import type { Asked, RecipeName } from "./records.ts";
+import type { RecipeName, WaitKind } from "./records.ts";
 
 /** Everything that was observed in one round. This is the checker's input. */
 export interface History {
@@ -14,7 +14,7 @@ export interface History {
 /**
  * How a process ended: it exited with a status, a fault killed it, or it hung and was killed at the end of the round.
  */
-export type Ending =
+export type ProcessExit =
   | { readonly kind: "exited"; readonly status: number | null; readonly stderr: string }
   | { readonly kind: "killed" }
   | { readonly kind: "hung" };
@@ -22,9 +22,9 @@ export type Ending =
 export interface Contender {
   readonly name: string;
   readonly recipes: readonly RecipeName[];
-  readonly ending: Ending;
+  readonly ending: ProcessExit;
   readonly finishingAt: number | undefined;
-  readonly saidBye: boolean;
+  readonly didShutDown: boolean;
   readonly waits: readonly Wait[];
   readonly holds: readonly Hold[];
   readonly failures: readonly string[];
@@ -33,7 +33,7 @@ export interface Contender {
 export interface Wait {
   readonly id: string;
   readonly recipe: RecipeName;
-  readonly asked: Asked;
+  readonly asked: WaitKind;
   readonly at: number;
   readonly outcome: string | undefined;
 }
@@ -64,7 +64,7 @@ export interface Alive {
 /** A fenced write, with the outcome that its writer saw. */
 export type Write = { readonly number: number } & (
   | { readonly outcome: "applied"; readonly zxid: bigint; readonly version: number }
-  | { readonly outcome: "refused"; readonly code: string }
+  | { readonly outcome: "rejected"; readonly code: string }
   | { readonly outcome: "unknown" }
 );
 
@@ -74,10 +74,10 @@ export interface Register {
   /** The znode's version, which counts its writes. */
   readonly version: number;
   /** In zxid order. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RegisterEntry[];
 }
 
-export interface Entry {
+export interface RegisterEntry {
   readonly zxid: bigint;
   readonly hold: string;
   readonly write: number;

@@ -3,7 +3,7 @@ export const recipes = ["mutex", "read-write", "semaphore", "latch"] as const;
 export type RecipeName = (typeof recipes)[number];
 
 /** How a contender tried to acquire: waiting forever, without waiting, with a timeout, or until its signal aborted. */
-export type Asked = "wait" | "try" | "timeout" | "abort";
+export type WaitKind = "wait" | "try" | "timeout" | "abort";
 
 /**
  * One line of a contender's log. `at` is the machine's monotonic clock in microseconds, which all processes share.
@@ -13,7 +13,7 @@ export type LogRecord = { readonly at: number } & (
   | { readonly kind: "started"; readonly pid: number }
   | { readonly kind: "session"; readonly of: "contender" | "witness"; readonly id: string }
   | { readonly kind: "session-ended"; readonly of: "contender" | "witness"; readonly id: string; readonly why: string }
-  | { readonly kind: "wait"; readonly wait: number; readonly recipe: RecipeName; readonly asked: Asked }
+  | { readonly kind: "wait"; readonly wait: number; readonly recipe: RecipeName; readonly asked: WaitKind }
   /** `outcome` is `held`, `not-held` if the lock was unavailable, or the error's code. */
   | { readonly kind: "waited"; readonly wait: number; readonly outcome: string }
   /** `hold` is the number of the wait that acquired it. */
@@ -46,7 +46,7 @@ export type LogRecord = { readonly at: number } & (
       readonly kind: "not-written";
       readonly hold: number;
       readonly write: number;
-      readonly isRefused: boolean;
+      readonly isRejected: boolean;
       readonly code: string;
     }
   /** The lease's signal aborted. */

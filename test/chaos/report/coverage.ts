@@ -1,4 +1,4 @@
-import { sharings } from "../checker/exclusion.ts";
+import { countSharedHolds } from "../checker/exclusion.ts";
 import { holdsOf } from "../checker/spans.ts";
 import type { History, Write } from "../history/history.ts";
 import { type RecipeName, recipes } from "../history/records.ts";
@@ -35,7 +35,7 @@ export function coverageOf(history: History, faults: Counts<Fault>): Coverage {
     holds: eachRecipe(history, (recipe) => {
       return holdsOf(history, recipe).filter(({ alive }) => alive.some(({ zxid }) => zxid !== undefined)).length;
     }),
-    shared: eachRecipe(history, (recipe) => sharings(history, recipe)),
+    shared: eachRecipe(history, (recipe) => countSharedHolds(history, recipe)),
     waits: countBy(waits.map(({ asked, outcome }) => `${asked}: ${outcome ?? "killed"}`)),
     losses: countBy(holds.flatMap(({ lost }) => lost?.reason ?? [])),
     writes: countBy(holds.flatMap(({ writes }) => writes.map(nameOfOutcome))),
@@ -69,7 +69,7 @@ function eachRecipe(history: History, count: (recipe: RecipeName) => number): Co
 
 /** Counts the writes that the servers fenced separately from other rejected writes. */
 function nameOfOutcome(write: Write): string {
-  return write.outcome === "refused" && write.code === "fenced" ? "fenced" : write.outcome;
+  return write.outcome === "rejected" && write.code === "fenced" ? "fenced" : write.outcome;
 }
 
 function countBy(names: readonly string[]): Counts {

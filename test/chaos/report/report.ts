@@ -5,14 +5,14 @@ import type { Counts, Coverage } from "./coverage.ts";
 export function report(coverage: Coverage, violations: readonly Violation[]): string {
   const { holds, shared, waits, losses, writes, faults } = coverage;
   return [
-    `holds     ${inWords(holds)}`,
-    `shared    ${inWords(shared)}`,
-    `waits     ${inWords(waits)}`,
-    `losses    ${inWords(losses)}`,
-    `writes    ${inWords(writes)}`,
-    `faults    ${inWords(faults)}`,
+    `holds     ${formatCounts(holds)}`,
+    `shared    ${formatCounts(shared)}`,
+    `waits     ${formatCounts(waits)}`,
+    `losses    ${formatCounts(losses)}`,
+    `writes    ${formatCounts(writes)}`,
+    `faults    ${formatCounts(faults)}`,
     `violations ${violations.length}`,
-    ...violations.slice(0, 50).map(({ rule, what }) => `  ${rule}: ${what}`),
+    ...violations.slice(0, 50).map(({ rule, message }) => `  ${rule}: ${message}`),
   ].join("\n");
 }
 
@@ -34,7 +34,7 @@ export function totalOf(all: readonly Coverage[]): Coverage {
   };
 }
 
-function inWords(counts: Counts): string {
+function formatCounts(counts: Counts): string {
   const words = Object.entries(counts).map(([name, count]) => `${name} ${count}`);
   return words.length === 0 ? "none" : words.join(", ");
 }

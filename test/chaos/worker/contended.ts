@@ -1,7 +1,7 @@
 import type { Lease } from "@quorate/core";
 
 /** An acquired lease and the function that releases it. */
-export interface Got {
+export interface Acquired {
   readonly lease: Lease;
   readonly isShared: boolean;
   readonly permits: number;
@@ -9,8 +9,8 @@ export interface Got {
 }
 
 /** How to acquire: without waiting, or waiting with an optional timeout or signal. */
-export type Asking = { readonly kind: "try" } | { readonly kind: "wait"; readonly bounds: Bounds };
-export interface Bounds {
+export type AcquireRequest = { readonly kind: "try" } | { readonly kind: "wait"; readonly options: WaitOptions };
+export interface WaitOptions {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
@@ -20,5 +20,5 @@ export interface Contended {
   /** Whether the recipe supports acquiring without waiting and with a timeout. Every recipe supports a signal. */
   readonly canTry: boolean;
   /** @returns undefined if the recipe was not acquired */
-  ask(asking: Asking): Promise<Got | undefined>;
+  acquire(request: AcquireRequest): Promise<Acquired | undefined>;
 }

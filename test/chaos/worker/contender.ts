@@ -1,9 +1,9 @@
 import { AbortedError, type Client, LeaseLostError, QuorateError } from "@quorate/core";
 import { pause } from "@quorate/core/internal";
 import { Seeded } from "../../faults/support/seeded.ts";
-import type { Asked, RecipeName } from "../history/records.ts";
-import { brokenOne } from "./broken/broken-one.ts";
-import type { Asking, Contended, Got } from "./contended.ts";
+import type { RecipeName, WaitKind } from "../history/records.ts";
+import { brokenLock } from "./broken/broken-lock.ts";
+import type { Acquired, AcquireRequest, Contended } from "./contended.ts";
 import { hold, isAlive } from "./hold.ts";
 import { type Log, now } from "./log.ts";
 import { pathsOf } from "./paths.ts";
@@ -11,7 +11,7 @@ import { product } from "./product.ts";
 import type { Settings } from "./settings.ts";
 
 /** The error codes that each kind of wait may reject with. An unlimited wait must end with a lease. */
-const allowed: Readonly<Record<Asked, ReadonlySet<string>>> = {
+const allowed: Readonly<Record<WaitKind, ReadonlySet<string>>> = {
   wait: new Set(),
   timeout: new Set(["TIMEOUT"]),
   abort: new Set(["ABORTED"]),
@@ -44,7 +44,7 @@ export class RecipeLoop {
     this.#contended =
       implementation === "quorate"
         ? product(client, recipe, settings, this.#random)
-        : brokenOne(client, { implementation, path: pathsOf(root, recipe).lock, id });
+        : brokenLock(client, { implementation, path: pathsOf(root, recipe).lock, id });
     this.#nextNumber = nextNumber;
   }
 
@@ -52,35 +52,35 @@ export class RecipeLoop {
   async run(finishing: AbortSignal): Promise<void> {
     const random = this.#random;
     while (!finishing.aborted) {
-      await this.#turn(this.#anyKind());
+      await this.#cycle(this.#anyKind());
       await pause(random.between(0, 150));
     }
-    await this.#turn("wait");
+    await this.#cycle("wait");
   }
 
-  #anyKind(): Asked {
+  #anyKind(): WaitKind {
     const roll = this.#random.float();
     if (roll < 0.7) return "wait";
     if (roll < 0.8 || !this.#contended.canTry) return "abort";
     return roll < 0.9 ? "timeout" : "try";
   }
 
-  async #turn(asked: Asked): Promise<void> {
+  async #cycle(asked: WaitKind): Promise<void> {
     const number = this.#nextNumber();
     this.#log.add({ kind: "wait", wait: number, recipe: this.#recipe, asked });
     const askedAt = performance.now();
-    const got = await this.#ask(asked, number);
+    const got = await this.#acquire(asked, number);
     if (got !== undefined) await this.#hold(got, number, performance.now() - askedAt);
   }
 
-  async #ask(asked: Asked, number: number): Promise<Got | undefined> {
+  async #acquire(asked: WaitKind, number: number): Promise<Acquired | undefined> {
     const boundMs = this.#random.between(1, 600);
     const ending = new AbortController();
     const timer = asked === "abort" ? setTimeout(() => ending.abort(), boundMs) : undefined;
-    const bounds = { timeout: { timeoutMs: boundMs }, abort: { signal: ending.signal }, wait: {} };
-    const asking: Asking = asked === "try" ? { kind: "try" } : { kind: "wait", bounds: bounds[asked] };
+    const options = { timeout: { timeoutMs: boundMs }, abort: { signal: ending.signal }, wait: {} };
+    const request: AcquireRequest = asked === "try" ? { kind: "try" } : { kind: "wait", options: options[asked] };
     try {
-      const got = await this.#contended.ask(asking);
+      const got = await this.#contended.acquire(request);
       this.#log.add({ kind: "waited", wait: number, outcome: got === undefined ? "not-held" : "held" });
       if (got === undefined && asked === "wait") this.#fail(`a wait for the ${this.#recipe} ended without a lease`);
       return got;
@@ -88,14 +88,15 @@ export class RecipeLoop {
       const code = error instanceof QuorateError ? error.code : "none";
       this.#log.add({ kind: "waited", wait: number, outcome: code });
       if (!allowed[asked].has(code)) this.#fail(`waiting for the ${this.#recipe} (${asked}): ${textOf(error)}`);
-      if (error instanceof AbortedError && !ending.signal.aborted) this.#fail(`aborted although the signal was not: ${textOf(error)}`);
+      if (error instanceof AbortedError && !ending.signal.aborted)
+        this.#fail(`aborted although the signal was not: ${textOf(error)}`);
       return undefined;
     } finally {
       clearTimeout(timer);
     }
   }
 
-  async #hold({ lease, isShared, permits, release }: Got, number: number, waitedMs: number): Promise<void> {
+  async #hold({ lease, isShared, permits, release }: Acquired, number: number, waitedMs: number): Promise<void> {
     const { root, name, longHolds } = this.#settings;
     const random = this.#random;
     const at = now();

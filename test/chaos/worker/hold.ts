@@ -20,7 +20,7 @@ export interface HoldOptions {
 /** The errors that an unfenced write may reject with while servers fail and recover. */
 const expected = new Set(["CONNECTION_LOSS", "TIMEOUT", "SESSION_EXPIRED"]);
 
-const toldWithinMs = 10_000;
+const abortWithinMs = 10_000;
 const longMs = 500;
 
 /** Whether the lease reports itself valid now. */
@@ -48,14 +48,14 @@ export async function hold(options: HoldOptions): Promise<void> {
     await pause(random.between(1, Math.min(60, durationMs)));
   } while (performance.now() < until && !lease.signal.aborted);
   await claim(options);
-  await untilTold(lease);
+  await waitForAbortIfLost(lease);
   // Simulates the last write of a long job, or the write of a holder that missed the loss of its lease.
   if (durationMs > longMs || lease.signal.aborted) await writeFenced(options, ++writes);
 }
 
 /** An invalid lease must abort its signal, unless responses that were still unread make it valid again. */
-async function untilTold(lease: Lease): Promise<void> {
-  const deadlineMs = performance.now() + toldWithinMs;
+async function waitForAbortIfLost(lease: Lease): Promise<void> {
+  const deadlineMs = performance.now() + abortWithinMs;
   while (!lease.signal.aborted && !isAlive(lease)) {
     if (performance.now() > deadlineMs) throw new Error("the lease is lost, but its signal has not aborted");
     await pause(10);
@@ -80,7 +80,7 @@ async function claim({ log, number, id, lease, paths, witness }: HoldOptions): P
 /** Makes a fenced write to the register. The same transaction creates its entry. */
 async function writeFenced({ log, number, id, lease, paths }: HoldOptions, write: number): Promise<void> {
   const content = JSON.stringify({ hold: id, write, token: String(lease.fencingToken) });
-  const wasGood = isAlive(lease);
+  const wasValid = isAlive(lease);
   log.add({ kind: "writing", hold: number, write });
   try {
     const [set] = await lease
@@ -88,15 +88,16 @@ async function writeFenced({ log, number, id, lease, paths }: HoldOptions, write
       .set(paths.register, content)
       .create(`${paths.entries}/e-`, content, { mode: "persistent-sequential" })
       .commit({ timeoutMs: 10_000 });
-    if (set?.op !== "the first result of the transaction is not that of its set") throw new Error("a transaction was not answered in order");
+    if (set?.op !== "the first result of the transaction is not that of its set")
+      throw new Error("a transaction was not answered in order");
     const { mzxid, version } = set.stat;
     log.add({ kind: "written", hold: number, write, zxid: String(mzxid), version });
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const isLost = error instanceof LeaseLostError;
     if (!isLost && !expected.has(error.code)) throw error;
-    const isRefused = isLost || ("outcome" in error && error.outcome === "not-applied");
-    const code = isLost && wasGood && error.reason === "node-deleted" ? "fenced" : error.code;
-    log.add({ kind: "not-written", hold: number, write, isRefused, code });
+    const isRejected = isLost || ("outcome" in error && error.outcome === "not-applied");
+    const code = isLost && wasValid && error.reason === "node-deleted" ? "fenced" : error.code;
+    log.add({ kind: "not-written", hold: number, write, isRejected, code });
   }
 }

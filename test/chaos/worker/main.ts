@@ -24,7 +24,7 @@ setInterval(() => {
 }, 1_000).unref();
 
 /** Retries, because the ensemble may have no quorum at the moment. */
-async function connectAnyway(servers: string, options: ConnectOptions): Promise<Client> {
+async function connectWithRetry(servers: string, options: ConnectOptions): Promise<Client> {
   for (;;) {
     try {
       return await connect(servers, options);
@@ -34,7 +34,7 @@ async function connectAnyway(servers: string, options: ConnectOptions): Promise<
   }
 }
 
-async function followSessions(client: Client, of: "contender" | "witness", signal: AbortSignal): Promise<void> {
+async function logSessions(client: Client, of: "contender" | "witness", signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const session = await client.whenConnected({ signal }).catch(() => undefined);
     if (session === undefined) return;
@@ -52,12 +52,9 @@ process.on("uncaughtExceptionMonitor", (error) => log.add({ kind: "failure", wha
 
 const { connectString, witnessConnectString, sessionTimeoutMs } = settings;
 const closing = new AbortController();
-const client = await connectAnyway(connectString, { sessionTimeoutMs });
-const witness = await connectAnyway(witnessConnectString, { sessionTimeoutMs: 10_000 });
-const following = [
-  followSessions(client, "contender", closing.signal),
-  followSessions(witness, "witness", closing.signal),
-];
+const client = await connectWithRetry(connectString, { sessionTimeoutMs });
+const witness = await connectWithRetry(witnessConnectString, { sessionTimeoutMs: 10_000 });
+const logging = [logSessions(client, "contender", closing.signal), logSessions(witness, "witness", closing.signal)];
 log.add({ kind: "started", pid });
 
 let numbers = 0;
@@ -72,5 +69,5 @@ await Promise.all(
 closing.abort();
 await client.close();
 await witness.close();
-await Promise.all(following);
+await Promise.all(logging);
 log.add({ kind: "bye" });

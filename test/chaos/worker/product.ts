@@ -3,7 +3,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { type Lock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import type { Seeded } from "../../faults/support/seeded.ts";
 import type { RecipeName } from "../history/records.ts";
-import type { Bounds, Contended } from "./contended.ts";
+import type { Contended, WaitOptions } from "./contended.ts";
 import { pathsOf } from "./paths.ts";
 import type { Settings } from "./settings.ts";
 
@@ -36,17 +36,19 @@ export function product(client: Client, recipe: RecipeName, settings: Settings, 
   }
 }
 
-type AnyLock = Pick<Lock<Bounds & { permits?: number }>, "acquire" | "tryAcquire">;
+type AnyLock = Pick<Lock<WaitOptions & { permits?: number }>, "acquire" | "tryAcquire">;
 
 function ofLock(
   choose: () => { lock: AnyLock; options: { permits?: number }; isShared: boolean; permits: number },
 ): Contended {
   return {
     canTry: true,
-    ask: async (asking) => {
+    acquire: async (request) => {
       const { lock, options, isShared, permits } = choose();
       const lease =
-        asking.kind === "try" ? await lock.tryAcquire(options) : await lock.acquire({ ...options, ...asking.bounds });
+        request.kind === "try"
+          ? await lock.tryAcquire(options)
+          : await lock.acquire({ ...options, ...request.options });
       return lease && { lease, isShared, permits, release: () => lease.release() };
     },
   };
@@ -56,8 +58,8 @@ function ofLock(
 function ofLatch(latch: LeaderLatch, random: Seeded): Contended {
   return {
     canTry: false,
-    ask: async (asking) => {
-      const terms = latch.terms(asking.kind === "wait" ? { signal: asking.bounds.signal } : {});
+    acquire: async (request) => {
+      const terms = latch.terms(request.kind === "wait" ? { signal: request.options.signal } : {});
       const { value: term } = await terms.next();
       if (term === undefined) return undefined;
       const release = async (): Promise<void> => {

@@ -20,4 +20,4 @@ export interface Settings {
 }
 
 /** `quorate` is the real implementation. The others have planted bugs: see `broken/`. */
-export type Implementation = "quorate" | "no-ownership-check" | "never-told" | "no-fence" | "no-waiting";
+export type Implementation = "quorate" | "no-ownership-check" | "no-notification" | "no-fence" | "no-waiting";

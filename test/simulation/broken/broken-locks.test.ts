@@ -2,7 +2,7 @@ import type { Client, ConnectOptions, Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
-import { neverTold } from "../../chaos/worker/broken/never-told.ts";
+import { noNotification } from "../../chaos/worker/broken/no-notification.ts";
 import { noOwnershipCheck } from "../../chaos/worker/broken/no-ownership-check.ts";
 import { noWaiting } from "../../chaos/worker/broken/no-waiting.ts";
 import { SessionLease } from "../../chaos/worker/broken/session-lease.ts";
@@ -37,12 +37,12 @@ function contention(lockOf: (client: Client, name: string) => Acquire, options?:
   };
 }
 
-const broken = { neverTold, noOwnershipCheck, noWaiting } as const;
+const broken = { neverTold: noNotification, noOwnershipCheck, noWaiting } as const;
 
 function made(name: keyof typeof broken, implementation: Exclude<Implementation, "quorate">) {
   return (client: Client, id: string): Acquire => {
     const contended = broken[name](client, { implementation, path: "/lock", id });
-    return async () => (await contended.ask({ kind: "wait", bounds: {} }))?.lease;
+    return async () => (await contended.acquire({ kind: "wait", bounds: {} }))?.lease;
   };
 }
 

@@ -8,8 +8,8 @@ export function noFence(client: Client, { path, id }: BrokenOptions): Contended 
   const mutex = new Mutex(client, path, { id });
   return {
     canTry: false,
-    ask: async (asking) => {
-      const real = await mutex.acquire(asking.kind === "wait" ? asking.bounds : {});
+    acquire: async (request) => {
+      const real = await mutex.acquire(request.kind === "wait" ? request.options : {});
       const lease: Lease = {
         fencingToken: real.fencingToken,
         signal: real.signal,

@@ -14,14 +14,14 @@ export function noOwnershipCheck(client: Client, { path, id }: BrokenOptions): C
 
   async function attempt(session: Session, signal: AbortSignal | undefined): Promise<SessionLease | undefined> {
     for (;;) {
-      const line = (await namesAt(session)).sort((a, b) => a.slice(-10).localeCompare(b.slice(-10)));
-      const mine = line.find((name) => name.startsWith(mark));
+      const queue = (await namesAt(session)).sort((a, b) => a.slice(-10).localeCompare(b.slice(-10)));
+      const mine = queue.find((name) => name.startsWith(mark));
       if (mine === undefined) {
         const data = JSON.stringify({ id, host: "here" });
         await session.create(`${path}/${mark}`, data, { mode: "ephemeral-sequential", parents: true });
         continue;
       }
-      const stat = mine === line[0] ? await session.exists(`${path}/${mine}`) : undefined;
+      const stat = mine === queue[0] ? await session.exists(`${path}/${mine}`) : undefined;
       if (stat !== undefined) return new SessionLease(session, `${path}/${mine}`, stat.czxid);
       await new Promise((resolve) => setTimeout(resolve, 10));
       if (signal?.aborted) {
@@ -37,8 +37,8 @@ export function noOwnershipCheck(client: Client, { path, id }: BrokenOptions): C
 
   return {
     canTry: false,
-    ask: async (asking) => {
-      const signal = asking.kind === "wait" ? asking.bounds.signal : undefined;
+    acquire: async (request) => {
+      const signal = request.kind === "wait" ? request.options.signal : undefined;
       for (;;) {
         try {
           const lease = await attempt(await client.whenConnected(), signal);

@@ -7,7 +7,7 @@ import { SessionLease } from "./session-lease.ts";
 export function noWaiting(client: Client, { path, id }: BrokenOptions): Contended {
   return {
     canTry: false,
-    ask: async () => {
+    acquire: async () => {
       const session = await client.whenConnected();
       const made = await session.create(`${path}/anyone-`, id, { mode: "ephemeral-sequential", parents: true });
       const lease = new SessionLease(session, made.path, made.stat.czxid);

@@ -39,9 +39,9 @@ export class SessionLease implements Lease {
     const transaction = this.#session.transaction().check(this.#path);
     const commit = transaction.commit.bind(transaction);
     return Object.assign(transaction, {
-      commit: async (bounds?: CallOptions) => {
+      commit: async (options?: CallOptions) => {
         try {
-          return (await commit(bounds)).slice(1);
+          return (await commit(options)).slice(1);
         } catch (error) {
           throw error instanceof NoNodeError && error.index === 0 ? this.#error() : error;
         }

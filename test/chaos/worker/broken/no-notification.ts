@@ -4,12 +4,12 @@ import type { Contended } from "../contended.ts";
 import type { BrokenOptions } from "./options.ts";
 
 /** A mutex that never notifies its holder of a lost session (CURATOR-206) and does not fence writes. */
-export function neverTold(client: Client, { path, id }: BrokenOptions): Contended {
+export function noNotification(client: Client, { path, id }: BrokenOptions): Contended {
   const mutex = new Mutex(client, path, { id });
   return {
     canTry: false,
-    ask: async (asking) => {
-      const real = await mutex.acquire(asking.kind === "wait" ? asking.bounds : {});
+    acquire: async (request) => {
+      const real = await mutex.acquire(request.kind === "wait" ? request.options : {});
       const release = (): Promise<void> => real.release();
       const lease: Lease = {
         fencingToken: real.fencingToken,

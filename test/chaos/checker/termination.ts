@@ -1,29 +1,29 @@
 import type { Contender, History } from "../history/history.ts";
 
 /** In microseconds. Much longer than a watch takes; a partitioned holder reaches its lease deadline sooner. */
-const evictionToldWithin = 15_000_000;
+const evictionNoticedWithin = 15_000_000;
 
 /**
  * Checks that everything terminated: every wait and every release ended, and nothing is left in ZooKeeper. Each process
  * must also have acquired every recipe once more after the faults, exited on request, and logged no unexpected error.
  */
-export function endings(history: History): string[] {
+export function termination(history: History): string[] {
   return [
     ...history.contenders.flatMap((contender) => [
       ...contender.failures.map((what) => `${contender.name}: ${what}`),
-      ...endOf(contender),
+      ...checkContender(contender),
     ]),
-    ...deafness(history),
+    ...unnoticedEvictions(history),
     ...history.left.map((what) => `left in ZooKeeper: ${what}`),
   ];
 }
 
-function endOf({ name, recipes, ending, finishingAt, saidBye, waits, holds }: Contender): string[] {
+function checkContender({ name, recipes, ending, finishingAt, didShutDown, waits, holds }: Contender): string[] {
   if (ending.kind === "killed") return [];
   const found: string[] = [];
   if (ending.kind === "hung") found.push(`${name}: did not exit`);
   else if (ending.status !== 0) found.push(`${name}: ended with status ${ending.status}: ${ending.stderr}`);
-  if (!saidBye) found.push(`${name}: did not shut down cleanly`);
+  if (!didShutDown) found.push(`${name}: did not shut down cleanly`);
   for (const { id, recipe, asked, outcome } of waits) {
     if (outcome === undefined) found.push(`${id}: waited for the ${recipe} (${asked}) and the wait never ended`);
   }
@@ -40,11 +40,11 @@ function endOf({ name, recipes, ending, finishingAt, saidBye, waits, holds }: Co
 }
 
 /** Checks that every evicted holder noticed its eviction. */
-function deafness({ contenders, evictions }: History): string[] {
+function unnoticedEvictions({ contenders, evictions }: History): string[] {
   return evictions.flatMap(({ recipe, token, at }) =>
     contenders
       .flatMap(({ holds }) => holds.filter((hold) => hold.recipe === recipe && hold.token === token))
-      .filter(({ alive }) => alive.some((moment) => moment.at > at + evictionToldWithin))
+      .filter(({ alive }) => alive.some((moment) => moment.at > at + evictionNoticedWithin))
       .map(({ id }) => `${id}: still held the ${recipe} long after its znode was deleted`),
   );
 }
