@@ -68,7 +68,7 @@ export class Participant {
   }
 
   async #acquire(session: Session, signal: AbortSignal | undefined): Promise<NodeLease | undefined> {
-    const { client, path, id, settings: terms } = this.#job;
+    const { client, path, id, settings } = this.#job;
     const { logger } = client;
     const waiting = new AbortController();
     try {
@@ -105,7 +105,7 @@ export class Participant {
    * process yields to an older one.
    */
   async #claim(lease: NodeLease): Promise<Date | undefined> {
-    const { client, path, id, settings: terms, signal } = this.#job;
+    const { client, path, id, settings, signal } = this.#job;
     const clock = this.#clock;
     const acquiredAt = timers.performance.now();
     const shouldYield = (): Promise<boolean> => this.#seniority.shouldYield(client.session, path);

@@ -196,9 +196,9 @@ describe("Schedule callback", () => {
     const outcomes: unknown[] = [];
     const process = fleet.process("a", { every: "1m" }, async (run) => {
       run.assertHeld();
-      await fire.transaction().create("/proof").commit();
+      await run.transaction().create("/proof").commit();
       await new Promise((resolve) => run.signal.addEventListener("abort", resolve));
-      outcomes.push((await failureOf(fire.transaction().create("/too-late").commit())).code);
+      outcomes.push((await failureOf(run.transaction().create("/too-late").commit())).code);
     });
     await fleet.world.run("61s");
     await fleet.query(async (client) => {

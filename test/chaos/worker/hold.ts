@@ -88,8 +88,7 @@ async function writeFenced({ log, number, id, lease, paths }: HoldOptions, write
       .set(paths.register, content)
       .create(`${paths.entries}/e-`, content, { mode: "persistent-sequential" })
       .commit({ timeoutMs: 10_000 });
-    if (set?.op !== "the first result of the transaction is not that of its set")
-      throw new Error("a transaction was not answered in order");
+    if (set?.op !== "set") throw new Error("the first result of the transaction is not that of its set");
     const { mzxid, version } = set.stat;
     log.add({ kind: "written", hold: number, write, zxid: String(mzxid), version });
   } catch (error) {

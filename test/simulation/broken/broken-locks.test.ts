@@ -37,12 +37,12 @@ function contention(lockOf: (client: Client, name: string) => Acquire, options?:
   };
 }
 
-const broken = { neverTold: noNotification, noOwnershipCheck, noWaiting } as const;
+const broken = { noNotification, noOwnershipCheck, noWaiting } as const;
 
 function made(name: keyof typeof broken, implementation: Exclude<Implementation, "quorate">) {
   return (client: Client, id: string): Acquire => {
     const contended = broken[name](client, { implementation, path: "/lock", id });
-    return async () => (await contended.acquire({ kind: "wait", bounds: {} }))?.lease;
+    return async () => (await contended.acquire({ kind: "wait", options: {} }))?.lease;
   };
 }
 
@@ -68,7 +68,7 @@ test("the simulation finds no violation in Mutex within 20 runs", () => simulate
 
 test.each([
   ["that never waits", 1, made("noWaiting", "no-waiting")],
-  ["that never notifies its holder of a loss", 150, made("neverTold", "never-told")],
+  ["that never notifies its holder of a loss", 150, made("noNotification", "no-notification")],
   ["that does not check its znode's owner", 300, made("noOwnershipCheck", "no-ownership-check")],
   ["whose waiters watch the wrong znode", 1, wrongZnode],
 ] as const)("the simulation finds a lock %s within %i runs", async (_, runs, lockOf) => {
