@@ -21,20 +21,20 @@ setScene("liveness", (scene) => {
   ({ ensemble, routes, client, observer, path, expire, cut } = scene);
 });
 
-/** The node by the servers' word. */
+/** The znode as the servers have it. */
 const seen = (at: string): Promise<SeenNode | undefined> => seenBy(observer, at);
 
-/** Collects what an iteration brings, in words. */
-function wordsOf<T>(items: AsyncIterable<T>, inWords: (item: T) => string): readonly string[] {
+/** Collects the items of an iteration as strings. */
+function collectEvents<T>(items: AsyncIterable<T>, format: (item: T) => string): readonly string[] {
   const words: string[] = [];
   void (async () => {
-    for await (const item of items) words.push(inWords(item));
+    for await (const item of items) words.push(format(item));
   })();
   return words;
 }
 
-describe("a kept node", () => {
-  test("is made again after the servers ended the session, with the newest data", async () => {
+describe("EphemeralNode", () => {
+  test("is recreated with the latest data after the session expires", async () => {
     const node = await EphemeralNode.keep(client, `${path}/node`, "1");
     const kinds = kindsOf(node);
     const old = client.session;
@@ -44,14 +44,14 @@ describe("a kept node", () => {
     await setting;
     await eventually(async () => (await seen(node.path))?.data === "2");
     await eventually(() => node.isPresent);
-    // The node goes with the session, and a client that is connected just then may hear of that first.
+    // The znode is deleted with the session, and a connected client may be notified of the deletion first.
     expect(kinds.slice(-2)).toEqual([expect.stringMatching(/^(session-lost|deleted)$/), "present"]);
     expect(await isLive(ensemble, old.id)).toBe(false);
     await node.close();
     expect(await seen(node.path)).toBeUndefined();
   });
 
-  test("takes the place of its own dying node, of a session given up here long before the servers do", async () => {
+  test("replaces its own znode when the client abandons a session that is still alive on the servers", async () => {
     await using early = await connect(routes.connectString, { sessionTimeoutMs: 10_000, sessionMarginMs: 5_000 });
     await using node = await EphemeralNode.keep(early, `${path}/node`, "1");
     const old = early.session;
@@ -70,7 +70,7 @@ describe("a kept node", () => {
     expect(await seen(node.path)).toEqual(after);
   });
 
-  test("is not touched when the same session comes back: nobody who watches sees anything", async () => {
+  test("is not touched by a reconnect within the same session, so watchers see no event", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`, "1");
     const kinds = kindsOf(node);
     const before = await seen(node.path);
@@ -90,7 +90,7 @@ describe("a kept node", () => {
     expect(kinds).toEqual(["present"]);
   });
 
-  test("data set while disconnected is applied when the same session is back; the newest alone", async () => {
+  test("set() calls made while disconnected are coalesced and applied after the reconnect", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`, "0");
     const { id } = client.session;
     await cut();
@@ -103,7 +103,7 @@ describe("a kept node", () => {
     expect((await seen(node.path))?.version).toBeLessThanOrEqual(2);
   });
 
-  test("deleted while disconnected: it is made again when the session is back", async () => {
+  test("is recreated after a reconnect if it was deleted in the meantime", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`, "1");
     const before = await seen(node.path);
     await cut();
@@ -114,7 +114,7 @@ describe("a kept node", () => {
     await eventually(() => node.isPresent);
   });
 
-  test("replaced by another while disconnected, which no watch tells as a deletion: noticed, and left to the other", async () => {
+  test("becomes occupied if another client replaced its znode during a disconnect", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`, "ours");
     await cut();
     await observer.transaction().delete(node.path).create(node.path, "theirs", { mode: "ephemeral" }).commit();
@@ -127,9 +127,9 @@ describe("a kept node", () => {
   });
 
   test.each([
-    ["data set", (node: EphemeralNode) => node.set("late", { timeoutMs: 60_000 })],
-    ["closed", (node: EphemeralNode) => node.close()],
-  ])("replaced by another while disconnected, and %s meanwhile: the other's node is not touched", async (_, change) => {
+    ["set()", (node: EphemeralNode) => node.set("late", { timeoutMs: 60_000 })],
+    ["close()", (node: EphemeralNode) => node.close()],
+  ])("%s does not touch a znode that replaced the node during a disconnect", async (_, change) => {
     const node = await EphemeralNode.keep(client, `${path}/node`, "ours");
     await cut();
     await observer.transaction().delete(node.path).create(node.path, "theirs", { mode: "ephemeral" }).commit();
@@ -148,7 +148,7 @@ describe("a kept node", () => {
   });
 
   test.each(["ephemeral", "ephemeral-sequential"] as const)(
-    "created, the answer lost, mode %s: one node, known to be there",
+    "keep() in mode %s creates exactly one znode if the response is lost",
     async (mode) => {
       await observer.create(path);
       const drop = routes.dropReply({ op: ["create", "create2"], path: new RegExp(`^${path}/.`) });
@@ -164,19 +164,19 @@ describe("a kept node", () => {
     },
   );
 
-  test("given up at any moment: no node is left", async () => {
+  test("keep() leaves no znode behind, whenever it times out", async () => {
     await observer.create(path);
     for (const proxy of routes.proxies.values()) proxy.delayMs = 20;
     for (let afterMs = 0; afterMs <= 80; afterMs += 20) {
-      const bounds = { timeoutMs: afterMs };
-      const kept = await EphemeralNode.keep(client, `${path}/node`, "1", bounds).catch(() => undefined);
+      const options = { timeoutMs: afterMs };
+      const kept = await EphemeralNode.keep(client, `${path}/node`, "1", options).catch(() => undefined);
       await kept?.close();
       await client.sync(path);
       await eventually(async () => (await observer.children(path)).length === 0);
     }
   });
 
-  test("closed while disconnected: gone when the session is back, and by the session's end at the latest; never made again", async () => {
+  test("close() while disconnected removes the znode after the reconnect or with the session, for good", async () => {
     const node = await EphemeralNode.keep(client, `${path}/node`);
     await cut();
     const closing = node.close();
@@ -195,7 +195,7 @@ describe("a kept node", () => {
     expect(await observer.children(path)).toEqual([]);
   });
 
-  test("its server killed: nothing changes for those who watch", async () => {
+  test("keeps the same znode when its server is killed", async () => {
     // Its session outlasts the election of another leader.
     await using patient = await connect(routes.connectString, { sessionTimeoutMs: 20_000 });
     await using node = await EphemeralNode.keep(patient, `${path}/node`);
@@ -208,13 +208,13 @@ describe("a kept node", () => {
   });
 });
 
-test("a group's watcher that was cut off is told what it missed: who went, came, and went and came again", async () => {
+test("Group.watch() yields the joins, leaves, rejoins and updates that it missed during a disconnect", async () => {
   const group = new Group(observer, path);
   await using stays = await group.join("stays", "1");
   const leaves = await group.join("leaves");
   const restarts = await group.join("restarts");
   await client.sync(path);
-  const words = wordsOf(new Group(client, path).watch(), (event) =>
+  const words = collectEvents(new Group(client, path).watch(), (event) =>
     event.type === "snapshot" ? event.members.map(({ id }) => id).join() : `${event.type} ${event.member.id}`,
   );
   await eventually(() => words.length === 1);
@@ -238,10 +238,10 @@ test("a group's watcher that was cut off is told what it missed: who went, came,
   expect(words.indexOf("left restarts")).toBeLessThan(words.indexOf("joined restarts"));
 });
 
-test("a member whose session is gone says so itself, and its group sees it leave and join", async () => {
+test("a group member leaves and rejoins when its session expires", async () => {
   await using member = await new Group(client, path).join("a");
   await observer.sync(path);
-  const words = wordsOf(new Group(observer, path).watch(), ({ type }) => type);
+  const words = collectEvents(new Group(observer, path).watch(), ({ type }) => type);
   await eventually(() => words.length === 1);
   await expire();
   await eventually(() => words.length === 3);
@@ -250,10 +250,10 @@ test("a member whose session is gone says so itself, and its group sees it leave
   expect((await new Group(observer, path).members())[0]?.stat.ephemeralOwner).toBe(client.session.id);
 });
 
-test("watchAlive: suspected while the watcher is cut off, then what is true", async () => {
+test("watchAlive() reports suspected while the watcher is disconnected, and the true status afterwards", async () => {
   const survivor = await EphemeralNode.keep(observer, `${path}/survivor`);
   const victim = await EphemeralNode.keep(observer, `${path}/victim`);
-  const words = wordsOf(
+  const words = collectEvents(
     watchAlive(client, path, { mode: "children" }),
     (life) => `${life.path.slice(path.length + 1)} ${life.status}`,
   );

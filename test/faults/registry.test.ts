@@ -29,7 +29,7 @@ interface Seen extends SeenNode {
   readonly entry: Record<string, unknown>;
 }
 
-/** The entry by the servers' word. */
+/** The entry as the servers have it. */
 async function seen(at: string): Promise<Seen | undefined> {
   const node = await seenBy(observer, at);
   return node && { ...node, entry: JSON.parse(node.data) as Seen["entry"] };
@@ -39,7 +39,7 @@ function entryOf(id: string, port: number): string {
   return JSON.stringify({ name: "orders", id, address: "h", port, serviceType: "DYNAMIC" });
 }
 
-async function wordsOf(service: Service): Promise<readonly string[]> {
+async function collectEvents(service: Service): Promise<readonly string[]> {
   const words: string[] = [];
   const word = (change: ServiceChange): string =>
     change.type === "snapshot"
@@ -56,12 +56,12 @@ function portsOf(service: Service): Record<string, number | undefined> {
   return Object.fromEntries(service.instances.map(({ id, port }) => [id, port]));
 }
 
-describe("a registration", () => {
-  test("is not touched when the same session comes back: nobody who watches sees anything", async () => {
+describe("Registration", () => {
+  test("is not touched by a reconnect within the same session, so watchers see no event", async () => {
     await using registration = await registry.register({ name: "orders", id: "1", port: 1 });
     const kinds = kindsOf(registration);
     await using service = await theirs.discover("orders");
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     await service.waitFor();
     const before = await seen(registration.instance.path);
     await using watch = observer.watch(basePath, { mode: "recursive" });
@@ -81,14 +81,14 @@ describe("a registration", () => {
     expect(kinds).toEqual(["present"]);
   });
 
-  test("is made again, once, after the servers ended the session, with the newest details", async () => {
+  test("is recreated once, with the latest details, after the session expires", async () => {
     await using registration = await registry.register({ name: "orders", id: "1", port: 1 });
     const { path } = registration.instance;
     await using service = await theirs.discover("orders");
     await service.waitFor();
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     await registration.update({ port: 2 });
-    // Who watches by one-shots has to read each value before the next change.
+    // A client with one-shot watches has to read each value before the next change.
     await eventually(() => expect(words).toEqual(["snapshot 1", "updated 1:2"]));
     const old = client.session;
     await expire();
@@ -98,7 +98,7 @@ describe("a registration", () => {
     await eventually(() => expect(words).toEqual(["snapshot 1", "updated 1:2", "removed 1:2", "added 1:2"]));
   });
 
-  test("takes the place of its own dying entry, of a session given up here long before the servers do", async () => {
+  test("replaces its own entry when the client abandons a session that is still alive on the servers", async () => {
     await using early = await connect(routes.connectString, { sessionTimeoutMs: 10_000, sessionMarginMs: 5_000 });
     const own = new ServiceRegistry(early, { basePath });
     await using registration = await own.register({ name: "orders", id: "1", port: 1 });
@@ -117,13 +117,13 @@ describe("a registration", () => {
     expect(await seen(path)).toEqual(after);
   });
 
-  test("updated while disconnected: applied, the newest alone, in one write", async () => {
+  test("update() calls made while disconnected are applied in one write after the reconnect", async () => {
     await using registration = await registry.register({ name: "orders", id: "1", port: 1 });
     const { path } = registration.instance;
     const { id } = client.session;
     await using service = await theirs.discover("orders");
     await service.waitFor();
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     await cut();
     const updates = [2, 3, 4].map((port) => registration.update({ port }));
     await expect(registration.update({ sslPort: 5 }, { timeoutMs: 20 })).rejects.toMatchObject({ code: "TIMEOUT" });
@@ -135,7 +135,7 @@ describe("a registration", () => {
     await eventually(() => expect(words).toEqual(["snapshot 1", "updated 1:4"]));
   });
 
-  test("closed while disconnected: it goes, and does not come back", async () => {
+  test("close() while disconnected removes the entry after the reconnect, for good", async () => {
     const registration = await registry.register({ name: "orders", id: "1", port: 1 });
     const { path } = registration.instance;
     await cut();
@@ -153,7 +153,7 @@ describe("a registration", () => {
   });
 
   test.each(["DYNAMIC", "DYNAMIC_SEQUENTIAL", "STATIC"] as const)(
-    "%s: written and the answer lost, there is one entry",
+    "register() creates exactly one %s entry if the response is lost",
     async (serviceType) => {
       await observer.create(basePath);
       await observer.create(`${basePath}/orders`);
@@ -170,7 +170,7 @@ describe("a registration", () => {
     },
   );
 
-  test("given up while there is no connection, it leaves nothing", async () => {
+  test("register() leaves no entry behind if it times out while disconnected", async () => {
     await cut();
     const given = registry.register({ name: "orders", id: "1", address: "h", port: 1, timeoutMs: 50 });
     await expect(given).rejects.toMatchObject({ code: "TIMEOUT" });
@@ -182,18 +182,18 @@ describe("a registration", () => {
   });
 });
 
-describe("a discovered service", () => {
-  test("serves what it knows while ZooKeeper is away, marked stale; afterwards it tells what it missed", async () => {
+describe("Service", () => {
+  test("serves its cached instances as stale while disconnected, then reports the missed changes", async () => {
     const path = (id: string): string => `${basePath}/orders/${id}`;
     for (const id of ["a", "b", "c", "d"]) await observer.create(path(id), entryOf(id, 1), { parents: true });
     await client.sync(basePath);
     await using service = await registry.discover("orders");
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     await cut();
     expect(service.stale).toBe(true);
     expect(Object.keys(portsOf(service)).sort()).toEqual(["a", "b", "c", "d"]);
     expect(service.pick()).toBeDefined();
-    // The same again in its place, which no version tells; one changed, one gone, one new, one untouched.
+    // a is recreated with the same data and version, b is changed, c is deleted, e is added and d is untouched.
     await observer.transaction().delete(path("a")).create(path("a"), entryOf("a", 1)).commit();
     await observer.set(path("b"), entryOf("b", 2));
     await observer.delete(path("c"));
@@ -214,13 +214,13 @@ describe("a discovered service", () => {
     expect(words.indexOf("removed a:1")).toBeLessThan(words.indexOf("added a:1"));
   });
 
-  test("goes on in the next session, with what changed meanwhile", async () => {
+  test("catches up in the next session after its session expires", async () => {
     await using kept = await theirs.register({ name: "orders", id: "kept", port: 1 });
     const gone = await theirs.register({ name: "orders", id: "gone", port: 1 });
     await client.sync(basePath);
     await using service = await registry.discover("orders");
     await using names = await registry.services();
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     const old = client.session.id;
     routes.mode = "refuse";
     routes.cut();
@@ -235,9 +235,9 @@ describe("a discovered service", () => {
     await eventually(() => expect(names.names).toEqual(["orders", "payments"]));
   });
 
-  test("discovering waits while no server can be reached, within its bounds", async () => {
+  test("discover() waits while no server is reachable, up to its timeout", async () => {
     await theirs.register({ name: "orders", id: "1", port: 1 });
-    // No member that is behind this will serve it again.
+    // After this sync, the client never connects to a server that lacks the entry.
     await client.sync(basePath);
     await cut();
     await expect(registry.discover("orders", { timeoutMs: 50 })).rejects.toMatchObject({ code: "TIMEOUT" });
@@ -247,21 +247,21 @@ describe("a discovered service", () => {
     expect(portsOf(service)).toEqual({ 1: 1 });
   });
 
-  test("the leader dies: nobody is taken for gone, and newcomers are seen", async () => {
+  test("keeps its instances and sees new ones when the leader is killed", async () => {
     await using registration = await registry.register({ name: "orders", id: "1", port: 1 });
     await using service = await registry.discover("orders");
     await service.waitFor();
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     const { id } = await eventually(() => ensemble.leader());
     await ensemble.kill(id);
     await using other = await theirs.register({ name: "orders", id: "2", port: 2 });
     await eventually(() => expect(portsOf(service)).toEqual({ 1: 1, 2: 2 }));
     await eventually(() => registration.isPresent && other.isPresent && !service.stale);
-    // Its session may have ended in between, where the servers were long at electing.
+    // The registration's session may have expired if the election was slow.
     expect(words.filter((word) => word !== "removed 1:1" && word !== "added 1:1")).toEqual(["snapshot 1", "added 2:2"]);
   });
 
-  test("the quorum is lost and comes back: last known meanwhile, then as the servers have it", async () => {
+  test("serves its cached instances while the quorum is lost, and catches up afterwards", async () => {
     await using first = await registry.register({ name: "orders", id: "1", port: 1 });
     await using second = await theirs.register({ name: "orders", id: "2", port: 2 });
     await using service = await registry.discover("orders");
@@ -281,7 +281,7 @@ describe("a discovered service", () => {
     for (const { instance } of [first, second]) expect((await seen(instance.path))?.entry["port"]).toBe(instance.port);
   });
 
-  test("2 000 instances, one change: read once, told once; cut off, nothing is told that did not change", async () => {
+  test("with 2,000 instances, reads only the changed entry and reports nothing else after a reconnect", async () => {
     const size = 2_000;
     await observer.create(basePath);
     await observer.create(`${basePath}/orders`);
@@ -293,11 +293,11 @@ describe("a discovered service", () => {
     await client.sync(basePath);
     await using service = await registry.discover("orders");
     expect(service.instances.length).toBe(size);
-    const words = await wordsOf(service);
+    const words = await collectEvents(service);
     const requestsBefore = routes.requests;
     await observer.set(`${basePath}/orders/1234`, entryOf("1234", 2));
     await eventually(() => expect(words).toEqual([`snapshot ${size}`, "updated 1234:2"]));
-    // One read of it, and the heartbeats of that time.
+    // One read, plus any heartbeats.
     expect(routes.requests - requestsBefore).toBeLessThan(50);
     await cut();
     await observer.set(`${basePath}/orders/77`, entryOf("77", 3));

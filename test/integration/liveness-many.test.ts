@@ -6,17 +6,17 @@ import { eventually } from "../support/eventually.ts";
 
 const size = 1_000;
 
-test("a group of 1,000: who watches is told of each member's coming and going, once", async () => {
+test("Group.watch() reports each join and leave of 1,000 members exactly once", async () => {
   const { members } = inject("zookeeper");
   const path = `/liveness-${randomUUID()}`;
   await using observer = await connect(members[1] as string);
   const ids = Array.from({ length: size }, (_, index) => `worker-${index}`).sort();
-  const heard = { joined: [] as string[], left: [] as string[] };
+  const seen = { joined: [] as string[], left: [] as string[] };
   const watching = (async () => {
     for await (const event of new Group(observer, path).watch()) {
-      if (event.type === "joined" || event.type === "left") heard[event.type].push(event.member.id);
-      if (event.type === "snapshot") heard.joined.push(...event.members.map(({ id }) => id));
-      if (heard.left.length === size) return;
+      if (event.type === "joined" || event.type === "left") seen[event.type].push(event.member.id);
+      if (event.type === "snapshot") seen.joined.push(...event.members.map(({ id }) => id));
+      if (seen.left.length === size) return;
     }
   })();
   {
@@ -24,9 +24,9 @@ test("a group of 1,000: who watches is told of each member's coming and going, o
     const group = new Group(client, path);
     await Promise.all(ids.map((id) => group.join(id)));
     expect((await group.members()).map(({ id }) => id).sort()).toEqual(ids);
-    await eventually(() => heard.joined.length === size);
+    await eventually(() => seen.joined.length === size);
   }
-  // All of them go with their session.
+  // All members leave when their session ends.
   await watching;
-  expect({ joined: heard.joined.sort(), left: heard.left.sort() }).toEqual({ joined: ids, left: ids });
+  expect({ joined: seen.joined.sort(), left: seen.left.sort() }).toEqual({ joined: ids, left: ids });
 });

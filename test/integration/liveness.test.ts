@@ -25,11 +25,11 @@ afterEach(async () => {
   await observer.close();
 });
 
-/** The node by the servers' word. */
+/** The znode as the servers have it. */
 const seen = (at: string): Promise<SeenNode | undefined> => seenBy(observer, at);
 
 describe("EphemeralNode", () => {
-  test("is there until it is closed, and makes its parents", async () => {
+  test("keep() creates the znode and its parents, and close() deletes it", async () => {
     const node = await EphemeralNode.keep(client, `${path}/alive/worker-1`, "hello");
     const kinds = kindsOf(node);
     expect(await seen(node.path)).toMatchObject({ data: "hello", owner: client.session.id, version: 0 });
@@ -42,7 +42,7 @@ describe("EphemeralNode", () => {
     expect(await failureOf(node.set("late"))).toMatchObject({ code: "CLOSED" });
   });
 
-  test("made again when someone deletes it, or everything above it", async () => {
+  test("is recreated when another client deletes it or its ancestors", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/a/node`, "1");
     const kinds = kindsOf(node);
     let before = (await seen(node.path))?.czxid ?? 0n;
@@ -60,7 +60,7 @@ describe("EphemeralNode", () => {
     expect(kinds.at(-1)).toBe("present");
   });
 
-  test("the newest data: now, and when it is made again", async () => {
+  test("set() writes the data, and a recreated znode has the latest data", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`, "1");
     await node.set("2");
     expect(await seen(node.path)).toMatchObject({ data: "2", version: 1 });
@@ -76,7 +76,7 @@ describe("EphemeralNode", () => {
     expect(await failureOf(node.set(7 as unknown as string))).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test("replaces what a process that went left behind, without a moment in which nobody is there", async () => {
+  test("keep() atomically replaces a znode that another session left behind", async () => {
     await observer.create(`${path}/node`, "old", { mode: "ephemeral", parents: true });
     await using watch = observer.watch(`${path}/node`);
     await watch.ready;
@@ -90,7 +90,7 @@ describe("EphemeralNode", () => {
     expect(types).toEqual(["deleted", "created"]);
   });
 
-  test("of two given the same path by mistake the later has it, and they do not take turns", async () => {
+  test("the newer of two nodes with the same path owns it until it is closed", async () => {
     await using first = await EphemeralNode.keep(client, `${path}/node`, "first");
     await using second = await EphemeralNode.keep(observer, `${path}/node`, "second");
     await eventually(() => first.state.kind === "absent" && first.state.reason === "occupied");
@@ -104,7 +104,7 @@ describe("EphemeralNode", () => {
     expect(await seen(first.path)).toMatchObject({ data: "first", owner: client.session.id });
   });
 
-  test("a persistent node in its place is not touched: refused at the start, waited for later", async () => {
+  test("keep() rejects if a persistent znode has the path, and an open node waits for its deletion", async () => {
     await observer.create(`${path}/node`, "theirs", { parents: true });
     expect(await failureOf(EphemeralNode.keep(client, `${path}/node`))).toMatchObject({ code: "NODE_EXISTS" });
     expect((await seen(`${path}/node`))?.data).toBe("theirs");
@@ -118,14 +118,14 @@ describe("EphemeralNode", () => {
     expect((await seen(node.path))?.data).toBe("ours");
   });
 
-  test("a node deleted and made again by another in one step is noticed", async () => {
+  test("becomes occupied when another client replaces its znode in one transaction", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`, "ours");
     await observer.transaction().delete(node.path).create(node.path, "theirs", { mode: "ephemeral" }).commit();
     await eventually(() => node.state.kind === "absent" && node.state.reason === "occupied");
     expect(node.isPresent).toBe(false);
   });
 
-  test("what was given up, or refused for good, leaves no node", async () => {
+  test("keep() leaves no znode behind after a timeout, an abort or a permanent error", async () => {
     await observer.create(`${path}/persistent/child`, "", { parents: true });
     const controller = new AbortController();
     const given = [
@@ -138,7 +138,7 @@ describe("EphemeralNode", () => {
       failureOf(EphemeralNode.keep(client, `${path}/f`, "", { ttlMs: 5 })),
     ];
     controller.abort();
-    // Over before any answer is read.
+    // Let the timeout expire before any response is read.
     holdEventLoop(5);
     const codes = (await Promise.all(given)).map(({ code }) => code);
     const invalid = Array(4).fill("INVALID_ARGUMENT");
@@ -149,7 +149,7 @@ describe("EphemeralNode", () => {
     expect(await observer.children(path)).toEqual(["persistent"]);
   });
 
-  test("the end of the client closes it", async () => {
+  test("is closed when the client closes", async () => {
     const node = await EphemeralNode.keep(client, `${path}/node`);
     const kinds = kindsOf(node);
     await client.close();
@@ -159,7 +159,7 @@ describe("EphemeralNode", () => {
     expect(node.isPresent).toBe(false);
   });
 
-  test("sequential: protected, a number of its own each time", async () => {
+  test("uses a new protected sequential name each time in ephemeral-sequential mode", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/member-`, "x", { mode: "ephemeral-sequential" });
     await observer.sync(path, { quorum: true });
     const [first] = await observer.children(path);
@@ -174,7 +174,7 @@ describe("EphemeralNode", () => {
     await eventually(async () => (await observer.children(path).catch(() => [])).length === 0);
   });
 
-  test("container: stays with its children", async () => {
+  test("close() leaves a container that has children", async () => {
     const node = await EphemeralNode.keep(client, `${path}/container`, "x", { mode: "container" });
     await observer.create(`${node.path}/child`);
     await node.close();
@@ -182,7 +182,7 @@ describe("EphemeralNode", () => {
     expect(node.state.kind).toBe("closed");
   });
 
-  test("the health check withdraws it and lets it come back", async () => {
+  test("is removed while the health check fails, throws or hangs, and recreated when it passes", async () => {
     let isHealthy: boolean | "throws" | "hangs" = false;
     const check = async (signal: AbortSignal): Promise<boolean> => {
       if (isHealthy === "hangs") await new Promise((_, reject) => signal.addEventListener("abort", reject));
@@ -204,7 +204,7 @@ describe("EphemeralNode", () => {
 });
 
 describe("Group", () => {
-  test("who is in, longest first; a member knows whether it is", async () => {
+  test("members() lists the members oldest first, and isPresent reflects membership", async () => {
     const group = new Group(client, `${path}/workers`);
     expect(await new Group(observer, group.path).members()).toEqual([]);
     await using b = await group.join("b", "1");
@@ -225,7 +225,7 @@ describe("Group", () => {
     }
   });
 
-  test("watch: a snapshot, then joined, updated and left", async () => {
+  test("watch() yields a snapshot, then joined, updated and left", async () => {
     const group = new Group(client, `${path}/workers`);
     await using early = await group.join("early", "1");
     await observer.sync(path, { quorum: true });
@@ -249,41 +249,41 @@ describe("Group", () => {
     ]);
   });
 
-  test("watch: before there is a group, and through its deletion", async () => {
+  test("watch() works before the group exists and after it is deleted", async () => {
     const group = new Group(client, `${path}/workers`);
     const words = await watched(new Group(observer, group.path));
     expect(words).toEqual(["snapshot "]);
     await using member = await group.join("a", "1");
     await eventually(() => words.length === 2);
     await observer.delete(path, { recursive: true });
-    // The member may be back, and deleted again, before everything above it is gone.
+    // The member may be recreated and deleted again before the recursive delete finishes.
     await eventually(() => words.length >= 4 && words.at(-1) === "joined a=1" && member.isPresent);
     const pairs = words.slice(1).map((_, index) => (index % 2 === 0 ? "joined a=1" : "left a=1"));
     expect(words.slice(1)).toEqual(pairs);
   });
 });
 
-/** A group's events in words, from its snapshot on. Ends with the observer. */
+/** Collects a group's events as strings, starting with the snapshot. Ends when the observer closes. */
 async function watched(group: Group): Promise<readonly string[]> {
   const words: string[] = [];
-  const inWords = (event: GroupEvent): string => {
+  const format = (event: GroupEvent): string => {
     const list = event.type === "snapshot" ? event.members : [event.member];
     return `${event.type} ${list.map(({ id, data }) => `${id}=${Buffer.from(data ?? []).toString()}`).join()}`;
   };
   void (async () => {
-    for await (const event of group.watch()) words.push(inWords(event));
+    for await (const event of group.watch()) words.push(format(event));
   })();
   await eventually(() => words.length > 0);
   return words;
 }
 
 describe("watchAlive", () => {
-  test("one process: dead, alive, dead again; since when, and which node", async () => {
+  test("reports dead, alive and dead for one znode, with its stat and the time of each change", async () => {
     const controller = new AbortController();
-    const lives = watchAlive(observer, `${path}/node`, { signal: controller.signal });
+    const tracker = watchAlive(observer, `${path}/node`, { signal: controller.signal });
     const before = performance.now();
     const next = async (): Promise<Liveness> => {
-      const { value, done } = await lives.next();
+      const { value, done } = await tracker.next();
       if (done === true) expect.fail("it ended");
       return value;
     };
@@ -291,38 +291,38 @@ describe("watchAlive", () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`);
     const alive = await next();
     expect(alive).toMatchObject({ status: "alive", stat: { czxid: (await seen(node.path))?.czxid } });
-    // Its data is of no interest.
+    // A data change is not a status change.
     await node.set("more");
     await node.close();
     const dead = await next();
     expect(dead).toMatchObject({ status: "dead", stat: { czxid: alive.stat?.czxid } });
     const times = [before, alive.since, dead.since, performance.now()];
     expect(times).toEqual([...times].sort((a, b) => a - b));
-    const last = lives.next();
+    const last = tracker.next();
     controller.abort();
     expect(await last).toEqual({ done: true, value: undefined });
   });
 
-  test("with a grace time the dead are suspected first, and may come back", async () => {
+  test("with graceMs, reports suspected before dead, and alive if the znode returns in time", async () => {
     await using node = await EphemeralNode.keep(client, `${path}/node`);
     await observer.sync(path, { quorum: true });
     // Long enough to come back on any machine.
-    const patient = livesIn(watchAlive(observer, node.path, { graceMs: 60_000 }));
+    const patient = collectStatuses(watchAlive(observer, node.path, { graceMs: 60_000 }));
     await eventually(() => patient.length === 1);
     await observer.delete(node.path);
     await eventually(() => patient.length >= 2 && patient.at(-1) === "node alive");
     expect(patient).not.toContain("node dead");
-    const words = livesIn(watchAlive(observer, node.path, { graceMs: 1_000 }));
+    const words = collectStatuses(watchAlive(observer, node.path, { graceMs: 1_000 }));
     await eventually(() => words.length === 1);
     await node.close();
     await eventually(() => words.at(-1) === "node dead");
     expect(words).toEqual(["node alive", "node suspected", "node dead"]);
   });
 
-  test("a directory: each process in it", async () => {
+  test("in children mode, reports each child", async () => {
     const group = new Group(client, path);
     await using a = await group.join("a");
-    const words = livesIn(watchAlive(observer, path, { mode: "children" }));
+    const words = collectStatuses(watchAlive(observer, path, { mode: "children" }));
     await eventually(() => words.length === 1);
     const b = await group.join("b");
     await eventually(() => words.length === 2);
@@ -334,7 +334,7 @@ describe("watchAlive", () => {
     expect([a.isPresent, again.isPresent]).toEqual([true, true]);
   });
 
-  test("bad options are refused at once", () => {
+  test("throws INVALID_ARGUMENT synchronously for an invalid path or option", () => {
     const refused = expect.objectContaining({ code: "INVALID_ARGUMENT" });
     expect(() => watchAlive(observer, "bad")).toThrow(refused);
     expect(() => watchAlive(observer, path, { mode: "tree" as "node" })).toThrow(refused);
@@ -342,11 +342,11 @@ describe("watchAlive", () => {
   });
 });
 
-/** Name and status, as they come. Ends with the observer. */
-function livesIn(lives: AsyncIterable<Liveness>): readonly string[] {
+/** Collects the name and status of each change. Ends when the observer closes. */
+function collectStatuses(tracker: AsyncIterable<Liveness>): readonly string[] {
   const words: string[] = [];
   void (async () => {
-    for await (const { path: at, status } of lives) words.push(`${at.slice(at.lastIndexOf("/") + 1)} ${status}`);
+    for await (const { path: at, status } of tracker) words.push(`${at.slice(at.lastIndexOf("/") + 1)} ${status}`);
   })();
   return words;
 }

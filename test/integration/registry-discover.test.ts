@@ -20,7 +20,7 @@ const { members } = inject("zookeeper");
 let client: Client;
 let other: Client;
 let basePath: string;
-/** Discovers; the other registers. */
+/** `registry` discovers, and `theirs` registers. */
 let registry: ServiceRegistry;
 let theirs: ServiceRegistry;
 
@@ -41,7 +41,7 @@ function portsOf(service: Pick<Service, "instances">): number[] {
   return service.instances.map(({ port }) => port ?? 0).sort((a, b) => a - b);
 }
 
-function wordsOf(service: Service): readonly string[] {
+function collectEvents(service: Service): readonly string[] {
   const words: string[] = [];
   const word = (change: ServiceChange): string => {
     if (change.type === "snapshot") return `snapshot ${portsOf(change).join()}`;
@@ -54,14 +54,14 @@ function wordsOf(service: Service): readonly string[] {
   return words;
 }
 
-describe("discover", () => {
-  test("a view that is always current", async () => {
+describe("discover()", () => {
+  test("keeps instances current, and watch() yields each change", async () => {
     await using first = await theirs.register({ name: "orders", address: "h", port: 1, payload: { v: 1 } });
     await client.sync(basePath, { quorum: true });
     await using service = await registry.discover("orders");
     expect(service).toMatchObject({ name: "orders", stale: false, invalid: [] });
     expect(service.instances).toEqual([first.instance]);
-    const words = wordsOf(service);
+    const words = collectEvents(service);
     const second = await theirs.register({ name: "orders", port: 2 });
     await eventually(() => expect(portsOf(service)).toEqual([1, 2]));
     await second.update({ port: 3 });
@@ -74,7 +74,7 @@ describe("discover", () => {
     );
   });
 
-  test("a service that is not there, nor anything above it, is an empty one that fills when it comes", async () => {
+  test("returns an empty service if its znode does not exist, and fills it as instances register", async () => {
     await using service = await registry.discover("orders");
     expect([service.instances, service.pick(), service.stale]).toEqual([[], undefined, false]);
     expect(() => service.resolve()).toThrow(expect.objectContaining({ code: "NO_INSTANCE" }));
@@ -87,31 +87,31 @@ describe("discover", () => {
     await eventually(() => service.instances.length === 2 && service.instances.every(({ port }) => port !== undefined));
   });
 
-  test("entries that cannot be understood are told and passed over; what becomes of them is followed", async () => {
-    const told: InvalidEntry[] = [];
-    const strict = new ServiceRegistry(client, { basePath, onInvalid: (entry) => told.push(entry) });
+  test("reports and skips invalid entries, and picks them up once they are valid", async () => {
+    const reported: InvalidEntry[] = [];
+    const strict = new ServiceRegistry(client, { basePath, onInvalid: (entry) => reported.push(entry) });
     await other.create(`${basePath}/orders/garbage`, "{secret", { parents: true });
     await other.create(`${basePath}/orders/empty`);
     await theirs.register({ name: "orders", id: "good", port: 1 });
     await client.sync(basePath, { quorum: true });
     await using service = await strict.discover("orders");
-    const words = wordsOf(service);
+    const words = collectEvents(service);
     expect(portsOf(service)).toEqual([1]);
     expect(service.invalid.map(({ path }) => path).sort()).toEqual([
       `${basePath}/orders/empty`,
       `${basePath}/orders/garbage`,
     ]);
-    expect(told.length).toBe(2);
-    expect(told.map(({ error }) => error.message).join()).not.toContain("secret");
+    expect(reported.length).toBe(2);
+    expect(reported.map(({ error }) => error.message).join()).not.toContain("secret");
     await other.set(`${basePath}/orders/garbage`, JSON.stringify({ name: "orders", id: "garbage", port: 2 }));
     await eventually(() => expect(portsOf(service)).toEqual([1, 2]));
     await other.set(`${basePath}/orders/garbage`, "null");
     await eventually(() => expect(portsOf(service)).toEqual([1]));
     await eventually(() => expect(words).toEqual(["snapshot 1", "added 2", "removed 2"]));
-    expect(told.length).toBe(3);
+    expect(reported.length).toBe(3);
   });
 
-  test("functions of the application that fail are logged, and following goes on", async () => {
+  test("keeps watching when onInvalid, the strategy or the logger throws", async () => {
     const failing = (): never => {
       throw new Error("broken");
     };
@@ -130,7 +130,7 @@ describe("discover", () => {
     expect(service.stale).toBe(false);
   });
 
-  test("a schema makes the payload's type; what does not fit is passed over", async () => {
+  test("applies the schema to payloads, and skips entries that fail validation", async () => {
     const schema = z.object({ zone: z.string(), weight: z.number().default(1) });
     const typed = new ServiceRegistry(client, { basePath, schema });
     await theirs.register({ name: "orders", port: 1, payload: { zone: "a" } });
@@ -143,7 +143,7 @@ describe("discover", () => {
     expect(loose.instances.length).toBe(2);
   });
 
-  test("filters", async () => {
+  test("filters instances by zone, version or predicate", async () => {
     await theirs.register({ name: "orders", port: 1, payload: { zone: "a", version: "1" } });
     await theirs.register({ name: "orders", port: 2, payload: { metadata: { zone: "b", version: "2" } } });
     const moving = await theirs.register({ name: "orders", port: 3, payload: { zone: "b" } });
@@ -158,7 +158,7 @@ describe("discover", () => {
     await eventually(() => expect(portsOf(inA)).toEqual([1, 3]));
   });
 
-  test("drained it stays in the view and is not picked", async () => {
+  test("lists a drained instance but does not pick it", async () => {
     const drained = await theirs.register({ name: "orders", port: 1 });
     await theirs.register({ name: "orders", port: 2 });
     await client.sync(basePath, { quorum: true });
@@ -173,7 +173,7 @@ describe("discover", () => {
     expect((await service.waitFor({ atLeast: 2 })).length).toBe(2);
   });
 
-  test("strategies pick, what is reported ejects", async () => {
+  test("pick() follows the strategy, and report() ejects a failing instance", async () => {
     const ports = [1, 2, 3, 4];
     for (const port of ports) await theirs.register({ name: "orders", id: `${port}`, port });
     await client.sync(basePath, { quorum: true });
@@ -206,7 +206,7 @@ describe("discover", () => {
     expect(new Set(ports.map(() => forgiving.pick()?.port)).size).toBe(4);
   });
 
-  test("run: calls a picked instance and reports how it went", async () => {
+  test("run() calls a picked instance and reports the outcome", async () => {
     await theirs.register({ name: "orders", port: 1 });
     await theirs.register({ name: "orders", port: 2 });
     await client.sync(basePath, { quorum: true });
@@ -222,7 +222,7 @@ describe("discover", () => {
     expect(await service.run(call)).toBe(2);
   });
 
-  test("one cache and one watch at the server, however many discover however much; gone with the last", async () => {
+  test("shares one server-side watch among all services, and removes it with the last one", async () => {
     const names = Array.from({ length: 40 }, (_, index) => `service-${index}`);
     await Promise.all(names.map((name, port) => theirs.register({ name, port: port + 1 })));
     await client.sync(basePath, { quorum: true });
@@ -240,7 +240,7 @@ describe("discover", () => {
     await eventually(async () => expect(await watchesOf(client)).toEqual([]));
   });
 
-  test("services: the names, and what becomes of them", async () => {
+  test("services() lists the service names and reports changes", async () => {
     await using list = await registry.services();
     expect(list.names).toEqual([]);
     const words: string[] = [];
@@ -254,19 +254,19 @@ describe("discover", () => {
     await theirs.register({ name: "a" });
     await eventually(() => expect(list.names).toEqual(["a", "b"]));
     await b.close();
-    // The servers may have removed it, empty as it is.
+    // The servers may already have removed the empty container.
     await ignoreNoNode(other.delete(`${basePath}/b`));
     await eventually(() => expect(words).toEqual(["snapshot ", "added b", "added a", "removed b"]));
     controller.abort();
     await reading;
   });
 
-  test("closed: watching finishes, waiting rejects, what is known can still be read", async () => {
+  test("close() ends watch(), rejects waitFor() and keeps the last known instances", async () => {
     await theirs.register({ name: "orders", port: 1 });
     await client.sync(basePath, { quorum: true });
     const service = await registry.discover("orders");
     const second = await registry.discover("orders");
-    const words = wordsOf(service);
+    const words = collectEvents(service);
     const waiting = failureOf(service.waitFor({ atLeast: 5 }));
     await eventually(() => words.length === 1);
     await service.close();
@@ -274,7 +274,7 @@ describe("discover", () => {
     expect(await waiting).toMatchObject({ code: "CLOSED" });
     await eventually(() => expect(words).toEqual(["snapshot 1", "end"]));
     expect([portsOf(service), service.stale, second.stale]).toEqual([[1], true, false]);
-    const others = wordsOf(second);
+    const others = collectEvents(second);
     await client.close();
     await eventually(() => expect(others.at(-1)).toBe("end"));
     expect([portsOf(second), second.stale, second.pick()?.port]).toEqual([[1], true, 1]);
@@ -282,7 +282,7 @@ describe("discover", () => {
     expect(await failureOf(registry.discover("orders"))).toMatchObject({ code: "CLOSED" });
   });
 
-  test("what can never work is refused; what was given up leaves no watch", async () => {
+  test("rejects invalid arguments, and leaves no watch behind after an abort", async () => {
     for (const name of ["", "a/b", ".", ".."]) {
       expect(await failureOf(registry.discover(name))).toMatchObject({ code: "INVALID_ARGUMENT" });
     }
@@ -305,7 +305,7 @@ describe("discover", () => {
   });
 });
 
-/** The paths this session watches, by its server's word. */
+/** The paths that this session watches, according to its server. */
 async function watchesOf({ session }: Client): Promise<readonly string[]> {
   const watchers = await watchersBelow([members[0] as string], basePath);
   return [...watchers].filter(([, sessions]) => sessions.has(session.id)).map(([path]) => path);

@@ -28,70 +28,74 @@ afterEach(async () => {
   warnings.length = 0;
 });
 
-/** One instance of a service of this name, which answers with the name. */
+/** Registers one instance of this service, which responds with the service's name. */
 async function serve(name: string): Promise<AsyncDisposable> {
   const backend = await HttpBackend.listen(name);
   backends.push(backend);
   return registry.register({ name, address: "127.0.0.1", port: backend.port });
 }
 
-async function ask(host: string, through = dispatcher): Promise<string> {
+async function get(host: string, through = dispatcher): Promise<string> {
   return (await fetch(`http://${host}/`, { dispatcher: through })).text();
 }
 
-describe("a service is found by the URL that has its name", () => {
+describe("the dispatcher finds a service by its host name", () => {
   test.for(["Orders", "ORDER_SERVICE", "com.example.Orders", "orders-V2~a", "Straße", "注文", "cafe\u0301", "xn--9ca"])(
-    "%s",
+    "for the name %s, in any case",
     async (name) => {
       await serve(name);
-      expect(await ask(`${name}.service`)).toBe(name);
+      expect(await get(`${name}.service`)).toBe(name);
       const loud = name.replace(/[a-z]/g, (letter) => letter.toUpperCase());
-      expect(await ask(`${loud}.Service`)).toBe(name);
+      expect(await get(`${loud}.Service`)).toBe(name);
     },
   );
 
-  test("also one that comes later, and one whose name another has left behind", async () => {
-    await expect(ask("Orders.service")).rejects.toMatchObject({ cause: { code: "NO_INSTANCE" } });
+  test("if the service registers later, or replaces one whose name differs in case", async () => {
+    await expect(get("Orders.service")).rejects.toMatchObject({ cause: { code: "NO_INSTANCE" } });
     const first = await serve("Orders");
-    await eventually(async () => (await ask("Orders.service").catch(() => "")) === "Orders");
+    await eventually(async () => (await get("Orders.service").catch(() => "")) === "Orders");
     await first[Symbol.asyncDispose]();
     await serve("ORDERS");
-    await eventually(async () => (await ask("Orders.service").catch(() => "")) === "ORDERS");
+    await eventually(async () => (await get("Orders.service").catch(() => "")) === "ORDERS");
     expect(warnings).toEqual([]);
   });
 
-  test("below a suffix with capitals", async () => {
+  test("with a suffix that has capital letters", async () => {
     await serve("Orders");
     await using other = createDispatcher(registry, { suffix: ".Internal" });
-    expect(await ask("Orders.Internal", other)).toBe("Orders");
+    expect(await get("Orders.Internal", other)).toBe("Orders");
   });
 });
 
-describe("services whose names differ in case alone", () => {
-  test("none is chosen where none is named exactly", async () => {
+describe("the dispatcher, with services whose names differ only in case", () => {
+  test("rejects with AMBIGUOUS_NAME if no name matches exactly", async () => {
     await serve("Orders");
     await serve("ORDERS");
-    const refused = await ask("orders.service").catch((error: unknown) => (error as Error).cause);
-    expect(refused).toMatchObject({
+    const error = await get("orders.service").catch((error: unknown) => (error as Error).cause);
+    expect(error).toMatchObject({
       code: "AMBIGUOUS_NAME",
       message: expect.stringMatching(/"(Orders|ORDERS)" and "(Orders|ORDERS)"/),
     });
-    await using told = createDispatcher(registry, { names: { orders: "ORDERS" } });
-    expect(await ask("Orders.service", told)).toBe("ORDERS");
+    await using mapped = createDispatcher(registry, { names: { orders: "ORDERS" } });
+    expect(await get("Orders.service", mapped)).toBe("ORDERS");
   });
 
-  test("the one that is named exactly is called, and a warning names both", async () => {
+  test("routes to the exact match and logs one warning that names both", async () => {
     await serve("orders");
     await serve("Orders");
-    for (let i = 0; i < 3; i++) expect(await ask("orders.service")).toBe("orders");
+    for (let i = 0; i < 3; i++) expect(await get("orders.service")).toBe("orders");
     expect(warnings).toEqual([expect.stringMatching(/"(o|O)rders" and "(o|O)rders".*requests go to "orders"/)]);
   });
 });
 
-test("a name that no host can have is called by the host given for it", async () => {
+test("the names option maps a host to a service whose name is not a valid host name", async () => {
   await serve("order service: new");
-  await using told = createDispatcher(registry, { names: { Orders: "order service: new" } });
-  expect(await ask("orders.service", told)).toBe("order service: new");
-  expect(() => createDispatcher(registry, { names: { "a b": "orders" } })).toThrow('names: "a b" is no host');
-  expect(() => createDispatcher(registry, { suffix: "/x" })).toThrow('suffix "/x" ends no host');
+  await using mapped = createDispatcher(registry, { names: { Orders: "order service: new" } });
+  expect(await get("orders.service", mapped)).toBe("order service: new");
+  expect(() => createDispatcher(registry, { names: { "a b": "orders" } })).toThrow(
+    'each key of names must be a valid host name, got "a b"',
+  );
+  expect(() => createDispatcher(registry, { suffix: "/x" })).toThrow(
+    'suffix must be a valid end of a host name, got "/x"',
+  );
 });

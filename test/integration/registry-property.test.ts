@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { observing } from "../support/observing.ts";
 
-/** What can happen, to the entries and to the one who discovers. */
+/** A change to the entries, or a fault of the discovering client. */
 const step = fc.oneof(
   {
     weight: 6,
@@ -64,7 +64,7 @@ async function perform(
     case "drop":
       return server.dropConnections({ sessionId: discoverer.session.id });
     case "expire":
-      // It may have gone already, and its client not know yet.
+      // The session may already have expired without the client knowing.
       if (server.leaks().sessions.includes(discoverer.session.id)) server.expireSession(discoverer.session.id);
       return;
     case "restart":
@@ -74,7 +74,7 @@ async function perform(
   }
 }
 
-/** The instances the server has, by the rules of an entry alone. */
+/** The valid instances on the server, read without the registry. */
 async function truth(writer: Client): Promise<string[]> {
   const names = await writer.children(servicePath).catch(() => []);
   const ports = names.map(async (name) => {
@@ -85,11 +85,11 @@ async function truth(writer: Client): Promise<string[]> {
   return (await Promise.all(ports)).filter((each) => each !== undefined).sort();
 }
 
-function inWords(instances: Iterable<ServiceInstance>): string[] {
+function format(instances: Iterable<ServiceInstance>): string[] {
   return [...instances].map(({ id, port }) => `${id}:${port}`).sort();
 }
 
-/** What one knows who has only the changes; each must fit what was there before. */
+/** Rebuilds the instances from `watch()` alone, and checks that each event is consistent with the earlier ones. */
 function replicaOf(service: Service): Map<string, ServiceInstance> {
   const known = new Map<string, ServiceInstance>();
   void (async () => {
@@ -107,7 +107,7 @@ function replicaOf(service: Service): Map<string, ServiceInstance> {
   return known;
 }
 
-test("after any sequence of changes and disconnections the view, and what its changes add up to, equal the server", async () => {
+test("instances and the events of watch() converge to the server's state after any sequence of changes and faults", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {
       await using server = await EmbeddedServer.start();
@@ -120,11 +120,11 @@ test("after any sequence of changes and disconnections the view, and what its ch
       const expected = await truth(writer);
       await eventually(() => {
         expect(service.stale).toBe(false);
-        expect(inWords(service.instances)).toEqual(expected);
-        return expect(inWords(known.values())).toEqual(expected);
+        expect(format(service.instances)).toEqual(expected);
+        return expect(format(known.values())).toEqual(expected);
       });
       const enabled = await service.waitFor({ atLeast: expected.length });
-      expect(inWords(enabled)).toEqual(expected);
+      expect(format(enabled)).toEqual(expected);
       const picked = service.pick();
       expect(picked === undefined).toBe(expected.length === 0);
       await registry.close();
@@ -135,7 +135,7 @@ test("after any sequence of changes and disconnections the view, and what its ch
   );
 });
 
-test("after any sequence of losses a registration is there once, as it was last wanted", async () => {
+test("a registration exists exactly once, with its latest details, after any sequence of faults", async () => {
   const loss = fc.constantFrom("drop", "expire", "restart", "delete", "update", "pause");
   await fc.assert(
     fc.asyncProperty(fc.array(loss, { minLength: 1, maxLength: 15 }), async (losses) => {

@@ -30,14 +30,14 @@ interface Seen extends SeenNode {
   readonly entry: Record<string, unknown>;
 }
 
-/** The entry by the servers' word. */
+/** The entry as the servers have it. */
 async function seen(at: string): Promise<Seen | undefined> {
   const node = await seenBy(observer, at);
   return node && { ...node, entry: JSON.parse(node.data) as Seen["entry"] };
 }
 
-describe("register", () => {
-  test("writes Curator's entry at Curator's path, for as long as the registration is open", async () => {
+describe("register()", () => {
+  test("writes an entry with Curator's path and format, and close() removes it", async () => {
     const before = Date.now();
     const registration = await registry.register({
       name: "orders",
@@ -81,7 +81,7 @@ describe("register", () => {
     expect(await failureOf(registration.update({ port: 1 }))).toMatchObject({ code: "CLOSED" });
   });
 
-  test("at the end of its block, and with the registry", async () => {
+  test("the entry is removed on disposal and when the registry closes", async () => {
     const paths: string[] = [];
     {
       await using registration = await registry.register({ name: "orders" });
@@ -94,7 +94,7 @@ describe("register", () => {
     for (const path of paths) expect(await seen(path)).toBeUndefined();
   });
 
-  test("the address is that of the interface which reaches the ensemble", async () => {
+  test("defaults to the address of the interface that reaches the ensemble", async () => {
     await using registration = await registry.register({ name: "orders", port: 1 });
     const { address } = registration.instance;
     expect(address).toBe(client.localAddress?.replace("::ffff:", ""));
@@ -102,13 +102,13 @@ describe("register", () => {
     expect((await seen(registration.instance.path))?.entry["address"]).toBe(address);
   });
 
-  test("an address that other machines cannot reach is warned of, unless it was asked for", async () => {
+  test("warns about a loopback address unless it was set explicitly", async () => {
     const warnings: string[] = [];
     const logger = { debug() {}, info() {}, warn: (message: string) => warnings.push(message), error() {} };
     await using own = await connect(members[0] as string, { logger });
     const logged = new ServiceRegistry(own, { basePath });
     const { address } = (await logged.register({ name: "orders" })).instance;
-    expect(warnings).toEqual([expect.stringMatching(/^registers \S+, which other machines cannot reach: .*address/)]);
+    expect(warnings).toEqual([expect.stringMatching(/^registering \S+, which other machines cannot reach: .*address/)]);
     expect(warnings[0]).toContain(address);
     await logged.register({ name: "orders", address: "127.0.0.1" });
     expect(warnings.length).toBe(1);
@@ -119,7 +119,7 @@ describe("register", () => {
     ["STATIC", false, true],
     ["PERMANENT", false, false],
   ] as const)(
-    "%s: whether it is the session's: %s; removed by close(): %s",
+    "with serviceType %s (ephemeral: %s, removed by close(): %s)",
     async (serviceType, isOwned, isRemoved) => {
       const registration = await registry.register({ name: "orders", id: "1", serviceType });
       const found = await seen(`${basePath}/orders/1`);
@@ -129,7 +129,7 @@ describe("register", () => {
     },
   );
 
-  test("STATIC and PERMANENT outlive their process, and are taken over by the next, whose entry counts", async () => {
+  test("takes over a STATIC or PERMANENT entry that has outlived its process", async () => {
     for (const serviceType of ["STATIC", "PERMANENT"] as const) {
       const name = serviceType.toLowerCase();
       const gone = await connect(members[2] as string);
@@ -145,7 +145,7 @@ describe("register", () => {
     }
   });
 
-  test("DYNAMIC_SEQUENTIAL: a name of its own each time, the id as given", async () => {
+  test("gives each DYNAMIC_SEQUENTIAL entry a unique znode name and keeps its id", async () => {
     const all = await Promise.all(
       [1, 2].map(() => registry.register({ name: "orders", id: "x", serviceType: "DYNAMIC_SEQUENTIAL" })),
     );
@@ -161,7 +161,7 @@ describe("register", () => {
     expect(await observer.children(`${basePath}/orders`).catch(() => [])).toEqual([]);
   });
 
-  test("update: in place, what is not mentioned stays", async () => {
+  test("update() changes the entry in place and keeps omitted details", async () => {
     await using registration = await registry.register({ name: "orders", address: "a", port: 1, payload: { v: 1 } });
     const { path } = registration.instance;
     const before = await seen(path);
@@ -177,7 +177,7 @@ describe("register", () => {
     expect((await seen(path))?.entry).toMatchObject({ port: 4, sslPort: 5 });
   });
 
-  test("an update that is refused leaves everything as it was, also for the time it is made again", async () => {
+  test("a rejected update() changes neither the entry nor the data that it is recreated with", async () => {
     await using registration = await registry.register({ name: "orders", port: 1 });
     const { path } = registration.instance;
     expect(await failureOf(registration.update({ payload: "x".repeat(2_000_000) }))).toMatchObject({
@@ -194,7 +194,7 @@ describe("register", () => {
     expect((await seen(path))?.entry).toMatchObject({ port: 2, payload: null });
   });
 
-  test("deleted by someone else, or everything above it: made again, as it was last", async () => {
+  test("recreates the entry with its latest details after another client deletes it or its ancestors", async () => {
     await using registration = await registry.register({ name: "orders", port: 1 });
     const { path } = registration.instance;
     await registration.update({ port: 2 });
@@ -211,7 +211,7 @@ describe("register", () => {
     expect(await seen(path)).toBeUndefined();
   });
 
-  test("one left by a process that went is replaced, a persistent one is not", async () => {
+  test("replaces another session's ephemeral entry, but not a persistent one", async () => {
     await observer.create(`${basePath}/orders/1`, "old", { mode: "ephemeral", parents: true });
     await using registration = await registry.register({ name: "orders", id: "1", port: 1 });
     expect(await seen(registration.instance.path)).toMatchObject({ owner: client.session.id, entry: { port: 1 } });
@@ -220,7 +220,7 @@ describe("register", () => {
     expect((await seen(`${basePath}/orders/2`))?.entry).toEqual({});
   });
 
-  test("the same id twice in one registry is refused, until the first is closed", async () => {
+  test("rejects an id that is already registered in the same registry", async () => {
     const first = await registry.register({ name: "orders", id: "1" });
     expect(await failureOf(registry.register({ name: "orders", id: "1" }))).toMatchObject({ code: "INVALID_ARGUMENT" });
     await first.close();
@@ -228,7 +228,7 @@ describe("register", () => {
     expect(second.isPresent).toBe(true);
   });
 
-  test("only while the health check says so", async () => {
+  test("keeps the entry only while the health check passes", async () => {
     let isHealthy = false;
     await using registration = await registry.register({
       name: "orders",
@@ -250,7 +250,7 @@ describe("register", () => {
     expect(simple.isPresent).toBe(true);
   });
 
-  test("a payload that does not fit the schema is refused, before anything is written", async () => {
+  test("rejects a payload that fails validation before it writes anything", async () => {
     const schema = z.object({ zone: z.string() });
     const typed = new ServiceRegistry(client, { basePath, schema });
     const wrong = { zone: 7 } as unknown as { zone: string };
@@ -265,7 +265,7 @@ describe("register", () => {
     expect(registration.instance.payload.zone).toBe("a");
   });
 
-  test("what can never work is refused", async () => {
+  test("rejects invalid options with INVALID_ARGUMENT", async () => {
     const wrong = [
       { name: "" },
       { name: "a/b" },
@@ -295,7 +295,7 @@ describe("register", () => {
     expect(await observer.exists(basePath)).toBeUndefined();
   });
 
-  test("given up, it leaves nothing", async () => {
+  test("leaves no entry behind after a timeout or an abort", async () => {
     const controller = new AbortController();
     const given = [
       failureOf(registry.register({ name: "orders", timeoutMs: 1 })),
@@ -303,7 +303,7 @@ describe("register", () => {
       failureOf(registry.register({ name: "orders", signal: AbortSignal.abort() })),
     ];
     controller.abort();
-    // Over before any answer is read.
+    // Let the timeout expire before any response is read.
     holdEventLoop(5);
     expect((await Promise.all(given)).map(({ code }) => code)).toEqual(["TIMEOUT", "ABORTED", "ABORTED"]);
     await eventually(async () => {

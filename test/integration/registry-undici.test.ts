@@ -34,7 +34,7 @@ async function listening(name: string): Promise<HttpBackend> {
   return backend;
 }
 
-/** Backends registered as instances of `orders`, and seen by whoever discovers. */
+/** Starts backends and registers them as instances of `orders`. */
 async function serving(...names: readonly string[]): Promise<HttpBackend[]> {
   const started = await Promise.all(names.map(listening));
   await Promise.all(
@@ -43,7 +43,7 @@ async function serving(...names: readonly string[]): Promise<HttpBackend[]> {
   return started;
 }
 
-/** The global `fetch` and undici's own take the dispatcher alike. */
+/** The global `fetch` and undici's `fetch` accept a dispatcher in the same way. */
 type Fetch = (url: string, init?: object) => Promise<{ status: number; text(): Promise<string> }>;
 const fetches: [string, Fetch][] = [
   ["the global fetch", fetch as Fetch],
@@ -54,15 +54,15 @@ describe.each(fetches)("%s", (_name, anyFetch) => {
   const get = async (path: string, init: object = {}): Promise<string> =>
     (await anyFetch(`http://orders.service${path}`, { dispatcher, ...init })).text();
 
-  test("reaches the instances in turn, with path, query, method and body", async () => {
+  test("sends requests round-robin, with their path, query, method and body", async () => {
     const [a, b] = (await serving("a", "b")) as [HttpBackend, HttpBackend];
-    const answers = [
+    const responses = [
       await get("/orders/1?x=1"),
       await get("/orders/2"),
       await get("/orders/3"),
       await get("/orders/4"),
     ];
-    expect(answers.sort()).toEqual(["a", "a", "b", "b"]);
+    expect(responses.sort()).toEqual(["a", "a", "b", "b"]);
     expect([...a.seen, ...b.seen].sort()).toEqual([
       "GET /orders/1?x=1",
       "GET /orders/2",
@@ -73,17 +73,17 @@ describe.each(fetches)("%s", (_name, anyFetch) => {
     expect([...a.seen, ...b.seen]).toContain("POST /new hello");
   });
 
-  test("tries another where none takes the connection, leaving that one out", async () => {
+  test("retries on another instance if the connection is refused", async () => {
     await dispatcher.close();
     dispatcher = createDispatcher(registry, { ejection: { failures: 1 } });
     const [a] = (await serving("a")) as [HttpBackend];
-    await using nobody = await refusingPort();
-    await registry.register({ name: "orders", id: "gone", address: "127.0.0.1", port: nobody.port });
+    await using closedPort = await refusingPort();
+    await registry.register({ name: "orders", id: "gone", address: "127.0.0.1", port: closedPort.port });
     for (let i = 0; i < 6; i++) expect(await get("/", { method: "POST", body: `${i}` })).toBe("a");
     expect(a.seen).toEqual([0, 1, 2, 3, 4, 5].map((i) => `POST / ${i}`));
   });
 
-  test("instances that answer 500 are left out; a request that was sent is not sent again", async () => {
+  test("ejects an instance that responds with 503, and does not resend its requests", async () => {
     const [a, b] = (await serving("a", "b")) as [HttpBackend, HttpBackend];
     a.status = 503;
     for (let i = 0; i < 30; i++) await get("/");
@@ -91,17 +91,17 @@ describe.each(fetches)("%s", (_name, anyFetch) => {
     expect(b.seen.length).toBe(25);
   });
 
-  test("a connection that breaks in the middle of an answer is a failure", async () => {
+  test("counts a connection that breaks during the response as a failure", async () => {
     await dispatcher.close();
     dispatcher = createDispatcher(registry, { ejection: { failures: 1 } });
     const [a, b] = (await serving("a", "b")) as [HttpBackend, HttpBackend];
     await expect(get("/break")).rejects.toThrow();
-    const [broken, sound] = a.seen.length > 0 ? [a, b] : [b, a];
-    for (let i = 0; i < 4; i++) expect(await get("/")).toBe(sound.name);
+    const [broken, healthy] = a.seen.length > 0 ? [a, b] : [b, a];
+    for (let i = 0; i < 4; i++) expect(await get("/")).toBe(healthy.name);
     expect(broken.seen).toEqual(["GET /break"]);
   });
 
-  test("given up by the caller is not the instance's failure", async () => {
+  test("does not count an aborted request as a failure", async () => {
     await dispatcher.close();
     dispatcher = createDispatcher(registry, { ejection: { failures: 1 } });
     const [a, b] = (await serving("a", "b")) as [HttpBackend, HttpBackend];
@@ -115,27 +115,27 @@ describe.each(fetches)("%s", (_name, anyFetch) => {
     expect(new Set([await get("/"), await get("/")])).toEqual(new Set(["a", "b"]));
   });
 
-  test("without an instance it fails and says so; with one it works again", async () => {
+  test("rejects with NO_INSTANCE until an instance registers", async () => {
     await expect(get("/")).rejects.toMatchObject({ cause: { code: "NO_INSTANCE" } });
     await serving("a");
     await eventually(async () => (await get("/").catch(() => "")) === "a");
   });
 
-  test("every instance down: the connection's own error", async () => {
-    await using nobody = await refusingPort();
-    await registry.register({ name: "orders", address: "127.0.0.1", port: nobody.port });
+  test("rejects with the connection error if every instance is down", async () => {
+    await using closedPort = await refusingPort();
+    await registry.register({ name: "orders", address: "127.0.0.1", port: closedPort.port });
     await expect(get("/")).rejects.toMatchObject({ cause: { code: "ECONNREFUSED" } });
   });
 
-  test("other hosts go where they say", async () => {
+  test("passes requests for other hosts through", async () => {
     const backend = await listening("plain");
     const response = await anyFetch(`http://127.0.0.1:${backend.port}/x`, { dispatcher });
     expect(await response.text()).toBe("plain");
   });
 });
 
-describe("a dispatcher", () => {
-  test("functions of the application that fail cost no request", async () => {
+describe("ServiceDispatcher", () => {
+  test("still sends the request if keyOf or isFailure throws", async () => {
     await serving("a");
     const failing = (): never => {
       throw new Error("broken");
@@ -147,7 +147,7 @@ describe("a dispatcher", () => {
     }
   });
 
-  test("for undici's request, and as the global one", async () => {
+  test("works with undici's request() and as the global dispatcher", async () => {
     await serving("a");
     const { body } = await request("http://orders.service/x", { dispatcher });
     expect(await body.text()).toBe("a");
@@ -163,10 +163,10 @@ describe("a dispatcher", () => {
     expect(await own.body.text()).toBe("a");
   });
 
-  test("follows the instances, drained ones too, and goes below an instance's own path", async () => {
+  test("picks up new instances, skips drained ones and prefixes the path from uriSpec", async () => {
     const [a, b] = (await serving("a", "b")) as [HttpBackend, HttpBackend];
-    const ask = async (): Promise<string> => (await undiciFetch("http://orders.service/x", { dispatcher })).text();
-    await ask();
+    const getText = async (): Promise<string> => (await undiciFetch("http://orders.service/x", { dispatcher })).text();
+    await getText();
     const c = await listening("c");
     const registration = await registry.register({
       name: "orders",
@@ -174,18 +174,18 @@ describe("a dispatcher", () => {
       port: c.port,
       uriSpec: "{scheme}://{address}:{port}/base/",
     });
-    await eventually(async () => (await ask()) === "c");
+    await eventually(async () => (await getText()) === "c");
     expect(c.seen).toEqual(["GET /base/x"]);
     await registration.update({ enabled: false });
     await eventually(async () => {
       const before = c.seen.length;
-      for (let i = 0; i < 4; i++) await ask();
+      for (let i = 0; i < 4; i++) await getText();
       return c.seen.length === before;
     });
     expect(a.seen.length + b.seen.length).toBeGreaterThan(4);
   });
 
-  test("a key, a suffix and what counts as failure are the caller's", async () => {
+  test("honors the keyOf, suffix and isFailure options", async () => {
     await dispatcher.close();
     dispatcher = createDispatcher(registry, {
       strategy: sticky(),
@@ -195,20 +195,20 @@ describe("a dispatcher", () => {
       ejection: { failures: 1 },
     });
     const [a, b, c] = (await serving("a", "b", "c")) as [HttpBackend, HttpBackend, HttpBackend];
-    const ask = async (path: string): Promise<string> =>
+    const getText = async (path: string): Promise<string> =>
       (await undiciFetch(`http://orders.internal${path}`, { dispatcher })).text();
-    const first = await ask("/1");
-    for (let i = 0; i < 4; i++) expect(await ask("/1")).toBe(first);
+    const first = await getText("/1");
+    for (let i = 0; i < 4; i++) expect(await getText("/1")).toBe(first);
     const bound = [a, b, c].find(({ name }) => name === first) ?? expect.fail("none");
     bound.status = 500;
-    await ask("/1");
-    expect(await ask("/1")).toBe(first);
+    await getText("/1");
+    expect(await getText("/1")).toBe(first);
     bound.status = 418;
-    await ask("/1");
-    expect(await ask("/1")).not.toBe(first);
+    await getText("/1");
+    expect(await getText("/1")).not.toBe(first);
   });
 
-  test("closed it leaves no view, lets go of what it was given, and refuses", async () => {
+  test("close() rejects later requests and leaves a caller-supplied dispatcher open", async () => {
     await serving("a");
     const agent = new Agent();
     const given = createDispatcher(registry, { dispatcher: agent });

@@ -8,7 +8,7 @@ import { describePeer } from "./support/servers.ts";
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("ServiceDiscovery: instances come and go; who discovers sees them", async () => {
+  test("Curator's ServiceDiscovery sees the instances that another Curator client registers and removes", async () => {
     const { a, b } = curator;
     const base = `${await ownPath(server.client)}/services`;
 
@@ -51,7 +51,7 @@ describePeer("Apache Curator", (server) => {
     await eventually(async () =>
       expect(await b.call("services.instances", base)).toEqual(["two http://10.0.0.2:8081 green"]),
     );
-    // A lost session's registrations are made anew.
+    // Curator registers its instances again after a session expiry.
     await a.call("session.kill");
     await eventually(async () => expect(await server.look.owner(`${base}/orders/two`)).toBe(await a.call("session")));
     await b.call("services.close", base);

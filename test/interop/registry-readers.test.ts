@@ -11,7 +11,7 @@ const payloadClasses = ["Map", "Object", "String", "Void", "ZookeeperInstance"];
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("whatever is registered, with a payload or without, every reader reads the service", async () => {
+  test("Java readers of every payload class can read a service that ServiceRegistry registered", async () => {
     const { a } = curator;
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath });
@@ -29,7 +29,7 @@ describePeer("Apache Curator", (server) => {
     expect(inOrder.map(({ port }) => port)).toEqual(payloads.map(() => undefined));
   });
 
-  test("one that Spring Cloud takes out of service is not picked, and comes back", async () => {
+  test("pick() skips an instance while Spring Cloud marks it OUT_OF_SERVICE", async () => {
     const { a } = curator;
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath });
@@ -44,7 +44,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("readers.close", basePath);
   });
 
-  test("Spring Cloud knows the payload as metadata, and leaves out a drained instance", async () => {
+  test("with springCloud, Spring reads the payload as metadata and skips a drained instance", async () => {
     const { a } = curator;
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath, springCloud: true });

@@ -13,14 +13,14 @@ interface Bean {
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-function inWords({ id, address, port, payload, enabled }: ServiceInstance): string {
+function format({ id, address, port, payload, enabled }: ServiceInstance): string {
   return [id, `${address}:${port}`, JSON.stringify(payload), ...(enabled ? [] : ["disabled"])].join(" ");
 }
 
-function wordsOf(service: Service): readonly string[] {
+function collectEvents(service: Service): readonly string[] {
   const words: string[] = [];
   const word = (change: ServiceChange): string =>
-    change.type === "snapshot" ? `snapshot ${change.instances.length}` : `${change.type} ${inWords(change.instance)}`;
+    change.type === "snapshot" ? `snapshot ${change.instances.length}` : `${change.type} ${format(change.instance)}`;
   void (async () => {
     for await (const change of service.watch()) words.push(word(change));
   })();
@@ -30,13 +30,13 @@ function wordsOf(service: Service): readonly string[] {
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("ServiceRegistry sees what ServiceDiscovery registers, its lost session, and its leaving", async () => {
+  test("ServiceRegistry sees a ServiceDiscovery instance register, survive a session expiry and unregister", async () => {
     const { a } = curator;
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath });
     const orders = await registry.discover("orders");
     const names = await registry.services();
-    const words = wordsOf(orders);
+    const words = collectEvents(orders);
     await a.call("discovery.start", basePath);
     await a.call("discovery.register", basePath, "orders", "one", "10.0.0.1", 8080, "blue");
     await eventually(() => expect(words).toEqual(["snapshot 0", 'added one 10.0.0.1:8080 "blue"']));
@@ -56,7 +56,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("discovery.close", basePath);
   });
 
-  test("ServiceDiscovery and its cache see what ServiceRegistry registers, changes and takes away", async () => {
+  test("ServiceDiscovery and its cache see a ServiceRegistry instance register, update and unregister", async () => {
     const { b } = curator;
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath });
@@ -86,7 +86,7 @@ describePeer("Apache Curator", (server) => {
     await b.call("discovery.close", basePath);
   });
 
-  test("an enabled flag, service types and a bean with its class pass both ways", async () => {
+  test("enabled, serviceType and a Java bean payload round-trip between Curator and ServiceRegistry", async () => {
     const { a } = curator;
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath });
@@ -132,7 +132,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("beans.close", basePath);
   });
 
-  test("an entry of Spring Cloud's is read, filtered by its metadata, and written as it was", async () => {
+  test("a Spring Cloud entry can be filtered by its metadata and registered again unchanged", async () => {
     const basePath = `${await ownPath(server.client)}/services`;
     await using registry = new ServiceRegistry(server.client, { basePath });
     const payload = {

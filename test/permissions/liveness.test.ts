@@ -6,7 +6,7 @@ import { identities } from "./support/identities.ts";
 
 const scene = identities();
 
-test("a group tells who joins and leaves, whoever may read their znodes", async () => {
+test("Group.watch() reports joins and leaves without read permission for the members' znodes", async () => {
   const { alice, bob, path } = scene;
   const seen: string[] = [];
   const watching = (async () => {
@@ -31,7 +31,7 @@ test("a group tells who joins and leaves, whoever may read their znodes", async 
 });
 
 test.each(["node", "children"] as const)(
-  "watchAlive, mode %s, tells alive from dead, whoever may read the nodes",
+  "watchAlive() in mode %s reports alive and dead without read permission for the znode",
   async (mode) => {
     const { alice, bob, path } = scene;
     const at = `${path}/worker`;
@@ -51,7 +51,7 @@ test.each(["node", "children"] as const)(
   },
 );
 
-test("where the directory may not be read either, the call is refused", async () => {
+test("watch(), members() and watchAlive() reject with NO_AUTH without read permission for the parent", async () => {
   const { alice, bob, path } = scene;
   await alice.create(`${path}/closed/worker`, null, { parents: true, acl: creatorAcl });
   const first = (followed: AsyncIterableIterator<unknown>) => followed.next();

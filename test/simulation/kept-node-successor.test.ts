@@ -39,122 +39,128 @@ function scenario(title: string, play: (scene: Scene) => Promise<void>): void {
   );
 }
 
-describe.each(["DYNAMIC", "STATIC", "PERMANENT"] as const)("of two %s registrations of one id", (serviceType) => {
-  function start(scene: Scene, port: number, isHealthy = true): Promise<Instance> {
-    return new Promise((resolve) => {
-      const health = { isHealthy };
-      const process = scene.world.process(`port ${port}`, async () => {
-        const registry = new ServiceRegistry(await scene.connect(), { basePath: "/services" });
-        const healthCheck = { check: () => health.isHealthy, intervalMs: 500 };
-        const options = { name: "orders", id: "one", address: "10.0.0.1", port, serviceType, healthCheck };
-        resolve(Object.assign(health, { process, registration: await registry.register(options) }));
+describe.each(["DYNAMIC", "STATIC", "PERMANENT"] as const)(
+  "with two %s registrations of the same id",
+  (serviceType) => {
+    function start(scene: Scene, port: number, isHealthy = true): Promise<Instance> {
+      return new Promise((resolve) => {
+        const health = { isHealthy };
+        const process = scene.world.process(`port ${port}`, async () => {
+          const registry = new ServiceRegistry(await scene.connect(), { basePath: "/services" });
+          const healthCheck = { check: () => health.isHealthy, intervalMs: 500 };
+          const options = { name: "orders", id: "one", address: "10.0.0.1", port, serviceType, healthCheck };
+          resolve(Object.assign(health, { process, registration: await registry.register(options) }));
+        });
       });
-    });
-  }
+    }
 
-  async function drain({ registration }: Instance): Promise<void> {
-    const draining = registration.update({ enabled: false }, { timeoutMs: 1_000 });
-    if (serviceType === "DYNAMIC") await expect(draining).rejects.toMatchObject({ code: "TIMEOUT" });
-    else await draining;
-  }
+    async function drain({ registration }: Instance): Promise<void> {
+      const draining = registration.update({ enabled: false }, { timeoutMs: 1_000 });
+      if (serviceType === "DYNAMIC") await expect(draining).rejects.toMatchObject({ code: "TIMEOUT" });
+      else await draining;
+    }
 
-  const actions: Record<string, (old: Instance, scene: Scene) => unknown> = {
-    drains: drain,
-    closes: ({ registration }) => registration.close(),
-    unregisters: ({ registration }) => registration.unregister(),
-    "fails its health check and recovers": async (old, { entry }) => {
-      old.isHealthy = false;
-      expect(await entry()).toMatchObject({ port: 2 });
+    const actions: Record<string, (old: Instance, scene: Scene) => unknown> = {
+      drains: drain,
+      closes: ({ registration }) => registration.close(),
+      unregisters: ({ registration }) => registration.unregister(),
+      "fails its health check and recovers": async (old, { entry }) => {
+        old.isHealthy = false;
+        expect(await entry()).toMatchObject({ port: 2 });
+        old.isHealthy = true;
+      },
+      "loses its session": async ({ process }, { world }) => {
+        process.pause();
+        await world.run("10s");
+        process.resume();
+      },
+    };
+    for (const [name, act] of Object.entries(actions)) {
+      scenario(`the newer entry is not touched when the older registration ${name}`, async (scene) => {
+        const old = await start(scene, 1);
+        const next = await start(scene, 2);
+        const before = await scene.operator.exists(path);
+        await act(old, scene);
+        expect(await scene.entry()).toMatchObject({ port: 2 });
+        expect(await scene.operator.exists(path)).toEqual(before);
+        expect([old.registration.isPresent, next.registration.isPresent]).toEqual([false, true]);
+      });
+    }
+
+    scenario("an older registration that started unhealthy does not replace the newer entry", async (scene) => {
+      const old = await start(scene, 1, false);
+      await start(scene, 2);
       old.isHealthy = true;
-    },
-    "loses its session": async ({ process }, { world }) => {
-      process.pause();
-      await world.run("10s");
-      process.resume();
-    },
-  };
-  for (const [name, act] of Object.entries(actions)) {
-    scenario(`the later one is not touched when the earlier one ${name}`, async (scene) => {
+      expect(await scene.entry()).toMatchObject({ port: 2 });
+    });
+
+    scenario("the older registration owns the path only while the newer one is unhealthy", async (scene) => {
       const old = await start(scene, 1);
       const next = await start(scene, 2);
-      const before = await scene.operator.exists(path);
-      await act(old, scene);
+      await drain(old);
+      next.isHealthy = false;
+      expect(await scene.entry()).toMatchObject({ port: 1, enabled: false });
+      next.isHealthy = true;
       expect(await scene.entry()).toMatchObject({ port: 2 });
-      expect(await scene.operator.exists(path)).toEqual(before);
-      expect([old.registration.isPresent, next.registration.isPresent]).toEqual([false, true]);
+      expect(old.registration.state).toMatchObject({ kind: "absent", reason: "occupied" });
     });
-  }
 
-  scenario("the later one is not replaced by an earlier one that was unhealthy from its start", async (scene) => {
-    const old = await start(scene, 1, false);
-    await start(scene, 2);
-    old.isHealthy = true;
-    expect(await scene.entry()).toMatchObject({ port: 2 });
-  });
+    scenario("the newer registration owns the path after an operator deletes the entry", async (scene) => {
+      await start(scene, 1);
+      await start(scene, 2);
+      await scene.world.run("1s");
+      await scene.operator.delete(path);
+      expect(await scene.entry()).toMatchObject({ port: 2 });
+    });
 
-  scenario("the earlier one has the path only while the later one is unhealthy", async (scene) => {
-    const old = await start(scene, 1);
-    const next = await start(scene, 2);
-    await drain(old);
-    next.isHealthy = false;
-    expect(await scene.entry()).toMatchObject({ port: 1, enabled: false });
-    next.isHealthy = true;
-    expect(await scene.entry()).toMatchObject({ port: 2 });
-    expect(old.registration.state).toMatchObject({ kind: "absent", reason: "occupied" });
-  });
+    scenario("the newer registration owns the path after both sessions expire", async (scene) => {
+      const both = [await start(scene, 1), await start(scene, 2)];
+      await scene.world.run("1s");
+      for (const { process } of both) process.pause();
+      await scene.world.run("10s");
+      for (const { process } of both) {
+        process.resume();
+        await scene.world.run("2s");
+      }
+      expect(await scene.entry()).toMatchObject({ port: 2 });
+    });
 
-  scenario("the later one has the path after an operator deletes it", async (scene) => {
-    await start(scene, 1);
-    await start(scene, 2);
-    await scene.world.run("1s");
-    await scene.operator.delete(path);
-    expect(await scene.entry()).toMatchObject({ port: 2 });
-  });
+    scenario("the newer registration rewrites its entry after a restore that its session survives", async (scene) => {
+      await start(scene, 1);
+      const { registration } = await start(scene, 2);
+      await scene.world.run("1s");
+      const backup = scene.zookeeper.snapshot();
+      await registration.update({ port: 3 });
+      scene.zookeeper.restore(backup);
+      await scene.world.run("3s");
+      expect(await scene.entry()).toMatchObject({ port: 3 });
+    });
 
-  scenario("the later one has the path after both lose their sessions", async (scene) => {
-    const both = [await start(scene, 1), await start(scene, 2)];
-    await scene.world.run("1s");
-    for (const { process } of both) process.pause();
-    await scene.world.run("10s");
-    for (const { process } of both) {
-      process.resume();
-      await scene.world.run("2s");
-    }
-    expect(await scene.entry()).toMatchObject({ port: 2 });
-  });
+    scenario("the newer registration still owns the entry after an operator edits it", async (scene) => {
+      await start(scene, 1).then(({ process }) => process.kill());
+      const { registration } = await start(scene, 2);
+      await scene.operator.set(path, JSON.stringify({ ...(await scene.entry()), enabled: false }));
+      await scene.world.run("1s");
+      await registration.update({ port: 3 });
+      expect(await scene.entry()).toMatchObject({ port: 3 });
+      await registration.unregister();
+      expect(await scene.entry()).toBeUndefined();
+    });
 
-  scenario("the later one rewrites its entry after a restore that its session survives", async (scene) => {
-    await start(scene, 1);
-    const { registration } = await start(scene, 2);
-    await scene.world.run("1s");
-    const backup = scene.zookeeper.snapshot();
-    await registration.update({ port: 3 });
-    scene.zookeeper.restore(backup);
-    await scene.world.run("3s");
-    expect(await scene.entry()).toMatchObject({ port: 3 });
-  });
-
-  scenario("the later one still owns the entry after an operator edits it", async (scene) => {
-    await start(scene, 1).then(({ process }) => process.kill());
-    const { registration } = await start(scene, 2);
-    await scene.operator.set(path, JSON.stringify({ ...(await scene.entry()), enabled: false }));
-    await scene.world.run("1s");
-    await registration.update({ port: 3 });
-    expect(await scene.entry()).toMatchObject({ port: 3 });
-    await registration.unregister();
-    expect(await scene.entry()).toBeUndefined();
-  });
-
-  scenario("the later one withdraws if it is unhealthy when its next session starts", async (scene) => {
-    await start(scene, 1).then(({ process }) => process.kill());
-    const next = await start(scene, 2);
-    next.process.pause();
-    await scene.world.run("10s");
-    next.isHealthy = false;
-    next.process.resume();
-    expect(await scene.entry()).toBeUndefined();
-  });
-});
+    scenario(
+      "the newer registration removes its entry if it is unhealthy when its next session starts",
+      async (scene) => {
+        await start(scene, 1).then(({ process }) => process.kill());
+        const next = await start(scene, 2);
+        next.process.pause();
+        await scene.world.run("10s");
+        next.isHealthy = false;
+        next.process.resume();
+        expect(await scene.entry()).toBeUndefined();
+      },
+    );
+  },
+);
 
 describe.each(["ephemeral", "persistent", "container"] as const)("a %s node", (mode) => {
   scenario("belongs to the later member of a group, even with equal data", async ({ connect: open, operator }) => {
@@ -215,9 +221,12 @@ describe.each(["persistent", "container"] as const)("after two restores that rep
   });
 });
 
-scenario("a replaced ephemeral node has another version than its predecessor", async ({ connect: open, operator }) => {
-  await using client = await open();
-  const { stat } = await operator.create("/node", null, { mode: "ephemeral" });
-  await using node = await EphemeralNode.keep(client, "/node");
-  await expect(operator.delete(node.path, { version: stat.version })).rejects.toMatchObject({ code: "BAD_VERSION" });
-});
+scenario(
+  "a replacement ephemeral node has a different version from its predecessor",
+  async ({ connect: open, operator }) => {
+    await using client = await open();
+    const { stat } = await operator.create("/node", null, { mode: "ephemeral" });
+    await using node = await EphemeralNode.keep(client, "/node");
+    await expect(operator.delete(node.path, { version: stat.version })).rejects.toMatchObject({ code: "BAD_VERSION" });
+  },
+);

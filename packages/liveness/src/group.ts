@@ -1,16 +1,9 @@
-import {
-  type CacheChange,
-  type CachedNode,
-  type Client,
-  type Data,
-  InvalidArgumentError,
-  NoAuthError,
-  type Stat,
-} from "@quorate/core";
+import { type CacheChange, type CachedNode, type Client, type Data, NoAuthError, type Stat } from "@quorate/core";
 import {
   callOptionNames,
   checkClient,
   checkOptions,
+  invalidArgument,
   joinPath,
   keepOptions,
   nodeName,
@@ -21,13 +14,22 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode, ignoreNoNode, type KeepOptions, withDeadline } from "@quorate/core/recipe";
 
-/** The members of a group: the children of one znode. The layout is that of Curator's `GroupMember`: `<path>/<id>`, ephemeral. */
+/**
+ * Group membership. Each member is an ephemeral znode at `<path>/<id>`, as with Curator's `GroupMember`.
+ *
+ * @example
+ * ```ts
+ * const group = new Group(client, "/workers");
+ * await using member = await group.join("worker-1");
+ * for await (const event of group.watch()) console.log(event.type);
+ * ```
+ */
 export class Group {
-  /** The group's directory. Made when a member joins, as a container if the servers support containers. */
+  /** The group's parent znode. The first member creates it, as a container if the servers support containers. */
   readonly path: string;
   readonly #client: Client;
 
-  /** @throws InvalidArgumentError on a bad path */
+  /** @throws InvalidArgumentError on an invalid path */
   constructor(client: Client, path: string) {
     checkClient(client, { op: "new Group", path });
     validatePath(path, "group");
@@ -36,31 +38,28 @@ export class Group {
   }
 
   /**
-   * Joins under this id and stays in, over lost sessions and deletions, until the returned node is closed. Its `isPresent` tells whether this
-   * member is really in. Replaces a member with the same id.
+   * Joins the group until the returned node is closed, and rejoins after a session expiry or a deletion. The node's
+   * `isPresent` shows whether the membership is currently certain. Replaces an existing member with the same id.
    *
-   * @param id one component of a path
-   * @throws InvalidArgumentError; as `EphemeralNode.keep()`
+   * @param id a single path component
+   * @throws InvalidArgumentError; the errors of `EphemeralNode.keep()`
    */
   async join(id: string, data: Data = null, options: KeepOptions = {}): Promise<EphemeralNode> {
     if (typeof id !== "string" || id === "" || id.includes("/")) {
-      throw new InvalidArgumentError(`member id ${JSON.stringify(id)} is not one component of a path`, {
-        op: "join",
-        path: this.path,
-      });
+      throw invalidArgument("id", "a single path component", id, { op: "join", path: this.path });
     }
     checkOptions(options, keepOptions, { op: "join", path: this.path });
     return EphemeralNode.keep(this.#client, joinPath(this.path, id), data, options);
   }
 
   /**
-   * The members after a plain `sync()`, the oldest member first. It includes members whose znode may not be read, marked
+   * Lists the members after a plain `sync()`, oldest first. Members without read permission are included and marked
    * `unreadable`.
    *
-   * @throws NoAuthError if the directory may not be read; TimeoutError, AbortedError; ClosedError
+   * @throws NoAuthError without read permission for the group's znode; TimeoutError; AbortedError; ClosedError
    */
-  members(callOptions: CallOptions = {}): Promise<Member[]> {
-    return withDeadline(callOptions, { op: "members", path: this.path, options: callOptionNames }, async (inner) => {
+  members(options: CallOptions = {}): Promise<Member[]> {
+    return withDeadline(options, { op: "members", path: this.path, options: callOptionNames }, async (inner) => {
       // The connected server may lag behind: without this, the list might miss a member that just joined.
       await this.#client.sync(this.path, inner);
       const names = (await ignoreNoNode(this.#client.children(this.path, inner))) ?? [];
@@ -70,11 +69,11 @@ export class Group {
   }
 
   /**
-   * Follows the members: gives a snapshot, then changes. A slow reader gets the changes of one member merged. After a time without a connection,
-   * it gives the changes that it missed. Members need not be readable: the directory lists them. Finishes when `signal` aborts or the client is
-   * closed.
+   * Yields a snapshot of the members and then each change. For a slow consumer, the changes of each member are merged.
+   * After a reconnect, it yields the changes that were missed. It needs no read permission for the members' znodes.
+   * Ends when `signal` aborts or the client is closed.
    *
-   * @throws NoAuthError, from the iteration, if the directory may not be read
+   * @throws NoAuthError, during iteration, without read permission for the group's znode
    */
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -91,10 +90,10 @@ export class Group {
     for await (const change of changes) yield* eventsOf(change);
   }
 
-  async #member(id: string, callOptions: CallOptions): Promise<Member | undefined> {
+  async #member(id: string, options: CallOptions): Promise<Member | undefined> {
     const path = joinPath(this.path, id);
     try {
-      const node = await ignoreNoNode(this.#client.get(path, callOptions));
+      const node = await ignoreNoNode(this.#client.get(path, options));
       return node && memberOf({ path, ...node });
     } catch (error) {
       if (error instanceof NoAuthError) return memberOf({ path, data: null, stat: unknownStat, unreadable: true });
@@ -103,22 +102,23 @@ export class Group {
   }
 }
 
-/** A member as the servers know it. */
+/** A member of a group, as stored on the servers. */
 export interface Member {
   readonly id: string;
-  /** The data that it joined with, or set last. Treat it as read-only. */
+  /** The member's current data. Treat it as read-only. */
   readonly data: Uint8Array | null;
   readonly stat: Stat;
   /**
-   * Set if this client may not read the member's znode: only the list shows that it is in. Data and stat are from the last read. If no read ever
-   * succeeded, there is no data, and every number of the stat is -1.
+   * Set if this client has no read permission for the member's znode. `data` and `stat` are then from the last
+   * successful read. If there was none, `data` is null and every number in `stat` is -1.
    */
   readonly unreadable?: true;
 }
 
 /**
- * - `snapshot`: the members; the first event.
- * - `joined`, `left`: a member that went and came again gives `left`, then `joined`, even if nobody saw it go.
+ * - `snapshot`: the current members. Always the first event.
+ * - `joined`, `left`: a member that left and rejoined yields `left` and then `joined`, even if the client missed the
+ *   deletion.
  * - `updated`: the member's data changed.
  */
 export type GroupEvent =
@@ -138,14 +138,14 @@ export function bySeniority(a: Member, b: Member): number {
   return other === unknown || (one !== unknown && one < other) ? -1 : 1;
 }
 
-/** Whether these are states of one znode, as far as is known. */
+/** Whether both describe the same znode. An unknown `czxid` matches any. */
 function isSameMember(a: Member, b: Member): boolean {
   return a.stat.czxid === b.stat.czxid || a.stat.czxid === unknown || b.stat.czxid === unknown;
 }
 
 const unknown = -1n;
 
-/** The events that a change in the group's directory means for its members. */
+/** Translates a change of the group's znodes into membership events. */
 export function eventsOf(change: CacheChange): GroupEvent[] {
   const member = memberOf(change.node);
   if (change.type === "added") return [{ type: "joined", member }];

@@ -10,5 +10,5 @@ export { EphemeralNode, type KeepOptions } from "@quorate/core/recipe";
 export * from "./deprecated.ts";
 export type { GroupEvent, Member } from "./group.ts";
 export { Group } from "./group.ts";
-export type { LifeStatus, Liveness } from "./watch-alive.ts";
+export type { LifeStatus, Liveness } from "./liveness-tracker.ts";
 export { type WatchAliveOptions, watchAlive } from "./watch-alive.ts";

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/core";
-import { pause, timers, validatePath } from "@quorate/core/internal";
+import { backoffMs, pause, timers, validatePath } from "@quorate/core/internal";
 import { LeaderLatch, type LeaderLatchOptions } from "@quorate/leader";
 import { Schedule, type ScheduleOptions } from "@quorate/schedule";
 import { eagerResult, instanceMethod, type Method, methodName } from "./method.ts";
@@ -87,19 +87,19 @@ export function jobsOf(instance: object, client: Client): Job[] {
   });
 }
 
-const firstDelayMs = 1_000;
-const maxDelayMs = 30_000;
+const restartBackoff = { initialMs: 1_000, maxMs: 30_000, jitter: 0 };
 
 function withRestarts(name: string, client: Client, attempt: Job["run"]): Job {
   const run: Job["run"] = async (signal) => {
     const isStopped = (): boolean => signal.aborted || client.state === "closed";
-    for (let delayMs = firstDelayMs; !isStopped(); delayMs = Math.min(2 * delayMs, maxDelayMs)) {
+    for (let retries = 0; !isStopped(); retries++) {
       const startedAt = timers.performance.now();
       try {
         await attempt(signal);
       } catch (error) {
         if (isStopped()) break;
-        if (timers.performance.now() - startedAt > maxDelayMs) delayMs = firstDelayMs;
+        if (timers.performance.now() - startedAt > restartBackoff.maxMs) retries = 0;
+        const delayMs = backoffMs(retries, restartBackoff);
         client.logger.error(`${name} failed and restarts in ${delayMs} ms`, { error });
         await pause(delayMs, signal);
       }

@@ -1,15 +1,15 @@
 import { inspect } from "node:util";
 import { Logger as NestLogger } from "@nestjs/common";
 import { type ConnectOptions, InvalidArgumentError, type Logger } from "@quorate/core";
-import { describeValue } from "@quorate/core/internal";
+import { checkNumber, invalidArgument } from "@quorate/core/internal";
 
 /** The options of `connect()`, and those of the module. */
 export interface QuorateModuleOptions extends ConnectOptions {
   /** The connect string: `host:port,host:port/chroot`. */
   readonly servers: string;
   /**
-   * How long shutdown waits in total for decorated methods that are still running, milliseconds. After that the module logs their names and
-   * closes the client, which aborts their leases. Default 10 000.
+   * The total time in milliseconds that shutdown waits for decorated methods that are still running. After that, the
+   * module logs their names and closes the client, which aborts their leases. Default 10,000.
    */
   readonly shutdownTimeoutMs?: number | undefined;
   /** Default: Nest's `Logger`, with the context `Quorate`. */
@@ -34,18 +34,16 @@ export interface ResolvedOptions {
  */
 export function resolveOptions(options: QuorateModuleOptions): ResolvedOptions {
   // The value is not shown: a connect string that was passed by mistake may contain a secret.
-  if (typeof options !== "object" || options === null) throw invalid("options", "an object", typeof options);
-  const { servers, shutdownTimeoutMs = 10_000, logger = nestLogger(), ...others } = options;
-  if (typeof servers !== "string") throw invalid("servers", "a connect string", describeValue(servers));
-  if (typeof shutdownTimeoutMs !== "number" || !(shutdownTimeoutMs >= 0)) {
-    throw invalid("shutdownTimeoutMs", "a number of at least 0", describeValue(shutdownTimeoutMs));
+  if (typeof options !== "object" || options === null) {
+    throw new InvalidArgumentError(`options must be an object, got ${typeof options}`, context);
   }
+  const { servers, shutdownTimeoutMs = 10_000, logger = nestLogger(), ...others } = options;
+  if (typeof servers !== "string") throw invalidArgument("servers", "a connect string", servers, context);
+  checkNumber("shutdownTimeoutMs", shutdownTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
   return { servers, shutdownTimeoutMs, connectOptions: { ...others, logger } };
 }
 
-function invalid(option: string, rule: string, value: string): InvalidArgumentError {
-  return new InvalidArgumentError(`${option} must be ${rule}, got ${value}`, { op: "QuorateModule" });
-}
+const context = { op: "QuorateModule" };
 
 /** Nest's logger prints each further argument as a message of its own, so the details become part of the message. */
 function nestLogger(): Logger {

@@ -7,7 +7,10 @@ import { eagerResult, instanceMethod, methodName } from "./method.ts";
 import { RunningCalls } from "./running-calls.ts";
 
 export interface WithLockOptions extends LineOptions {
-  /** How long a call waits for the lock before it rejects with TimeoutError, milliseconds. It does not limit the method. Default no limit. */
+  /**
+   * Milliseconds that a call waits for the lock before it rejects with TimeoutError. It does not limit the method
+   * itself. Default: no timeout.
+   */
   readonly timeoutMs?: number | undefined;
 }
 

@@ -1,4 +1,4 @@
-# Prometheus rules. Times and thresholds are a start: adapt them to your service.
+# Prometheus alerting rules. The durations and thresholds are a starting point: adapt them to your service.
 groups:
   - name: quorate
     rules:
@@ -7,7 +7,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has had no connection to ZooKeeper for a minute"
+          summary: "{{ $labels.instance }} has been disconnected from ZooKeeper for one minute"
       - alert: QuorateLeasesLost
         expr: sum by (job, quorate_lease_kind, quorate_lease_loss_reason) (increase(quorate_lease_losses_total[10m])) > 0
         labels: { severity: warning }
@@ -18,4 +18,4 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Consumers have given up items of the queue {{ $labels.quorate_queue_path }}"
+          summary: "Queue {{ $labels.quorate_queue_path }} has dead-lettered items"

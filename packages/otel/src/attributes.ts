@@ -4,25 +4,34 @@ import type { OperationTrace } from "@quorate/core";
 /** The name of the meter and of the tracer. */
 export const scopeName = "@quorate/otel";
 
-/** Answers about the state of the tree: a caller that compares and sets, or looks whether a znode is there, expects them. */
-const expectedAnswers: ReadonlySet<string> = new Set(["NO_NODE", "NODE_EXISTS", "BAD_VERSION", "NOT_EMPTY"]);
+/**
+ * Error codes that only describe the state of the tree. A caller that does a compare-and-set or an existence check
+ * expects them.
+ */
+const expectedCodes: ReadonlySet<string> = new Set(["NO_NODE", "NODE_EXISTS", "BAD_VERSION", "NOT_EMPTY"]);
 
-/** By the semantic conventions for database clients. They ask for a status code of every failure, but for `error.type` of errors alone. */
+/**
+ * Follows the semantic conventions for database clients: every failure has a status code, but only unexpected ones have
+ * `error.type`.
+ */
 export function operationAttributes({ op }: OperationTrace, error: unknown): Attributes {
   const attributes: Attributes = { "db.system.name": "zookeeper", "db.operation.name": op };
   if (error === undefined) return attributes;
   const code = errorType(error);
   attributes["db.response.status_code"] = code;
-  if (!expectedAnswers.has(code)) attributes["error.type"] = code;
+  if (!expectedCodes.has(code)) attributes["error.type"] = code;
   return attributes;
 }
 
-/** Also recognises errors of another realm, as under Jest. Not core's function: this package loads no other at run time. */
+/**
+ * Also recognizes errors from another realm, as under Jest. This duplicates core's function, because this package does
+ * not load core at run time.
+ */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || /^\[object (?:Error|DOMException)\]$/.test(Object.prototype.toString.call(value));
 }
 
-/** The stable code of Quorate's errors, else the name of the class. */
+/** The error's `code`, which is stable for Quorate's errors, or else its name. */
 export function errorType(error: unknown): string {
   if (!isError(error)) return "_OTHER";
   return "code" in error && typeof error.code === "string" ? error.code : error.name;

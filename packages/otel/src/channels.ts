@@ -12,19 +12,19 @@ interface Actions {
 }
 
 /** @returns a function that unsubscribes */
-export function listen<Name extends keyof Events>(name: Name, hear: (event: Events[Name]) => void): () => void {
-  const listener = (message: unknown): void => hear(message as Events[Name]);
+export function listen<Name extends keyof Events>(name: Name, onEvent: (event: Events[Name]) => void): () => void {
+  const listener = (message: unknown): void => onEvent(message as Events[Name]);
   subscribe(name, listener);
   return () => void unsubscribe(name, listener);
 }
 
 /**
- * Leads each action from its start to its end, which is a success or `error`.
+ * Subscribes to a tracing channel, and pairs the start of each action with its success or error.
  *
- * @param begin returns what `end` needs to know; undefined if there is nothing to follow
+ * @param begin returns the state to pass to `end`, or undefined to ignore the action
  * @returns a function that unsubscribes
  */
-export function follow<Name extends keyof Actions, Begun>(
+export function subscribeToActions<Name extends keyof Actions, Begun>(
   name: Name,
   begin: (action: Actions[Name]) => Begun | undefined,
   end: (begun: Begun, action: Actions[Name] & { readonly error?: unknown }) => void,
@@ -32,7 +32,7 @@ export function follow<Name extends keyof Actions, Begun>(
   const open = new WeakMap<object, Begun | undefined>();
   const finish = (message: object): void => {
     const begun = open.get(message);
-    // It began before this subscription, or an error has ended it already.
+    // The action began before this subscription, or an error has already ended it.
     if (begun === undefined) return;
     open.delete(message);
     end(begun, message as Actions[Name]);

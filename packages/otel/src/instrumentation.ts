@@ -6,20 +6,30 @@ import { recordSpans } from "./spans.ts";
 import { scopeVersion } from "./version.ts";
 
 export interface QuorateInstrumentationConfig {
-  /** Whether it begins at once. Default true. `registerInstrumentations()` begins it in any case. */
+  /**
+   * Whether the instrumentation starts immediately. Default true. `registerInstrumentations()` enables it in any case.
+   */
   readonly enabled?: boolean;
   /**
-   * Names a lock in metrics, by the attribute `quorate.lease.path`. Each name makes time series of its own, so return a path only for locks that
-   * are few. Default: metrics tell the kind of a lock alone.
+   * Returns the value of the `quorate.lease.path` metric attribute. Each value creates its own time series, so keep the
+   * cardinality low. Default: metrics have only the kind of lock.
    */
   readonly metricPath?: (resource: LeasedResource) => string | undefined;
-  /** Whether requests outside of any span, such as those of a recipe in the background, have none either. Default false. */
+  /**
+   * Whether to trace requests only if there is an active span. This excludes a recipe's background requests. Default
+   * false.
+   */
   readonly requireParentSpan?: boolean;
 }
 
 /**
- * Metrics and spans of all Quorate clients in this process, for `registerInstrumentations()` and `NodeSDK`. Make it before the first `connect()`:
- * it knows of no client and no lease that was there before it.
+ * OpenTelemetry metrics and spans for all Quorate clients in this process. Pass it to `registerInstrumentations()` or
+ * `NodeSDK`. Create it before the first `connect()`, because it does not count clients and leases that already exist.
+ *
+ * @example
+ * ```ts
+ * registerInstrumentations({ instrumentations: [new QuorateInstrumentation()] });
+ * ```
  */
 export class QuorateInstrumentation {
   readonly instrumentationName: string = scopeName;
@@ -49,7 +59,7 @@ export class QuorateInstrumentation {
     };
   }
 
-  /** Ends all subscriptions: Quorate runs as if this object did not exist. */
+  /** Removes all subscriptions, so that Quorate runs without instrumentation. */
   disable(): void {
     this.#stop?.();
     this.#stop = undefined;
@@ -75,9 +85,9 @@ export class QuorateInstrumentation {
   }
 
   /**
-   * Exports the number of items in a queue. Each export reads the queue, so let one process do it.
+   * Exports a queue's item counts. Each export reads the queue, so call this in only one process.
    *
-   * @returns a function that ends it
+   * @returns a function that stops the export
    */
   observeQueue(queue: ObservedQueue): () => void {
     this.#queues.add(queue);
@@ -85,16 +95,16 @@ export class QuorateInstrumentation {
   }
 
   /**
-   * Exports the number of a discovered service's instances, from memory.
+   * Exports a discovered service's instance counts, from its local cache.
    *
-   * @returns a function that ends it
+   * @returns a function that stops the export
    */
   observeService(service: ObservedService): () => void {
     this.#services.add(service);
     return () => void this.#services.delete(service);
   }
 
-  /** What is known of clients and leases gets lost, as with a new object. */
+  /** Resets the counts of clients and leases. */
   #restart(): void {
     if (this.#stop === undefined) return;
     this.disable();

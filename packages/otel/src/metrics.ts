@@ -1,13 +1,13 @@
 import type { Attributes, Meter, Observable, ObservableCallback } from "@opentelemetry/api";
 import type { LeasedResource, LeaseLostReason } from "@quorate/core";
 import { errorType, operationAttributes } from "./attributes.ts";
-import { Census } from "./census.ts";
-import { follow, listen } from "./channels.ts";
+import { listen, subscribeToActions } from "./channels.ts";
+import { Counts } from "./counts.ts";
 
 /** A `Queue` of `@quorate/sync`. */
 export interface ObservedQueue {
   readonly path: string;
-  stats(callOptions: { readonly timeoutMs: number }): Promise<QueueCounts>;
+  stats(options: { readonly timeoutMs: number }): Promise<QueueCounts>;
 }
 
 export interface QueueCounts {
@@ -26,24 +26,24 @@ export interface ObservedService {
 export interface Measured {
   readonly queues: ReadonlySet<ObservedQueue>;
   readonly services: ReadonlySet<ObservedService>;
-  /** The path by which metrics name a resource, if they do. */
+  /** The value of a resource's path attribute, or undefined to omit it. */
   readonly pathOf: (resource: LeasedResource) => string | undefined;
 }
 
-/** One queue that does not answer must not hold up the export of all other metrics for long. */
+/** One unresponsive queue must not delay the export of all other metrics for long. */
 const statsTimeoutMs = 2_000;
 
 const lossReasons: readonly LeaseLostReason[] = ["session-ended", "deadline-passed", "node-deleted", "suspended"];
 
-/** Seconds: those that the semantic conventions advise for databases. */
+/** In seconds, as the semantic conventions recommend for databases. */
 const operationBoundaries = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 /** Seconds. */
 const waitBoundaries = [0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 1_800];
 
 /**
- * Records metrics from now on.
+ * Starts recording metrics.
  *
- * @returns a function that ends it
+ * @returns a function that stops the recording
  */
 export function recordMetrics(meter: Meter, { queues, services, pathOf }: Measured): () => void {
   const stops = [
@@ -61,26 +61,26 @@ export function recordMetrics(meter: Meter, { queues, services, pathOf }: Measur
 
 function recordOperations(meter: Meter): () => void {
   const duration = meter.createHistogram("db.client.operation.duration", {
-    description: "Duration of requests to ZooKeeper, with their repeats and the wait for a connection.",
+    description: "Duration of ZooKeeper requests, including retries and the wait for a connection.",
     unit: "s",
     advice: { explicitBucketBoundaries: operationBoundaries },
   });
-  return follow("quorate:operation", now, (since, message) =>
+  return subscribeToActions("quorate:operation", now, (since, message) =>
     duration.record(secondsSince(since), operationAttributes(message, message.error)),
   );
 }
 
 function recordClients(meter: Meter): () => void {
   const count = meter.createObservableUpDownCounter("quorate.client.count", {
-    description: "Clients of this process by the state of their connection.",
+    description: "Clients in this process, by connection state.",
     unit: "{client}",
   });
   const transitions = meter.createCounter("quorate.client.transitions", {
-    description: "Changes of the state of a client's connection, by the new state.",
+    description: "Connection state changes, by new state.",
     unit: "{transition}",
   });
-  const clients = new Census();
-  // Prometheus sees no increase in a series that begins with the first failure.
+  const clients = new Counts();
+  // Start at zero, because Prometheus sees no increase in a series that begins with the first failure.
   for (const state of ["suspended", "lost"]) transitions.add(0, { "quorate.client.state": state });
   const stopListening = listen("quorate:state", ({ client, state }) => {
     const attributes = { "quorate.client.state": state };
@@ -97,11 +97,11 @@ function recordClients(meter: Meter): () => void {
 
 function recordWaits(meter: Meter, pathOf: Measured["pathOf"]): () => void {
   const duration = meter.createHistogram("quorate.lease.wait.duration", {
-    description: "Time until a lock was acquired, or the attempt was given up.",
+    description: "Time spent waiting for a lock, whether or not it was acquired.",
     unit: "s",
     advice: { explicitBucketBoundaries: waitBoundaries },
   });
-  return follow("quorate:wait", now, (since, message) => {
+  return subscribeToActions("quorate:wait", now, (since, message) => {
     const attributes = leaseAttributes(message, pathOf);
     if (message.error !== undefined) attributes["error.type"] = errorType(message.error);
     duration.record(secondsSince(since), attributes);
@@ -123,12 +123,12 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"]): () => void {
   });
   const lose = (times: 0 | 1, attributes: Attributes, reason: LeaseLostReason | undefined): void =>
     losses.add(times, { ...attributes, "quorate.lease.loss.reason": reason });
-  const leases = new Census();
+  const leases = new Counts();
   const stopListening = listen("quorate:lease", (message) => {
     const attributes = leaseAttributes(message, pathOf);
     if (message.state === "acquired") {
       acquisitions.add(1, attributes);
-      // As above.
+      // Start each loss series at zero, so that Prometheus sees the first increase.
       if (leases.put(message.lease, attributes)) for (const reason of lossReasons) lose(0, attributes, reason);
       return;
     }
@@ -144,7 +144,7 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"]): () => void {
 
 function observeQueues(meter: Meter, queues: Measured["queues"]): () => void {
   const count = meter.createObservableGauge("quorate.queue.item.count", {
-    description: "Items of a queue by their state.",
+    description: "Items in a queue, by state.",
     unit: "{item}",
   });
   return observe(count, async (result) => {
@@ -156,7 +156,7 @@ function observeQueues(meter: Meter, queues: Measured["queues"]): () => void {
         }
       }),
     );
-    // The SDK logs it, and exports the last known numbers.
+    // The SDK logs the error and exports the last known values.
     const failed = readings.find(({ status }) => status === "rejected");
     if (failed?.status === "rejected") throw failed.reason;
   });

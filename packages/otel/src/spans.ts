@@ -3,30 +3,33 @@ import { tracingChannel } from "node:diagnostics_channel";
 import { type Context, context, type Span, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
 import type { WaitTrace } from "@quorate/core";
 import { errorType, isError, operationAttributes } from "./attributes.ts";
-import { follow, listen } from "./channels.ts";
+import { listen, subscribeToActions } from "./channels.ts";
 
 export interface SpanOptions {
-  /** Whether requests outside of any span have none either. */
+  /** Whether to trace requests only if there is an active span. */
   readonly requireParentSpan: boolean;
 }
 
-/** A wait for a lock that is under way. */
+/** A wait for a lock that is in progress. */
 interface Wait {
   readonly client: object;
   readonly span: Span;
-  /** For the requests that the wait takes. */
+  /** The parent context of the requests made during the wait. */
   readonly context: Context;
 }
 
 /**
- * Makes spans from now on: one for each request, and one for each wait for a lock, to which the requests of the wait belong.
+ * Starts recording spans: one per request, and one per wait for a lock, which is the parent of that wait's requests.
  *
- * @returns a function that ends it
+ * @returns a function that stops the recording
  */
 export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions): () => void {
-  /** The wait that the code runs for. OpenTelemetry's own context cannot tell: only a function that wraps the code could set it. */
+  /**
+   * The wait that the current code belongs to. OpenTelemetry's own context cannot carry it, because only a wrapping
+   * function can set that.
+   */
   const current = new AsyncLocalStorage<Wait>();
-  const underWay = new Set<Wait>();
+  const activeWaits = new Set<Wait>();
 
   const begin = (message: unknown): Wait => {
     const { kind, path, client } = message as WaitTrace;
@@ -36,32 +39,32 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
   };
   const starting = tracingChannel("quorate:wait").start;
   starting.bindStore(current, begin);
-  const stopWaits = follow(
+  const stopWaits = subscribeToActions(
     "quorate:wait",
     () => {
       const wait = current.getStore();
-      if (wait !== undefined) underWay.add(wait);
+      if (wait !== undefined) activeWaits.add(wait);
       return wait;
     },
     (wait, { error }) => {
-      underWay.delete(wait);
+      activeWaits.delete(wait);
       if (error !== undefined) wait.span.setAttribute("error.type", errorType(error));
       end(wait.span, error);
     },
   );
 
   const stopEvents = listen("quorate:state", ({ client, state }) => {
-    for (const wait of underWay) {
+    for (const wait of activeWaits) {
       if (wait.client === client) wait.span.addEvent("quorate.client.transition", { "quorate.client.state": state });
     }
   });
 
-  const stopOperations = follow(
+  const stopOperations = subscribeToActions(
     "quorate:operation",
     (message) => {
       const wait = current.getStore();
-      // What began during a wait and goes on, such as a watch, does not belong to it any more.
-      const parent = wait !== undefined && underWay.has(wait) ? wait.context : context.active();
+      // Work that outlives the wait, such as a watch, no longer belongs to it.
+      const parent = wait !== undefined && activeWaits.has(wait) ? wait.context : context.active();
       if (requireParentSpan && trace.getSpan(parent) === undefined) return undefined;
       const attributes = { ...operationAttributes(message, undefined), "quorate.znode.path": message.path };
       return tracer.startSpan(message.op, { kind: SpanKind.CLIENT, attributes }, parent);

@@ -30,16 +30,16 @@ afterEach(async () => {
   await server.close();
 });
 
-/** Runs the body in a span of its own; the id of that span. */
-async function inSpan(body: () => Promise<unknown>): Promise<string> {
+/** Runs the callback in a new span, and returns the span's id. */
+async function inSpan(callback: () => Promise<unknown>): Promise<string> {
   const span = exported.tracers.getTracer("the application").startSpan("request");
-  await context.with(trace.setSpan(context.active(), span), body);
+  await context.with(trace.setSpan(context.active(), span), callback);
   span.end();
   return span.spanContext().spanId;
 }
 
-describe("a request to ZooKeeper", () => {
-  it("is a span below the active one, without data, and counts in the histogram of databases", async () => {
+describe("a ZooKeeper request", () => {
+  it("creates a child span without znode data, and is recorded in db.client.operation.duration", async () => {
     await begin();
     const request = await inSpan(() => client.create("/a", "secret"));
     const [span] = exported.spans;
@@ -49,7 +49,7 @@ describe("a request to ZooKeeper", () => {
     expect(await exported.values("db.client.operation.duration")).toEqual([{ attributes, value: 1 }]);
   });
 
-  it("is an error if it fails, but not if the server answers a question about the tree", async () => {
+  it("marks its span as an error if it fails, except for expected codes such as NO_NODE", async () => {
     await begin();
     await expect(client.get("/missing")).rejects.toThrow("/missing");
     await client.close();
@@ -62,7 +62,7 @@ describe("a request to ZooKeeper", () => {
     expect(closed).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { "error.type": "CLOSED" } });
   });
 
-  it("has no span outside of one, if that is asked for", async () => {
+  it("creates no span without an active parent if requireParentSpan is set", async () => {
     await begin({ requireParentSpan: true });
     await client.exists("/a");
     const request = await inSpan(() => client.exists("/b"));
@@ -72,7 +72,7 @@ describe("a request to ZooKeeper", () => {
 });
 
 describe("a wait for a lock", () => {
-  it("is one span until the lease is there, with its requests below it, and the body belongs to the caller's span", async () => {
+  it("creates one span that contains its requests but not those of the run() callback", async () => {
     await begin();
     await using other = await connect(server.connectString);
     const held = await new Mutex(other, "/locks/a").acquire();
@@ -94,13 +94,13 @@ describe("a wait for a lock", () => {
     const below = exported.spans.filter(
       ({ parentSpanContext: parent }) => parent?.spanId === wait?.spanContext().spanId,
     );
-    // It lined up once in each session.
+    // The mutex created one contender in each session.
     expect(below.filter(({ name }) => name === "create2").length).toBeGreaterThanOrEqual(2);
     const inBody = exported.spans.find(({ attributes }) => attributes["quorate.znode.path"] === "/in-the-body");
     expect(inBody?.parentSpanContext?.spanId).toBe(request);
   });
 
-  it("is over for what it began: a callback that comes later belongs to the caller's span", async () => {
+  it("is not the parent of requests from a later onRevoke callback", async () => {
     await begin();
     const mutex = new Mutex(client, "/locks/a");
     const request = await inSpan(async () => {
@@ -115,7 +115,7 @@ describe("a wait for a lock", () => {
     expect(inCallback?.parentSpanContext?.spanId).toBe(request);
   });
 
-  it("counts in a histogram by the kind of the lock, and by its path only if that is asked for", async () => {
+  it("is recorded by lock kind, and by path only if metricPath returns one", async () => {
     await begin({ metricPath: ({ path }) => (path === "/locks/ledger" ? path : undefined) });
     await new Mutex(client, "/locks/ledger").run(() => {});
     await new Mutex(client, "/locks/order-17").run(() => {});
@@ -128,13 +128,13 @@ describe("a wait for a lock", () => {
   });
 });
 
-describe("leases", () => {
+describe("lease metrics", () => {
   const lossReasons = async (): Promise<unknown[]> => {
     const losses = await exported.values("quorate.lease.losses");
     return losses.filter(({ value }) => value > 0).map(({ attributes }) => attributes["quorate.lease.loss.reason"]);
   };
 
-  it("count while they are held, and by the reason if they are lost", async () => {
+  it("count held leases, acquisitions, and losses by reason", async () => {
     await begin();
     const kept = await new Mutex(client, "/locks/a").acquire();
     const leased = { "quorate.lease.kind": "lock" };
@@ -152,7 +152,7 @@ describe("leases", () => {
     expect(await lossReasons()).toEqual(["session-ended"]);
   });
 
-  it("of leaders are their terms", async () => {
+  it("count a leader's term as a lease of kind leadership", async () => {
     await begin();
     await new LeaderLatch(client, "/leaders/a").run(() => {});
     expect(await exported.values("quorate.lease.acquisitions")).toEqual([
@@ -161,7 +161,7 @@ describe("leases", () => {
   });
 });
 
-it("clients count by the state of their connection", async () => {
+it("quorate.client.count counts clients by connection state", async () => {
   await begin();
   await using other = await connect(server.connectString);
   const inState = async (state: string): Promise<number | undefined> => {
@@ -176,7 +176,7 @@ it("clients count by the state of their connection", async () => {
   expect(await inState("connected")).toBe(0);
 });
 
-it("queues and services count when somebody asks for it, and only queues cost requests", async () => {
+it("observeQueue() and observeService() export counts, and only the queue costs requests", async () => {
   await begin();
   const queue = new Queue(client, "/queues/a");
   await queue.put("one");
@@ -213,16 +213,16 @@ it("queues and services count when somebody asks for it, and only queues cost re
   await registry.close();
 });
 
-it("nothing is subscribed after disable()", async () => {
+it("disable() unsubscribes from all diagnostics channels", async () => {
   await begin();
-  const isHeard = (): boolean[] => [
+  const hasSubscribers = (): boolean[] => [
     tracingChannel("quorate:operation").hasSubscribers,
     tracingChannel("quorate:wait").hasSubscribers,
     channel("quorate:lease").hasSubscribers,
     channel("quorate:state").hasSubscribers,
   ];
   exported.instrumentation.enable();
-  expect(isHeard()).toEqual([true, true, true, true]);
+  expect(hasSubscribers()).toEqual([true, true, true, true]);
   exported.instrumentation.disable();
-  expect(isHeard()).toEqual([false, false, false, false]);
+  expect(hasSubscribers()).toEqual([false, false, false, false]);
 });

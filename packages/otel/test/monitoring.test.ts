@@ -32,7 +32,7 @@ const alerts = (parse(read("alerts.yaml")) as Rules).groups.flatMap(({ rules }) 
   rules.map(({ alert, expr }) => ({ name: alert, query: expr })),
 );
 
-/** What a process exports that has used everything once. */
+/** The Prometheus export of a process that has used each feature once. */
 let text: string;
 let samples: readonly Sample[];
 
@@ -53,7 +53,7 @@ beforeAll(async () => {
   samples = samplesIn(text);
 });
 
-test.for([...panels, ...alerts])("$name: $query finds series that are exported", ({ query }) => {
+test.for([...panels, ...alerts])("$name: $query matches exported series", ({ query }) => {
   const { selectors, groupedBy } = parseQuery(query);
   expect(selectors).not.toEqual([]);
   for (const matchers of selectors) {

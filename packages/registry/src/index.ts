@@ -1,20 +1,18 @@
 export type { HealthCheck, HealthCheckOptions, HealthCheckResult, NodeState } from "@quorate/core/internal";
 export * from "./deprecated.ts";
-export type { PayloadSchema, UriVariables } from "./entry.ts";
-export {
-  AmbiguousNameError,
-  decodeInstance,
-  entryWithEnabled,
-  InvalidEntryError,
-  NoInstanceError,
-  type ResolveOptions,
-  resolve,
-} from "./entry.ts";
-export type { CallOutcome, Criterion, EjectionPolicy, FilterCriteria, InstanceFilter, PickOptions } from "./picker.ts";
+export type { CallOutcome, EjectionPolicy } from "./ejection.ts";
+export type { PayloadSchema } from "./entry.ts";
+export { decodeInstance, entryWithEnabled } from "./entry.ts";
+export type { InvalidEntry, ServiceChange } from "./entry-decoder.ts";
+export { AmbiguousNameError, InvalidEntryError, NoInstanceError } from "./errors.ts";
+export type { Criterion, FilterCriteria, InstanceFilter } from "./filter.ts";
+export type { PickOptions } from "./picker.ts";
 export type { InstanceDetails, RegisterOptions, Registration } from "./registration.ts";
-export type { InvalidEntry, Service, ServiceChange } from "./service.ts";
+export type { Service } from "./service.ts";
 export type { ServiceInstance, ServiceType, UriPart, UriSpec } from "./service-instance.ts";
 export type { ServiceNames, ServiceNamesChange } from "./service-names.ts";
 export { type DiscoverOptions, type RegistryOptions, ServiceRegistry } from "./service-registry.ts";
 export type { PickContext, Strategy } from "./strategies.ts";
 export { leastLoaded, random, roundRobin, sticky, weighted } from "./strategies.ts";
+export type { UriVariables } from "./uri.ts";
+export { type ResolveOptions, resolve } from "./uri.ts";

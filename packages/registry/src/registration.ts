@@ -2,10 +2,12 @@ import { networkInterfaces } from "node:os";
 import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
 import {
   callOptionNames,
+  checkInteger,
   checkOptions,
   defineCallOptions,
   defineOptions,
   type HealthCheck,
+  invalidArgument,
   joinPath,
   type KeepMode,
   type NodeState,
@@ -13,8 +15,9 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
-import { encodeInstance, type PayloadSchema, parseUriSpec, validPayload } from "./entry.ts";
+import { encodeInstance, type PayloadSchema, validPayload } from "./entry.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "./service-instance.ts";
+import { parseUriSpec } from "./uri.ts";
 
 const modes: Record<ServiceType, KeepMode> = {
   DYNAMIC: "ephemeral",
@@ -24,8 +27,8 @@ const modes: Record<ServiceType, KeepMode> = {
 };
 
 /**
- * An instance that stays registered as long as this process wants. If the same session comes back after a broken connection, it writes nothing.
- * After a lost session, the next one registers the instance again, once. The same happens if somebody deletes it.
+ * An instance that stays registered until the application closes it. A reconnect within the same session writes
+ * nothing. After the session expires or another client deletes the entry, the instance is registered again, once.
  */
 export class Registration<Payload = unknown> implements AsyncDisposable {
   readonly #node: EphemeralNode;
@@ -71,28 +74,28 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     return this.#instance.id;
   }
 
-  /** The instance as it is registered now, or will be as soon as possible. */
+  /** The instance with its latest details. The servers may not have them yet. */
   get instance(): ServiceInstance<Payload> {
     const { state } = this.#node;
     return state.kind === "present" ? { ...this.#instance, path: state.path } : this.#instance;
   }
 
-  /** Whether it is registered now, and if not, the reason. */
+  /** Whether the instance is currently registered, and if not, why. */
   get state(): NodeState {
     return this.#node.state;
   }
 
   /**
-   * Whether it is registered for certain. Looks at the clock itself: it is false from the session's local deadline on, even if the event loop
-   * was blocked or the process frozen, and no state has changed yet.
+   * Whether the instance is certain to be registered. This getter reads the clock, so it is false after the session's
+   * local deadline even if the event loop was blocked or the process was frozen, and `state` has not changed yet.
    */
   get isPresent(): boolean {
     return this.#node.isPresent;
   }
 
   /**
-   * Gives the state now and every newer one. A slow reader misses states that newer ones have replaced. Finishes after `closed` or when `signal`
-   * aborts.
+   * Yields the current state and then each change. A slow consumer skips intermediate states. Ends after `closed`, or
+   * when `signal` aborts.
    */
   states(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -101,39 +104,42 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Changes the entry in place, so that watchers see one update. Details that are not mentioned stay. A port, payload or `uriSpec` with the
-   * value undefined is removed. Resolves when the servers have the change. After a timeout or an abort the change remains wanted: without a
-   * connection, it is applied as soon as there is one. While a later process owns a `STATIC` or `PERMANENT` entry, it
-   * resolves without a write.
+   * Updates the entry in place, so that watchers see one change. Omitted details keep their values. Set a port,
+   * `payload` or `uriSpec` to undefined to remove it. Resolves when the servers have the change. A timeout or abort
+   * does not cancel the update: it is applied as soon as there is a connection. While a newer process owns a `STATIC`
+   * or `PERMANENT` entry, the call resolves without writing.
    *
-   * @throws InvalidArgumentError; InvalidEntryError (the payload does not fit the schema); TooLargeError, NoAuthError: it stays as it was;
-   *   TimeoutError, AbortedError; ClosedError
+   * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; TooLargeError or NoAuthError, in
+   *   which case the entry is unchanged; TimeoutError; AbortedError; ClosedError
    */
-  async update(details: InstanceDetails<Payload>, callOptions: CallOptions = {}): Promise<void> {
+  async update(details: InstanceDetails<Payload>, options: CallOptions = {}): Promise<void> {
     checkOptions(details, detailOptions, { op: "update", path: this.#instance.path });
-    checkOptions(callOptions, callOptionNames, { op: "update", path: this.#instance.path });
+    checkOptions(options, callOptionNames, { op: "update", path: this.#instance.path });
     const before = this.#instance;
     const { schema, springCloud } = this.#options;
     const changed = changedInstance(before, details, schema, "update");
     const entry = encodeInstance(changed, springCloud);
     this.#instance = changed;
     try {
-      await this.#node.set(entry, callOptions);
+      await this.#node.set(entry, options);
     } catch (error) {
       if (this.#instance === changed && this.#node.data !== entry) this.#instance = before;
       throw error;
     }
   }
 
-  /** Removes the instance from the registry, whatever its type. Idempotent; never rejects. Waits as `close()` does. */
+  /**
+   * Removes the instance from the registry, even if it is `PERMANENT`. Idempotent; never rejects. Waits for a
+   * connection like `close()`.
+   */
   unregister(): Promise<void> {
     this.#onClose(this);
     return this.#node.close();
   }
 
   /**
-   * Ends the registration, and removes the instance from the registry unless it is `PERMANENT`. Idempotent; never rejects. Waits for a
-   * connection if there is none, at most until the session has ended, which removes a dynamic one too.
+   * Ends the registration, and removes the instance unless it is `PERMANENT`. Idempotent; never rejects. If the client
+   * is disconnected, waits until it reconnects or the session ends, which also removes a dynamic instance.
    */
   close(): Promise<void> {
     this.#onClose(this);
@@ -149,15 +155,15 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 export interface InstanceDetails<Payload = unknown> {
   /** A host name or IP address. Default: the address of the interface that reaches the ensemble. */
   readonly address?: string | undefined;
-  /** 1 to 65 535. */
+  /** From 1 to 65535. */
   readonly port?: number | undefined;
-  /** The TLS port, 1 to 65 535. */
+  /** The TLS port, from 1 to 65535. */
   readonly sslPort?: number | undefined;
-  /** Any value that has JSON. */
+  /** Any JSON-serializable value. */
   readonly payload?: Payload | undefined;
   /** The pattern for the instance's URL, in Curator's notation: `{scheme}://{address}:{port}`. */
   readonly uriSpec?: string | UriSpec | undefined;
-  /** Default true. False drains the instance: it stays registered, but is not picked. */
+  /** Default true. `false` drains the instance: it stays registered, but is not picked. */
   readonly enabled?: boolean | undefined;
 }
 
@@ -176,21 +182,21 @@ const detailOptions: OptionNames<InstanceDetails & ServiceInstance> = defineOpti
   ...instanceNames,
 });
 
-/** The options of `register()`. The bounds are for the first appearance. */
+/** The options of `register()`. `signal` and `timeoutMs` apply only to the initial registration. */
 export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payload>, CallOptions {
-  /** The service's name: one component of a path. */
+  /** The service's name. It must be a single path component. */
   readonly name: string;
-  /** The instance's id, one component of a path. Default a new UUID. */
+  /** The instance's id. It must be a single path component. Default: a random UUID. */
   readonly id?: string | undefined;
   /** Default `DYNAMIC`. */
   readonly serviceType?: ServiceType | undefined;
-  /** The instance is registered only while this check succeeds: a function alone, or one with its times. Default: always. */
+  /** The instance is registered only while this check passes. Default: no check. */
   readonly healthCheck?: HealthCheck | undefined;
-  /** A schema that refuses payloads that do not fit. Default the registry's schema. */
+  /** Validates the payload. Default: the registry's schema. */
   readonly schema?: PayloadSchema<Payload> | undefined;
-  /** Whether to write the payload as Spring Cloud's; see the registry's option of this name. Default the registry's. */
+  /** Whether to write the payload in Spring Cloud's format. Default: the registry's `springCloud` option. */
   readonly springCloud?: boolean | undefined;
-  /** The ACL of the znode. Default the client's `acl` option. */
+  /** The ACL of the znode. Default: the client's `acl` option. */
   readonly acl?: readonly Acl[] | undefined;
 }
 
@@ -209,18 +215,22 @@ export interface NewInstance {
   readonly basePath: string;
   readonly id: string;
   readonly address: string;
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the epoch. */
   readonly registrationTimeUTC: number;
 }
 
-/** @throws InvalidArgumentError, InvalidEntryError (the payload does not fit the schema) */
-export function newInstance<Payload>(options: RegisterOptions<Payload>, made: NewInstance): ServiceInstance<Payload> {
+/** @throws InvalidArgumentError; InvalidEntryError if the payload fails validation */
+export function newInstance<Payload>(options: RegisterOptions<Payload>, fields: NewInstance): ServiceInstance<Payload> {
   const { name, serviceType = "DYNAMIC", schema } = options;
-  const { basePath, id, address, registrationTimeUTC } = made;
+  const { basePath, id, address, registrationTimeUTC } = fields;
   const servicePath = pathOf(basePath, name, "name");
   const path = pathOf(servicePath, id, "id");
-  const refuse = refusal(path);
-  if (!serviceTypes.has(serviceType)) refuse("serviceType", serviceType, `one of ${[...serviceTypes].join(", ")}`);
+  if (!serviceTypes.has(serviceType)) {
+    throw invalidArgument("serviceType", `one of ${[...serviceTypes].join(", ")}`, serviceType, {
+      op: "register",
+      path,
+    });
+  }
   const blank: ServiceInstance<Payload> = {
     name,
     id,
@@ -238,9 +248,9 @@ export function newInstance<Payload>(options: RegisterOptions<Payload>, made: Ne
 }
 
 /**
- * Puts these details in place of the instance's own. Details that are not mentioned stay.
+ * Returns the instance with these details applied. Omitted details keep their values.
  *
- * @throws InvalidArgumentError, InvalidEntryError (the payload does not fit the schema)
+ * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation
  */
 function changedInstance<Payload>(
   instance: ServiceInstance<Payload>,
@@ -249,17 +259,18 @@ function changedInstance<Payload>(
   op: "register" | "update",
 ): ServiceInstance<Payload> {
   const { path } = instance;
-  const refuse = refusal(path);
+  const context = { op: "register", path };
   const { address = instance.address, enabled = instance.enabled } = details;
   const given = <Key extends "port" | "sslPort" | "payload" | "uriSpec">(key: Key) =>
     Object.hasOwn(details, key) ? details[key] : instance[key];
   const [port, sslPort, payload, uriSpec] = [given("port"), given("sslPort"), given("payload"), given("uriSpec")];
   for (const [key, value] of Object.entries({ port, sslPort })) {
-    const isPort = Number.isInteger(value) && (value as number) >= 1 && (value as number) <= 65_535;
-    if (value !== undefined && !isPort) refuse(key, value, "a whole number from 1 to 65535");
+    if (value !== undefined) checkInteger(key, value, { min: 1, max: 65_535 }, context);
   }
-  if (typeof address !== "string" || address === "") refuse("address", address, "a host name or IP address");
-  if (typeof enabled !== "boolean") refuse("enabled", enabled, "a boolean");
+  if (typeof address !== "string" || address === "") {
+    throw invalidArgument("address", "a host name or IP address", address, context);
+  }
+  if (typeof enabled !== "boolean") throw invalidArgument("enabled", "a boolean", enabled, context);
   validPayload(payload, schema, { op, path });
   return {
     ...instance,
@@ -272,10 +283,10 @@ function changedInstance<Payload>(
   };
 }
 
-/** @throws InvalidArgumentError unless it is one component of a path */
+/** @throws InvalidArgumentError unless `name` is a single path component */
 export function pathOf(parent: string, name: string, what: "name" | "id"): string {
   if (typeof name !== "string" || name === "" || name.includes("/")) {
-    refusal(parent)(what, name, "one component of a path");
+    throw invalidArgument(what, "a single path component", name, { op: "register", path: parent });
   }
   const path = joinPath(parent, name);
   validatePath(path, "registry");
@@ -286,31 +297,24 @@ function parsed(text: string, path: string): UriSpec {
   try {
     return parseUriSpec(text);
   } catch (cause) {
-    throw new InvalidArgumentError("uriSpec has a brace that is not closed", { op: "register", path, cause });
+    throw new InvalidArgumentError("uriSpec has an unclosed brace", { op: "register", path, cause });
   }
-}
-
-function refusal(path: string) {
-  return (option: string, value: unknown, wanted: string): never => {
-    const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
-    throw new InvalidArgumentError(`${option} ${shown} is not ${wanted}`, { op: "register", path });
-  };
 }
 
 const mapped = /^::ffff:(?=\d+\.)/i;
 const loopback = /^(?:127\.|::1$)/;
 
 /**
- * The address at which others can reach this process: that of the interface that reaches the ensemble. If the driver does not know it, the first
- * one that is no loopback, as with Curator. Warns if only this machine can use the address. A tunnel, a proxy or a server on this machine may
- * cause that, and only the application knows where it listens.
+ * The default address to register: that of the interface that reaches the ensemble. If the driver does not report it,
+ * this is the first non-loopback address, as in Curator. A tunnel, a proxy or a local server can make the result a
+ * loopback address. That only logs a warning, because only the application knows where it listens.
  */
 export function localAddress({ localAddress: towardsServer, logger }: Client): string {
   const external = externalAddress();
   const address = towardsServer?.replace(mapped, "") ?? external ?? "127.0.0.1";
   if (loopback.test(address)) {
     const other = external === undefined ? "" : `, such as ${external}`;
-    logger.warn(`registers ${address}, which other machines cannot reach: give the option address${other}`);
+    logger.warn(`registering ${address}, which other machines cannot reach: set the "address" option${other}`);
   }
   return address;
 }

@@ -1,10 +1,10 @@
 /**
- * The lifetime of an instance's znode, by Curator's names.
+ * The lifetime of an instance's znode, with Curator's names.
  *
- * - `DYNAMIC`: ephemeral, goes with the session.
- * - `DYNAMIC_SEQUENTIAL`: the same, under a new name each time.
- * - `STATIC`: stays when its process dies, goes when it is unregistered or its registration closed.
- * - `PERMANENT`: goes when it is unregistered.
+ * - `DYNAMIC`: ephemeral, so it is removed when the session ends.
+ * - `DYNAMIC_SEQUENTIAL`: the same, with a new sequential name each time.
+ * - `STATIC`: survives a crash of its process. Removed by `close()` or `unregister()`.
+ * - `PERMANENT`: removed only by `unregister()`.
  */
 export type ServiceType = "DYNAMIC" | "DYNAMIC_SEQUENTIAL" | "STATIC" | "PERMANENT";
 
@@ -30,18 +30,24 @@ export interface UriSpec {
 export interface ServiceInstance<Payload = unknown> {
   readonly name: string;
   readonly id: string;
-  /** A host name or IP address; undefined if another client registered without one. */
+  /** A host name or IP address. Undefined if another client registered the instance without one. */
   readonly address: string | undefined;
   readonly port: number | undefined;
   /** The TLS port. */
   readonly sslPort: number | undefined;
-  /** The payload, as the schema returns it if there is one. Undefined if there is none; Java services have their class in `@class`. */
+  /**
+   * The payload, or the schema's output if there is a schema. Undefined if there is no payload. A Java service's
+   * payload names its class in `@class`.
+   */
   readonly payload: Payload;
-  /** Milliseconds since 1970, by the clock of the process that registered. */
+  /** Milliseconds since the epoch, by the clock of the registering process. */
   readonly registrationTimeUTC: number;
   readonly serviceType: ServiceType;
   readonly uriSpec: UriSpec | undefined;
-  /** False while the instance is drained, or `OUT_OF_SERVICE` with Spring Cloud. It is registered then, but must not be picked. */
+  /**
+   * False while the instance is drained, or `OUT_OF_SERVICE` in Spring Cloud. It is still registered, but must not be
+   * picked.
+   */
   readonly enabled: boolean;
   /** The path of its znode. */
   readonly path: string;

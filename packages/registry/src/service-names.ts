@@ -1,14 +1,14 @@
 import type { CacheChange, ChildrenCache } from "@quorate/core";
 import { nodeName, onAbort, stoppable } from "@quorate/core/internal";
-import type { SharedCache } from "./service.ts";
+import type { SharedCache } from "./shared-caches.ts";
 
-/** `snapshot`: the present names; the first event. */
+/** The first event is a `snapshot` of the current names. */
 export type ServiceNamesChange =
   | { readonly type: "snapshot"; readonly names: readonly string[] }
   | { readonly type: "added"; readonly name: string }
   | { readonly type: "removed"; readonly name: string };
 
-/** The names of all services, always current. `ServiceRegistry.services()` makes it. */
+/** A live list of all service names, returned by `ServiceRegistry.services()`. */
 export class ServiceNames implements AsyncDisposable {
   readonly #shared: SharedCache;
   readonly #onClose: (names: AsyncDisposable) => void;
@@ -21,26 +21,26 @@ export class ServiceNames implements AsyncDisposable {
   }
 
   /**
-   * The names in alphabetical order. They include a service without instances until the servers remove its directory, some time after the last
-   * instance went.
+   * The names in alphabetical order. A service without instances stays in the list until the servers remove its
+   * container znode.
    */
   get names(): readonly string[] {
     return [...this.#cache.children()].sort();
   }
 
-  /** Whether the names may be out of date, as with a discovered service. */
+  /** Whether the names may be out of date. See `Service.stale`. */
   get stale(): boolean {
     return this.#stop.signal.aborted || this.#cache.stale;
   }
 
-  /** Follows the names: gives a snapshot, then changes. Finishes when `signal` aborts, or this or the client is closed. */
+  /** Yields a snapshot and then each change. Ends when `signal` aborts, or when this list or the client is closed. */
   watch(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ServiceNamesChange, void, undefined> {
     return stoppable(options.signal, (signal) => this.#watch(signal));
   }
 
-  /** Stops following the names. Idempotent. */
+  /** Stops watching the names. Idempotent. */
   async close(): Promise<void> {
     this.#stop.abort();
     this.#onClose(this);
@@ -57,16 +57,16 @@ export class ServiceNames implements AsyncDisposable {
 
   async *#watch(signal: AbortSignal): AsyncGenerator<ServiceNamesChange, void, undefined> {
     const changes = this.#cache.changes({ signal });
-    const unfollow = onAbort(this.#stop.signal, () => void changes.return?.());
+    const removeListener = onAbort(this.#stop.signal, () => void changes.return?.());
     try {
       yield { type: "snapshot", names: this.names };
       if (this.#stop.signal.aborted) return;
       for await (const change of changes) {
-        // A directory that was written to, or made anew, is still a service.
+        // A service znode that was written or recreated does not change the names.
         if (change.type !== "updated") yield nameChange(change);
       }
     } finally {
-      unfollow();
+      removeListener();
     }
   }
 }

@@ -8,12 +8,15 @@ import {
   defineOptions,
   guarded,
   guardedRandom,
+  invalidArgument,
   type OptionNames,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
+import { type EjectionPolicy, resolvedPolicy } from "./ejection.ts";
 import type { PayloadSchema } from "./entry.ts";
-import { checkFilter, type EjectionPolicy, type InstanceFilter, resolvedPolicy } from "./picker.ts";
+import { EntryDecoder, type InvalidEntry } from "./entry-decoder.ts";
+import { checkFilter, type InstanceFilter } from "./filter.ts";
 import {
   localAddress,
   newInstance,
@@ -22,24 +25,28 @@ import {
   Registration,
   registerOptions,
 } from "./registration.ts";
-import { Entries, type InvalidEntry, Service, SharedCaches } from "./service.ts";
+import { Service } from "./service.ts";
 import { ServiceNames } from "./service-names.ts";
+import { SharedCaches } from "./shared-caches.ts";
 import { roundRobin, type Strategy } from "./strategies.ts";
 
 export interface RegistryOptions<Payload = unknown> {
-  /** The path of the services. Default `/services`, as with Spring Cloud. */
+  /** The parent znode of all services. Default `/services`, as in Spring Cloud. */
   readonly basePath?: string | undefined;
-  /** The schema of payloads, which also gives their type. It applies to all services without a schema of their own. Default: any payload. */
+  /**
+   * Validates payloads and determines their type. Applies to all services without a schema of their own. Default: no
+   * validation.
+   */
   readonly schema?: PayloadSchema<Payload> | undefined;
   /**
-   * Whether instances register here for callers of Spring Cloud Zookeeper. Their payloads are then written as its `ZookeeperInstance`, so that
-   * it reads their fields as `metadata`, and leaves out drained instances. Every Java service that reads such an entry needs Spring's class.
-   * Default false: every Java service can read the entries, without the payload.
+   * Writes payloads as Spring Cloud Zookeeper's `ZookeeperInstance`, so that Spring reads their fields as `metadata`
+   * and skips drained instances. Every Java service that reads such an entry needs that class. Default false: any Java
+   * service can read the entries, but not their payloads.
    */
   readonly springCloud?: boolean | undefined;
-  /** Called with every entry that is invalid and therefore left out. Such entries are logged, too. */
+  /** Called with each invalid entry. Such entries are also logged, and discovery skips them. */
   readonly onInvalid?: ((entry: InvalidEntry) => void) | undefined;
-  /** The source of ids and of random choices. Default the system's. */
+  /** The source of ids and random choices. Default: the system's. */
   readonly random?: RandomSource | undefined;
 }
 
@@ -51,15 +58,15 @@ const registryOptions: OptionNames<RegistryOptions> = defineOptions({
   random: true,
 });
 
-/** The options of `discover()`. The bounds are for the first full view. */
+/** The options of `discover()`. `signal` and `timeoutMs` apply only to the initial load. */
 export interface DiscoverOptions<Payload = unknown> extends CallOptions {
   /** The strategy of `pick()`. Default `roundRobin()`. */
   readonly strategy?: Strategy<NoInfer<Payload>> | undefined;
-  /** Only instances that pass this filter count at all. Default: all. */
+  /** Ignores instances that do not pass this filter. Default: no filter. */
   readonly filter?: InstanceFilter<NoInfer<Payload>> | undefined;
-  /** Leaves out entries whose payload does not fit. Default the registry's schema. */
+  /** Skips entries whose payload fails validation. Default: the registry's schema. */
   readonly schema?: PayloadSchema<Payload> | undefined;
-  /** The rules for ejecting an instance that fails its callers; `false` for never. */
+  /** When to eject a failing instance. `false` disables ejection. */
   readonly ejection?: EjectionPolicy | false | undefined;
 }
 
@@ -72,7 +79,19 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
   timeoutMs: true,
 });
 
-/** A catalogue of services, in the layout and the JSON of Apache Curator's ServiceDiscovery: `<basePath>/<name>/<id>`. */
+/**
+ * Service registration and discovery, compatible with Apache Curator's ServiceDiscovery. Each instance is a JSON znode
+ * at `<basePath>/<name>/<id>`.
+ *
+ * @example
+ * ```ts
+ * await using registry = new ServiceRegistry(client);
+ * await registry.register({ name: "orders", port: 8080 });
+ *
+ * const orders = await registry.discover("orders");
+ * const response = await orders.run((instance) => fetch(orders.resolve(instance, { path: "orders/1" })));
+ * ```
+ */
 export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   readonly basePath: string;
   readonly #client: Client;
@@ -80,10 +99,13 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   readonly #random: RandomSource;
   readonly #caches: SharedCaches;
   readonly #open = new Set<AsyncDisposable>();
-  /** The registered paths. Two registrations of one session under one path would take each other's znode for their own. */
+  /**
+   * The registered paths. Two registrations of one path in one session would each mistake the other's znode for their
+   * own.
+   */
   readonly #registered = new Set<string>();
 
-  /** @throws InvalidArgumentError on a bad path */
+  /** @throws InvalidArgumentError on an invalid path */
   constructor(client: Client, options: RegistryOptions<Payload> = {}) {
     checkClient(client, { op: "new ServiceRegistry" });
     checkOptions(options, registryOptions, { op: "new ServiceRegistry" });
@@ -102,19 +124,20 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Registers an instance, for as long as the registration is open. Resolves when it is registered, or when the health check holds it back.
-   * Replaces an instance that another session left behind under the same id. If the call rejects, nothing is left, as with
-   * `EphemeralNode.keep()`.
+   * Registers an instance until the registration is closed. Resolves when the entry exists, or when the first health
+   * check has failed. Replaces an entry that another session left behind under the same id. Like
+   * `EphemeralNode.keep()`, it leaves nothing behind if it rejects.
    *
-   * @throws InvalidArgumentError; InvalidEntryError (the payload does not fit the schema); NodeExistsError if a persistent instance has the id;
-   *   NoAuthError, TooLargeError and other refusals that will not pass; TimeoutError, AbortedError by the bounds; ClosedError
+   * @throws InvalidArgumentError; InvalidEntryError if the payload fails validation; NodeExistsError if a persistent
+   *   instance has the id; NoAuthError, TooLargeError and other permanent errors; TimeoutError; AbortedError;
+   *   ClosedError
    */
   async register<Own = Payload>(options: RegisterOptions<Own>): Promise<Registration<Own>> {
     checkOptions(options, registerOptions, { op: "register" });
     const { id = this.#random.uuid(), signal, timeoutMs } = options;
     const path = pathOf(pathOf(this.basePath, options.name, "name"), id, "id");
     if (this.#registered.has(path) && options.serviceType !== "DYNAMIC_SEQUENTIAL") {
-      const message = `${path} is registered here already: change it with update(), or close it first`;
+      const message = `${path} is already registered through this registry: call update() to change it, or close it first`;
       throw new InvalidArgumentError(message, { op: "register", path });
     }
     this.#registered.add(path);
@@ -135,33 +158,34 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Discovers a service. Resolves with the first full view. A service that does not exist yet is empty, and fills when instances come. Waits
-   * while no server can be reached.
+   * Discovers a service, and resolves when all its instances have loaded. A service that does not exist yet starts
+   * empty and fills as instances register. While no server is reachable, the call waits.
    *
-   * @throws InvalidArgumentError; NoAuthError if the service may not be read; TimeoutError, AbortedError by the bounds; ClosedError
+   * @throws InvalidArgumentError; NoAuthError without read permission for the service; TimeoutError; AbortedError;
+   *   ClosedError
    */
   discover<Own>(
     name: string,
     options: DiscoverOptions<Own> & { readonly schema: PayloadSchema<Own> },
   ): Promise<Service<Own>>;
   discover(name: string, options?: DiscoverOptions<Payload>): Promise<Service<Payload>>;
-  /** Discovers a service with a payload type that nothing checks. */
+  /** Discovers a service with an unchecked payload type. */
   discover<Own>(name: string, options?: DiscoverOptions<Own>): Promise<Service<Own>>;
   async discover<Own>(name: string, options: DiscoverOptions<Own> = {}): Promise<Service<Own>> {
     const path = pathOf(this.basePath, name, "name");
     checkOptions(options, discoverOptions, { op: "discover", path });
     const { strategy = roundRobin(), filter, ejection = {}, signal, timeoutMs } = options;
     if (typeof strategy !== "function") {
-      throw new InvalidArgumentError("strategy is not a function", { op: "discover", path });
+      throw invalidArgument("strategy", "a function", strategy, { op: "discover", path });
     }
     checkFilter(filter, "discover");
     const policy = ejection === false ? undefined : resolvedPolicy(ejection);
     const { logger } = this.#client;
-    const entries = new Entries<Own>({
+    const entries = new EntryDecoder<Own>({
       schema: this.#schemaOr(options.schema),
       filter,
       onInvalid: (entry) => {
-        logger.warn(`${entry.path} is passed over`, { error: entry.error });
+        logger.warn(`skipping the invalid entry ${entry.path}`, { error: entry.error });
         const { onInvalid } = this.#options;
         guarded(
           logger,
@@ -188,13 +212,13 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   }
 
   /**
-   * The names of all services. Resolves with the first full view.
+   * Returns a live list of all service names, once it has loaded.
    *
-   * @throws NoAuthError if the base path may not be read; TimeoutError, AbortedError by the bounds; ClosedError
+   * @throws NoAuthError without read permission for the base path; TimeoutError; AbortedError; ClosedError
    */
-  async services(callOptions: CallOptions = {}): Promise<ServiceNames> {
+  async services(options: CallOptions = {}): Promise<ServiceNames> {
     const { basePath: path } = this;
-    const shared = await this.#caches.open(path, false, callOptions, {
+    const shared = await this.#caches.open(path, false, options, {
       op: "services",
       path,
       options: callOptionNames,
@@ -204,7 +228,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     return names;
   }
 
-  /** Closes everything that was opened here: registrations, discovered services, names. Idempotent; never rejects. */
+  /** Closes all registrations, services and name lists of this registry. Idempotent; never rejects. */
   async close(): Promise<void> {
     const open = [...this.#open];
     this.#open.clear();
@@ -219,12 +243,12 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     const { id, signal } = options;
     const schema = this.#schemaOr(options.schema);
     const address = options.address ?? (await this.#ownAddress({ signal }));
-    // oxlint-disable-next-line no-restricted-globals -- the time of day is what Curator's entries tell people
-    const made = { basePath: this.basePath, id, address, registrationTimeUTC: Date.now() };
-    const instance = newInstance({ ...options, schema }, made);
+    // oxlint-disable-next-line no-restricted-globals -- Curator's entries store the wall-clock time
+    const fields = { basePath: this.basePath, id, address, registrationTimeUTC: Date.now() };
+    const instance = newInstance({ ...options, schema }, fields);
     const { springCloud = this.#options.springCloud } = options;
-    const bounded = { ...options, schema, springCloud, timeoutMs: undefined };
-    const registration = await Registration.open(this.#client, instance, bounded, (closed) => {
+    const resolved = { ...options, schema, springCloud, timeoutMs: undefined };
+    const registration = await Registration.open(this.#client, instance, resolved, (closed) => {
       this.#open.delete(closed);
       this.#registered.delete(instance.path);
     });
@@ -232,12 +256,15 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     return registration;
   }
 
-  async #ownAddress(callOptions: CallOptions): Promise<string> {
-    await this.#client.whenConnected(callOptions);
+  async #ownAddress(options: CallOptions): Promise<string> {
+    await this.#client.whenConnected(options);
     return localAddress(this.#client);
   }
 
-  /** The registry's own schema is for its type of payload. `Own` is that type if the call gives no schema. */
+  /**
+   * Falls back to the registry's schema. The cast is safe, because `Own` is the registry's payload type if the call has
+   * no schema.
+   */
   #schemaOr<Own>(schema: PayloadSchema<Own> | undefined): PayloadSchema<Own> | undefined {
     return schema ?? (this.#options.schema as PayloadSchema<Own> | undefined);
   }

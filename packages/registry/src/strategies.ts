@@ -1,22 +1,22 @@
 import type { RandomSource } from "@quorate/core";
 import type { ServiceInstance } from "./service-instance.ts";
 
-/** The facts that a strategy may use beside the candidates. */
+/** The information that a strategy may use in addition to the candidates. */
 export interface PickContext {
-  /** The subject of the pick, such as a customer's number. */
+  /** The routing key of this pick, such as a customer id. */
   readonly key: string | undefined;
-  /** A key that stays the same for the life of one discovered service, and differs from that of every other. */
+  /** A key that is unique to one discovered service and constant for its lifetime. */
   readonly ownKey: string;
   readonly random: RandomSource;
   /** The number of the last pick that chose this instance; 0 if none did. */
   lastPick(instance: ServiceInstance): number;
-  /** The number of its calls that are not over: picked, but not reported yet. */
+  /** The number of the instance's calls that were picked but not yet reported. */
   outstanding(instance: ServiceInstance): number;
 }
 
 /**
- * Chooses one of the candidates, of which there is at least one. Pure: the discovered service keeps all memory from pick to pick, so that one
- * strategy serves any number of services.
+ * A load-balancing strategy. It chooses one of the candidates, of which there is at least one. It should be pure: the
+ * discovered service holds all state between picks, so that one strategy can serve any number of services.
  *
  * @returns the index of the candidate
  */
@@ -26,22 +26,23 @@ export type Strategy<Payload = unknown> = (
 ) => number;
 
 /**
- * Picks the instance that was not picked for longest, newcomers first. So each has one turn in any round, whatever comes, goes and is filtered
- * meanwhile. If a pick has a filter function and there are more than 32 instances, it chooses among 32 random ones.
+ * Picks the least recently picked instance, new instances first. Each instance is therefore picked once per round, even
+ * as instances are added, removed or filtered. With a filter function and more than 32 instances, it chooses from a
+ * random sample of 32.
  */
 export function roundRobin(): Strategy {
   const queues = new WeakMap<readonly ServiceInstance[], PickQueue>();
   return withNarrowing((candidates, { lastPick }) => {
-    if (candidates.length <= few) return longestAgo(candidates, lastPick);
+    if (candidates.length <= sampleSize) return leastRecentlyPicked(candidates, lastPick);
     let queue = queues.get(candidates);
     if (queue === undefined) queues.set(candidates, (queue = new PickQueue(candidates, lastPick)));
     return queue.next(lastPick);
-  }, toRandomFew);
+  }, toRandomSample);
 }
 
 type LastPick = PickContext["lastPick"];
 
-function longestAgo(candidates: readonly ServiceInstance[], lastPick: LastPick): number {
+function leastRecentlyPicked(candidates: readonly ServiceInstance[], lastPick: LastPick): number {
   let chosen = 0;
   let oldest = Number.POSITIVE_INFINITY;
   candidates.forEach((candidate, index) => {
@@ -54,8 +55,8 @@ function longestAgo(candidates: readonly ServiceInstance[], lastPick: LastPick):
 }
 
 /**
- * The order of the same candidates, pick after pick: a binary heap with the instance picked longest ago on top. Picks only make an instance
- * younger, so it is enough to check the top again.
+ * A binary heap of a fixed set of candidates, with the least recently picked on top. An instance's pick number only
+ * increases, so only the top needs to be rechecked.
  */
 class PickQueue {
   readonly #candidates: readonly ServiceInstance[];
@@ -102,33 +103,34 @@ class PickQueue {
 }
 
 /**
- * Picks at random, with a chance in proportion to each weight. A weight that is no positive number counts as 0; if all are 0, all have the same
- * chance. Weights may change at any time: each pick weighs up to 32 instances, and if there are more, 32 of them in turn.
+ * Picks at random, in proportion to each instance's weight. A weight that is not a positive number counts as 0. If all
+ * weights are 0, all instances are equally likely. Weights may change at any time: each pick rereads up to 32 of them,
+ * in rotation.
  *
  * @param weightOf such as `({ payload }) => payload.weight`
  */
 export function weighted<Payload = unknown>(
   weightOf: (instance: ServiceInstance<Payload>) => number,
 ): Strategy<Payload> {
-  const scales = new WeakMap<readonly ServiceInstance<Payload>[], Scales<Payload>>();
+  const trees = new WeakMap<readonly ServiceInstance<Payload>[], SumTree<Payload>>();
   const choose: Strategy<Payload> = (candidates, { random }) => {
-    let known = scales.get(candidates);
-    if (known === undefined) scales.set(candidates, (known = new Scales(candidates, weightOf)));
-    else known.weighAgain();
+    let known = trees.get(candidates);
+    if (known === undefined) trees.set(candidates, (known = new SumTree(candidates, weightOf)));
+    else known.refreshWeights();
     return known.at(random.float());
   };
-  return withNarrowing(choose, toFirstWanted(again(choose as Strategy)));
+  return withNarrowing(choose, toFirstMatch(drawRepeatedly(choose as Strategy)));
 }
 
-/** Draws until a wanted instance comes. So the wanted ones keep chances in proportion to their weights. */
-function again(choose: Strategy) {
+/** Draws repeatedly. Taking the first draw that passes a filter keeps the probabilities proportional to the weights. */
+function drawRepeatedly(choose: Strategy) {
   return function* (candidates: readonly ServiceInstance[], context: PickContext): Generator<number> {
     for (;;) yield choose(candidates, context);
   };
 }
 
-/** A tree of sums, with the weights as its leaves. The time for a choice or a changed weight hardly grows with the number of instances. */
-class Scales<Payload> {
+/** A binary tree of sums with the weights as leaves. Choosing an instance and updating a weight take O(log n). */
+class SumTree<Payload> {
   readonly #candidates: readonly ServiceInstance<Payload>[];
   readonly #weightOf: (instance: ServiceInstance<Payload>) => number;
   /** The root is at 1, the children of `n` at `2n` and `2n + 1`. */
@@ -150,9 +152,9 @@ class Scales<Payload> {
     for (let node = this.#firstLeaf - 1; node > 0; node--) this.#add(node);
   }
 
-  weighAgain(): void {
+  refreshWeights(): void {
     const { length } = this.#candidates;
-    for (let count = Math.min(few, length); count > 0; count--) {
+    for (let count = Math.min(sampleSize, length); count > 0; count--) {
       const index = this.#next;
       this.#next = (index + 1) % length;
       const weight = usable(this.#weightOf(this.#candidates[index] as ServiceInstance<Payload>));
@@ -172,7 +174,7 @@ class Scales<Payload> {
     while (node < this.#firstLeaf) {
       node *= 2;
       const first = this.#sum(node);
-      // Sums of fractions may fall short by the last bit. The choice must still never fall on an instance without weight.
+      // Floating-point rounding may leave a sum slightly short. An instance with weight 0 must still never be chosen.
       if (left < first || this.#sum(node + 1) === 0) continue;
       left -= first;
       node++;
@@ -194,9 +196,9 @@ function usable(weight: number): number {
 }
 
 /**
- * Picks the same instance for the same key, in every process, by rendezvous hashing (Thaler and Ravishankar 1998). When an instance goes, only
- * its keys move; a new one takes only the keys that are its own from then on. Each pick gives the key. Without one, the discovered service's own
- * key counts, so that all its picks stay with one instance.
+ * Picks the same instance for the same key in every process, by rendezvous hashing (Thaler and Ravishankar 1998). When
+ * an instance is removed, only its keys move, and keys move to a new instance only if it ranks first for them. A pick
+ * without a key uses the discovered service's own key, so all such picks go to one instance.
  */
 export function sticky(): Strategy {
   const rankings = new WeakMap<readonly ServiceInstance[], Ranking>();
@@ -207,14 +209,17 @@ export function sticky(): Strategy {
   };
   return withNarrowing(
     (candidates, { key, ownKey }) => rankingOf(candidates).first(key ?? ownKey),
-    toFirstWanted((candidates, { key, ownKey }) => rankingOf(candidates).all(key ?? ownKey)),
+    toFirstMatch((candidates, { key, ownKey }) => rankingOf(candidates).all(key ?? ownKey)),
   );
 }
 
-/** The number of keys whose choice is remembered. */
+/** The maximum number of keys whose choice is cached. */
 const maxKeys = 10_000;
 
-/** The ranking of the same candidates for each key. A known key is looked up; for a new one, every candidate must be ranked. */
+/**
+ * Ranks a fixed set of candidates by key. The best candidate is cached per key, because a new key has to score them
+ * all.
+ */
 class Ranking {
   readonly #candidates: readonly ServiceInstance[];
   readonly #hashes: Uint32Array;
@@ -234,7 +239,7 @@ class Ranking {
     return chosen;
   }
 
-  /** The candidates, the best first. */
+  /** The candidates' indexes, best first. */
   *all(key: string): Generator<number> {
     const keyHash = mixed(hash32(key));
     let last = this.first(key);
@@ -254,7 +259,7 @@ class Ranking {
       const score = mixed(keyHash ^ (hashes[index] as number));
       if (score < best || score > limit) continue;
       if (score === limit && !this.#isBefore(last as number, index)) continue;
-      // The order of the candidates must not decide.
+      // Break ties by path, so that the order of the candidates does not matter.
       if (score === best && !this.#isBefore(index, chosen)) continue;
       best = score;
       chosen = index;
@@ -268,8 +273,8 @@ class Ranking {
 }
 
 /**
- * Picks the one of two random choices that has fewer calls outstanding (Mitzenmacher 2001). A pick counts as a call until it is reported:
- * `service.run()` and the dispatcher report by themselves.
+ * Picks two instances at random and takes the one with fewer outstanding calls ("power of two choices", Mitzenmacher
+ * 2001). A pick is outstanding until it is reported. `service.run()` and the dispatcher report automatically.
  */
 export function leastLoaded(): Strategy {
   return withNarrowing((candidates, { random, outstanding }) => {
@@ -279,12 +284,12 @@ export function leastLoaded(): Strategy {
     const second = (first + 1 + Math.floor(random.float() * (length - 1))) % length;
     const [a, b] = [candidates[first], candidates[second]];
     return a !== undefined && b !== undefined && outstanding(b) < outstanding(a) ? second : first;
-  }, toRandomFew);
+  }, toRandomSample);
 }
 
-/** Picks at random, with the same chance for all. */
+/** Picks uniformly at random. */
 function atRandom(): Strategy {
-  return withNarrowing((candidates, context) => Math.floor(context.random.float() * candidates.length), toRandomFew);
+  return withNarrowing((candidates, context) => Math.floor(context.random.float() * candidates.length), toRandomSample);
 }
 
 /** FNV-1a over the UTF-16 units. It must never change, because other processes must compute the same hash. */
@@ -296,7 +301,7 @@ function hash32(text: string): number {
   return hash >>> 0;
 }
 
-/** MurmurHash3's finalizer: every input bit affects every output bit. One to one. */
+/** MurmurHash3's finalizer: a bijection in which every input bit affects every output bit. */
 function mixed(hash: number): number {
   let bits = hash;
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);
@@ -305,23 +310,23 @@ function mixed(hash: number): number {
 }
 
 /**
- * The number of candidates up to which a strategy looks at each one: that is quick, and exact whatever changes from pick to pick. With more
- * candidates, the time of a pick must not grow with their number.
+ * Up to this many candidates, a strategy examines all of them, which is fast and always exact. With more, the cost of a
+ * pick must not grow with their number.
  */
-const few = 32;
+const sampleSize = 32;
 
-/** All wanted candidates if there are few; else a few random ones. Tests no more candidates than it needs. */
-function fewOf<T>(all: readonly T[], random: RandomSource, isWanted: (one: T) => boolean): readonly T[] {
-  if (all.length <= few) return all.filter(isWanted);
+/** All matching candidates if there are few, or else a random sample. Stops testing once the sample is full. */
+function sampleOf<T>(all: readonly T[], random: RandomSource, matches: (one: T) => boolean): readonly T[] {
+  if (all.length <= sampleSize) return all.filter(matches);
   const found: T[] = [];
   for (const index of shuffledIndexes(all.length, random)) {
     const one = all[index] as T;
-    if (isWanted(one) && found.push(one) === few) break;
+    if (matches(one) && found.push(one) === sampleSize) break;
   }
   return found;
 }
 
-/** Fisher and Yates' shuffle, which only goes as far as the caller reads. */
+/** A lazy Fisher-Yates shuffle. */
 function* shuffledIndexes(length: number, random: RandomSource): Generator<number> {
   const moved = new Map<number, number>();
   for (let left = length; left > 0; left--) {
@@ -332,44 +337,44 @@ function* shuffledIndexes(length: number, random: RandomSource): Generator<numbe
 }
 
 /**
- * Narrows the candidates if a function decides which are wanted. The function may decide differently each time, so nothing can be remembered.
- * Empty only if none is wanted.
+ * Narrows the candidates with a filter function. Its results may change between calls, so they cannot be cached. The
+ * result is empty only if no candidate matches.
  */
 export type Narrowing = (
   candidates: readonly ServiceInstance[],
   context: PickContext,
-  isWanted: (instance: ServiceInstance) => boolean,
+  matches: (instance: ServiceInstance) => boolean,
 ) => readonly ServiceInstance[];
 
 const narrowings = new WeakMap<Strategy<never>, Narrowing>();
 
-/** A strategy with a way to choose that does not test all candidates. */
+/** Attaches a narrowing to a strategy, so that a pick does not have to test every candidate. */
 function withNarrowing<Payload>(strategy: Strategy<Payload>, narrowing: Narrowing): Strategy<Payload> {
   narrowings.set(strategy, narrowing);
   return strategy;
 }
 
-/** The narrowing of a strategy. An application's own strategy gets all wanted candidates. */
+/** The narrowing of a strategy. A custom strategy gets all matching candidates. */
 export function narrowingOf(strategy: Strategy<never>): Narrowing {
-  return narrowings.get(strategy) ?? ((candidates, _, isWanted) => candidates.filter(isWanted));
+  return narrowings.get(strategy) ?? ((candidates, _, matches) => candidates.filter(matches));
 }
 
-/** For strategies that choose equally well among a few random candidates. */
-const toRandomFew: Narrowing = (candidates, { random }, isWanted) => fewOf(candidates, random, isWanted);
+/** For strategies that work equally well on a random sample. */
+const toRandomSample: Narrowing = (candidates, { random }, matches) => sampleOf(candidates, random, matches);
 
-/** For strategies that have a next choice, by its index: narrows to the first wanted one. */
-function toFirstWanted(
+/** For strategies that can list their choices in order: narrows to the first choice that matches. */
+function toFirstMatch(
   choices: (candidates: readonly ServiceInstance[], context: PickContext) => Iterable<number>,
 ): Narrowing {
-  return (candidates, context, isWanted) => {
-    if (candidates.length <= few) return candidates.filter(isWanted);
-    let asked = 0;
+  return (candidates, context, matches) => {
+    if (candidates.length <= sampleSize) return candidates.filter(matches);
+    let tested = 0;
     for (const index of choices(candidates, context)) {
       const choice = candidates[index] as ServiceInstance;
-      if (isWanted(choice)) return [choice];
-      if (++asked === few) break;
+      if (matches(choice)) return [choice];
+      if (++tested === sampleSize) break;
     }
-    return candidates.filter(isWanted);
+    return candidates.filter(matches);
   };
 }
 

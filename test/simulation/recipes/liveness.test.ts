@@ -9,55 +9,59 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("a kept node is there with its newest data, and a watcher of it ends with the truth", 30, async (world) => {
-  const zookeeper = world.ensemble(quick);
-  const newest = new Map<string, string>();
-  /** As each process has it, by its own clock. */
-  const present = new Map<string, boolean>();
-  let isOver = false;
-  for (const name of names) {
-    world.process(name, async () => {
-      await using client = await connected(zookeeper);
-      newest.set(name, "0");
-      await using node = await EphemeralNode.keep(client, `/alive/${name}`, "0");
-      for (let i = 1; world.now < storm.until; i++) {
-        newest.set(name, String(i));
-        await node.set(String(i));
-        await pause(1_500);
-      }
-      for (; !isOver; await pause(500)) present.set(name, node.isPresent);
-    });
-  }
-  const statuses = new Map<string, string>();
-  world.process("watcher", async () => {
-    // A watcher that starts again hears nothing of those that died before.
-    statuses.clear();
-    await using client = await connected(zookeeper);
-    for await (const { path, status } of watchAlive(client, "/alive", { mode: "children", graceMs: 1_000 })) {
-      statuses.set(path, status);
-    }
-  });
-  const assertAll = (status: string): void =>
-    assert.deepEqual(
-      names.map((name) => statuses.get(`/alive/${name}`)),
-      names.map(() => status),
-    );
-  await throughStorm(world);
-  await eventually(world, () => {
-    const { nodes } = (zookeeper.leader ?? zookeeper.member(1)).state.tree;
+scenario(
+  "EphemeralNode ends with its latest data, and watchAlive() converges to the true status",
+  30,
+  async (world) => {
+    const zookeeper = world.ensemble(quick);
+    const newest = new Map<string, string>();
+    /** Each process's own value of `isPresent`. */
+    const present = new Map<string, boolean>();
+    let isOver = false;
     for (const name of names) {
-      assert.equal(present.get(name), true);
-      assert.equal(String(Buffer.from(nodes.get(`/alive/${name}`)?.data ?? [])), newest.get(name));
+      world.process(name, async () => {
+        await using client = await connected(zookeeper);
+        newest.set(name, "0");
+        await using node = await EphemeralNode.keep(client, `/alive/${name}`, "0");
+        for (let i = 1; world.now < storm.until; i++) {
+          newest.set(name, String(i));
+          await node.set(String(i));
+          await pause(1_500);
+        }
+        for (; !isOver; await pause(500)) present.set(name, node.isPresent);
+      });
     }
-    assertAll("alive");
-  });
-  isOver = true;
-  await eventually(world, () => assertAll("dead"));
-  await leavesBehind(world, zookeeper);
-});
+    const statuses = new Map<string, string>();
+    world.process("watcher", async () => {
+      // A restarted watcher is not notified of processes that died earlier.
+      statuses.clear();
+      await using client = await connected(zookeeper);
+      for await (const { path, status } of watchAlive(client, "/alive", { mode: "children", graceMs: 1_000 })) {
+        statuses.set(path, status);
+      }
+    });
+    const assertAll = (status: string): void =>
+      assert.deepEqual(
+        names.map((name) => statuses.get(`/alive/${name}`)),
+        names.map(() => status),
+      );
+    await throughStorm(world);
+    await eventually(world, () => {
+      const { nodes } = (zookeeper.leader ?? zookeeper.member(1)).state.tree;
+      for (const name of names) {
+        assert.equal(present.get(name), true);
+        assert.equal(String(Buffer.from(nodes.get(`/alive/${name}`)?.data ?? [])), newest.get(name));
+      }
+      assertAll("alive");
+    });
+    isOver = true;
+    await eventually(world, () => assertAll("dead"));
+    await leavesBehind(world, zookeeper);
+  },
+);
 
 for (const version of releases) {
-  scenario(`a group's watchers are told who is in, each change once, on ZooKeeper ${version}`, 20, async (world) => {
+  scenario(`Group.watch() reports each membership change once, on ZooKeeper ${version}`, 20, async (world) => {
     const zookeeper = world.ensemble({ ...quick, version });
     const views = new Map<string, ReadonlySet<string>>();
     for (const name of names) {
@@ -75,7 +79,7 @@ for (const version of releases) {
               assert.ok(!view.has(event.member.id), "joined twice");
               view.add(event.member.id);
             } else {
-              assert.ok(view.has(event.member.id), `${event.type}, and was not in`);
+              assert.ok(view.has(event.member.id), `${event.type} for an unknown member`);
               if (event.type === "left") view.delete(event.member.id);
             }
           }

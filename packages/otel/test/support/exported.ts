@@ -23,7 +23,7 @@ export class Exported implements AsyncDisposable {
   constructor(config?: QuorateInstrumentationConfig) {
     context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
     this.tracers = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: this.#spans })] });
-    // It exports when it is asked to.
+    // The long interval means that it exports only on forceFlush().
     const reader = new PeriodicExportingMetricReader({ exporter: this.#metrics, exportIntervalMillis: 1e9 });
     this.#meters = new MeterProvider({ readers: [reader] });
     this.instrumentation = new QuorateInstrumentation(config);
@@ -34,7 +34,7 @@ export class Exported implements AsyncDisposable {
     });
   }
 
-  /** Those that have ended, in the order of their ends. */
+  /** The finished spans, in the order in which they ended. */
   get spans(): readonly ReadableSpan[] {
     return this.#spans.getFinishedSpans();
   }
@@ -47,7 +47,7 @@ export class Exported implements AsyncDisposable {
     return metrics;
   }
 
-  /** The values of a metric with their attributes; of a histogram, the number of its values. */
+  /** A metric's values with their attributes. For a histogram, the value is its count. */
   async values(name: string): Promise<readonly { readonly attributes: Attributes; readonly value: number }[]> {
     const { scopeMetrics } = await this.metrics();
     const found = scopeMetrics.flatMap(({ metrics }) => metrics).find(({ descriptor }) => descriptor.name === name);

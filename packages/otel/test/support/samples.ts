@@ -19,9 +19,9 @@ interface Matcher {
   readonly value: string;
 }
 
-/** A PromQL expression, as far as it says which series it reads. */
+/** The parts of a PromQL expression that select series. */
 export interface Query {
-  /** The matchers of each selector, that of the name included. */
+  /** The matchers of each selector, including the metric name. */
   readonly selectors: readonly (readonly Matcher[])[];
   /** The labels in `by (...)`. */
   readonly groupedBy: readonly string[];

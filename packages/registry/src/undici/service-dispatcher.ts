@@ -1,5 +1,6 @@
-import { ClosedError, InvalidArgumentError, type Logger, UnsupportedError } from "@quorate/core";
+import { ClosedError, InvalidArgumentError, type Logger } from "@quorate/core";
 import {
+  checkInteger,
   checkOptions,
   defineOptions,
   describeType,
@@ -8,23 +9,29 @@ import {
   type OptionNames,
 } from "@quorate/core/internal";
 import * as undici from "undici";
-import { Agent, Dispatcher, fetch as undiciFetch } from "undici";
-import { NoInstanceError, resolve } from "../entry.ts";
-import type { CallOutcome } from "../picker.ts";
+import { Agent, Dispatcher } from "undici";
+import type { CallOutcome } from "../ejection.ts";
+import { NoInstanceError } from "../errors.ts";
 import type { Service } from "../service.ts";
 import type { ServiceInstance } from "../service-instance.ts";
 import type { ServiceRegistry } from "../service-registry.ts";
+import { resolve } from "../uri.ts";
+import type { Handler, RequestEnd } from "./observed-handler.ts";
+import { observed } from "./observed-handler.ts";
 import { type HostOptions, ServiceHosts } from "./service-hosts.ts";
 import { type RequestSignal, WaitingRequests } from "./waiting-requests.ts";
 
 export interface DispatcherOptions extends HostOptions {
-  /** The key of a request, for the strategy `sticky()`. Default none. */
+  /** Returns a request's routing key, for the `sticky()` strategy. Default: no key. */
   readonly keyOf?: ((request: Dispatcher.DispatchOptions) => string | undefined) | undefined;
-  /** Decides which statuses count as the instance's failure. Default those from 500 up. */
+  /** Whether an HTTP status counts as a failure of the instance. Default: 500 and above. */
   readonly isFailure?: ((status: number) => boolean) | undefined;
-  /** The number of instances to try until one takes the connection, at least 1. A request that was sent is never sent again. Default 3. */
+  /**
+   * The maximum number of instances to try to connect to, at least 1. A request is never retried once it has been sent.
+   * Default 3.
+   */
   readonly attempts?: number | undefined;
-  /** The dispatcher that sends the requests. Default an `Agent` of its own. A given one stays open when this closes. */
+  /** The dispatcher that sends the requests. It is not closed with this one. Default: a new `Agent`, which is. */
   readonly dispatcher?: Dispatcher | undefined;
 }
 
@@ -41,7 +48,7 @@ const dispatcherOptions: OptionNames<DispatcherOptions> = defineOptions({
   dispatcher: true,
 });
 
-/** Errors of undici that are not about the server. */
+/** undici errors that the remote server did not cause. */
 const ownErrors: ReadonlySet<unknown> = new Set([
   "UND_ERR_INVALID_ARG",
   "UND_ERR_ABORTED",
@@ -50,7 +57,9 @@ const ownErrors: ReadonlySet<unknown> = new Set([
   "UND_ERR_NOT_SUPPORTED",
 ]);
 
-/** Sends requests for services to one of their instances, and all others to their own hosts. `createDispatcher()` makes it. */
+/**
+ * Routes requests for service hosts to an instance, and passes all others through. Returned by `createDispatcher()`.
+ */
 export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   readonly #options: DispatcherOptions;
   readonly #logger: Logger;
@@ -68,11 +77,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     }
     checkOptions(options, dispatcherOptions, { op: "createDispatcher" });
     const { attempts = 3 } = options;
-    if (!Number.isInteger(attempts) || attempts < 1) {
-      throw new InvalidArgumentError(`attempts ${String(attempts)} is not a whole number from 1 up`, {
-        op: "createDispatcher",
-      });
-    }
+    checkInteger("attempts", attempts, { min: 1 }, { op: "createDispatcher" });
     this.#options = options;
     this.#logger = registry.logger;
     this.#hosts = new ServiceHosts(registry, options, "createDispatcher");
@@ -89,7 +94,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     const service = this.#hosts.at(origin.hostname);
     if (!isPromise(service)) return send(service);
     const { signal } = request as { readonly signal?: RequestSignal | null };
-    this.#waiting.add(service, { signal, send, reject: (error, isAborted) => refuse(handler, error, isAborted) });
+    this.#waiting.add(service, { signal, send, reject: (error, isAborted) => failRequest(handler, error, isAborted) });
     return true;
   }
 
@@ -125,8 +130,8 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     callback?.();
   }
 
-  #send(sending: Sending): boolean {
-    const { service, origin, request, handler, tried } = sending;
+  #send(routed: RoutedRequest): boolean {
+    const { service, origin, request, handler, tried } = routed;
     const { keyOf, attempts = 3 } = this.#options;
     const filter = tried.size === 0 ? undefined : ({ path }: ServiceInstance) => !tried.has(path);
     const key = guarded(
@@ -137,8 +142,8 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
     );
     const instance = service.pick({ key, filter });
     if (instance === undefined) {
-      const none = new NoInstanceError(`no instance of ${service.name} is there`, { op: "dispatch" });
-      refuse(handler, sending.failure ?? none);
+      const none = new NoInstanceError(`no instance of ${service.name} is available`, { op: "dispatch" });
+      failRequest(handler, routed.failure ?? none);
       return false;
     }
     tried.add(instance.path);
@@ -148,7 +153,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
       failedEarly: (failure) => {
         if (isOwnError(failure) || tried.size >= attempts || isStream(request.body)) return false;
         end("failure");
-        this.#send({ ...sending, failure });
+        this.#send({ ...routed, failure });
         return true;
       },
     });
@@ -158,7 +163,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
       return adapted(this.#inner, handler).dispatch({ ...request, origin: target.origin, path }, watched);
     } catch (error) {
       end(isOwnError(error as Error) ? "cancelled" : "failure");
-      refuse(handler, error as Error);
+      failRequest(handler, error as Error);
       return false;
     }
   }
@@ -178,7 +183,10 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   }
 }
 
-/** undici 8 only takes handlers of its own kind, so this wraps the others: those of the global `fetch` of Node.js up to 24. */
+/**
+ * undici 8 accepts only its own kind of handler, so this wraps the legacy handlers that the global `fetch` of Node.js
+ * 24 and earlier passes.
+ */
 function adapted(dispatcher: Dispatching, handler: Handler): Dispatching {
   const { Dispatcher1Wrapper: Wrapper } = undici as {
     readonly Dispatcher1Wrapper?: new (_: Dispatching) => Dispatcher;
@@ -213,31 +221,31 @@ function isServerError(status: number): boolean {
   return status >= 500;
 }
 
-/** The requested scheme, or TLS if the instance has nothing else. */
+/** The requested scheme, or `https` if the instance has only a TLS port. */
 function schemeFor({ protocol }: URL, { port, sslPort }: ServiceInstance): "http" | "https" {
   return protocol === "https:" || (port === undefined && sslPort !== undefined) ? "https" : "http";
 }
 
-/** One request on its way to an instance. */
-interface Sending {
+/** A request that is being routed to an instance. */
+interface RoutedRequest {
   readonly service: Service;
   readonly origin: URL;
   readonly request: Dispatcher.DispatchOptions;
   readonly handler: Handler;
   /** The paths of the instances that were tried. */
   readonly tried: Set<string>;
-  /** The reason why the last of them did not take the request. */
+  /** The connection error of the last instance that was tried. */
   readonly failure?: Error;
 }
 
-/** @param isAborted tells interceptors not to retry the request */
-function refuse(handler: Handler, error: Error, isAborted = false): void {
+/** @param isAborted stops interceptors from retrying the request */
+function failRequest(handler: Handler, error: Error, isAborted = false): void {
   // Versions of undici before 7 use this name, and `fetch` has kept it for longer.
   if (handler.onResponseError === undefined) (handler as { onError?(error: Error): void }).onError?.(error);
   else handler.onResponseError(isAborted ? { ...noController, aborted: true, reason: error } : noController, error);
 }
 
-/** Stands in for a controller, because no request has begun. */
+/** A placeholder controller for a request that never started. */
 const noController = {
   aborted: false,
   paused: false,
@@ -251,118 +259,7 @@ function isOwnError(error: Error): boolean {
   return ownErrors.has((error as { readonly code?: unknown }).code);
 }
 
-/** Whether the body is a stream. Data that was read from it during the wait cannot be read again. */
+/** Whether the body is a stream. A stream may have been partly consumed, so the request cannot be retried. */
 function isStream(body: unknown): boolean {
   return typeof (body as { readonly pipe?: unknown } | null | undefined)?.pipe === "function";
-}
-
-/** The end of one request, reported once. */
-export interface RequestEnd {
-  /** Undefined if no final answer came. */
-  readonly status: number | undefined;
-  readonly error: Error | undefined;
-  /** Whether the caller gave up. */
-  readonly isCancelled: boolean;
-}
-
-export interface Observer {
-  ended(end: RequestEnd): void;
-  /** Called if nothing of the request was sent. @returns whether the observer handles this, so that the caller does not see the error */
-  failedEarly(error: Error): boolean;
-}
-
-/** Derived from `dispatch`, because undici has changed the type's name. */
-export type Handler = Parameters<Dispatcher["dispatch"]>[1];
-type Arguments = readonly unknown[];
-
-/**
- * The same handler, with an observer. undici has two kinds of handlers: those of its versions up to 6, which the `fetch` of version 7 still
- * uses, and those since version 7. Methods that the handler does not have must stay missing.
- */
-function observed(handler: Handler, observer: Observer): Handler {
-  const looks = looksOf(observer);
-  return new Proxy(handler, {
-    get(target, key) {
-      const value: unknown = Reflect.get(target, key, target);
-      if (typeof value !== "function") return value;
-      const look = looks.get(key);
-      return (...args: Arguments): unknown => {
-        const passedOn = look === undefined ? args : look(args);
-        return passedOn === undefined ? undefined : Reflect.apply(value, target, passedOn);
-      };
-    },
-  });
-}
-
-/** The observer's work before each call is passed on. Each function returns the arguments to pass on, or nothing if the call stops there. */
-function looksOf(observer: Observer): ReadonlyMap<unknown, (args: Arguments) => Arguments | undefined> {
-  let hasBegun = false;
-  let isAborted = false;
-  let isOver = false;
-  let status: number | undefined;
-  const began = (args: Arguments): Arguments => {
-    hasBegun = true;
-    return args;
-  };
-  const answered = (code: unknown): void => {
-    // Other statuses only come before the answer.
-    if ((code as number) >= 200 || code === 101) status = code as number;
-  };
-  const ended = (error?: Error, isCancelled = false): void => {
-    if (!isOver) observer.ended({ status, error, isCancelled });
-    isOver = true;
-  };
-  const upgraded = (code: unknown, args: Arguments): Arguments => {
-    answered(code);
-    ended();
-    return args;
-  };
-  const failed = (error: Error, isCancelled: boolean, args: Arguments): Arguments | undefined => {
-    if (!hasBegun && observer.failedEarly(error)) return undefined;
-    ended(error, isCancelled);
-    return args;
-  };
-  const abortable = ([abort, ...rest]: Arguments): Arguments => [
-    (reason: unknown): void => {
-      isAborted = true;
-      (abort as (reason: unknown) => void)(reason);
-    },
-    ...rest,
-  ];
-  return new Map<unknown, (args: Arguments) => Arguments | undefined>([
-    ["onConnect", (args) => abortable(began(args))],
-    ["onHeaders", (args) => (answered(args[0]), args)],
-    ["onUpgrade", (args) => upgraded(args[0], args)],
-    ["onComplete", (args) => (ended(), args)],
-    ["onError", (args) => failed(args[0] as Error, isAborted, args)],
-    ["onRequestStart", began],
-    ["onResponseStart", (args) => (answered(args[1]), args)],
-    ["onRequestUpgrade", (args) => upgraded(args[1], args)],
-    ["onResponseEnd", (args) => (ended(), args)],
-    ["onResponseError", (args) => failed(args[1] as Error, isAbortedBy(args[0]), args)],
-  ]);
-}
-
-function isAbortedBy(controller: unknown): boolean {
-  return (controller as { readonly aborted?: unknown } | null | undefined)?.aborted === true;
-}
-
-const otherwise = "discover() the service and send requests in its run(), to resolve(instance)";
-
-/**
- * Refuses runtimes whose `fetch` ignores its option `dispatcher`: a request to `orders.service` would go wherever name servers say.
- *
- * @throws UnsupportedError
- */
-export function checkRuntime(op: string): void {
-  const { bun, deno } = process.versions;
-  if (bun !== undefined) {
-    throw new UnsupportedError(`fetch and undici ignore dispatchers on Bun: ${otherwise}`, { op });
-  }
-  if (deno !== undefined && globalThis.fetch !== (undiciFetch as unknown)) {
-    throw new UnsupportedError(
-      `Deno's own fetch ignores dispatchers: set globalThis.fetch to undici's fetch first, or ${otherwise}`,
-      { op },
-    );
-  }
 }

@@ -1,16 +1,17 @@
-import { ClosedError, InvalidArgumentError, type Logger, NoAuthError } from "@quorate/core";
+import { ClosedError, type Logger, NoAuthError } from "@quorate/core";
+import { invalidArgument } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
-import { AmbiguousNameError } from "../entry.ts";
+import { AmbiguousNameError } from "../errors.ts";
 import type { Service } from "../service.ts";
 import type { ServiceNames } from "../service-names.ts";
 import type { DiscoverOptions, ServiceRegistry } from "../service-registry.ts";
 
 export interface HostOptions extends Pick<DiscoverOptions, "strategy" | "filter" | "ejection" | "timeoutMs"> {
-  /** The end of hosts that stand for services. The part before it is the service's name. Default `.service`. */
+  /** The suffix of host names that refer to services. The part before it is the service's name. Default `.service`. */
   readonly suffix?: string | undefined;
   /**
-   * Names of services by their host, without the suffix. Use it for a name that no host can have, such as one with a space, and for one of
-   * several names that differ only in case. Default: every service has the host of its own name.
+   * Maps host names, without the suffix, to service names. Use it for a name that is not a valid host name, such as one
+   * with a space, or to choose between names that differ only in case. Default: the host name is the service's name.
    */
   readonly names?: Readonly<Record<string, string>> | undefined;
 }
@@ -18,14 +19,14 @@ export interface HostOptions extends Pick<DiscoverOptions, "strategy" | "filter"
 const discoverTimeoutMs = 10_000;
 
 /**
- * Finds services by the hosts of URLs. URLs keep little of a name: `http://Orders.service` and `http://orders.service` are the same, and
- * characters outside ASCII become Punycode. So the key of a service is the host that a URL makes of its name.
+ * Finds services by host name. URLs normalize host names: `http://Orders.service` equals `http://orders.service`, and
+ * non-ASCII characters become Punycode. Services are therefore keyed by their normalized name.
  */
 export class ServiceHosts {
   readonly #registry: ServiceRegistry;
   readonly #logger: Logger;
   readonly #closing = new AbortController();
-  readonly #bounds: CallOptions;
+  readonly #callOptions: CallOptions;
   readonly #suffix: string;
   readonly #given = new Map<string, string>();
   readonly #views: ServiceViews;
@@ -38,25 +39,33 @@ export class ServiceHosts {
     const { strategy, filter, ejection, timeoutMs = discoverTimeoutMs, suffix = ".service", names = {} } = options;
     this.#registry = registry;
     this.#logger = registry.logger;
-    this.#bounds = { timeoutMs, signal: this.#closing.signal };
-    this.#suffix = hostName(`a${suffix}`)?.slice(1) ?? refuse(`suffix ${JSON.stringify(suffix)} ends no host`, op);
-    this.#views = new ServiceViews(registry, { strategy, filter, ejection, ...this.#bounds });
+    this.#callOptions = { timeoutMs, signal: this.#closing.signal };
+    const normalized = hostName(`a${suffix}`)?.slice(1);
+    if (normalized === undefined) throw invalidArgument("suffix", "a valid end of a host name", suffix, { op });
+    this.#suffix = normalized;
+    this.#views = new ServiceViews(registry, { strategy, filter, ejection, ...this.#callOptions });
     for (const [host, name] of Object.entries(names)) {
-      const written = hostName(host + this.#suffix) ?? refuse(`names: ${JSON.stringify(host)} is no host`, op);
-      if (typeof name !== "string" || name === "") refuse(`names: ${JSON.stringify(host)} has no name`, op);
+      const written = hostName(host + this.#suffix);
+      if (written === undefined) throw invalidArgument("each key of names", "a valid host name", host, { op });
+      if (typeof name !== "string" || name === "") {
+        throw invalidArgument(`names[${JSON.stringify(host)}]`, "a non-empty string", name, { op });
+      }
       this.#given.set(written, name);
     }
   }
 
-  /** Whether this host, in the form of a URL, stands for a service. */
+  /** Whether this normalized host name refers to a service. */
   has(host: string): boolean {
     return host.endsWith(this.#suffix) && host.length > this.#suffix.length;
   }
 
-  /** Answers at once if the service is discovered already. Rejects as `discover()` does, with AmbiguousNameError, and with ClosedError. */
+  /**
+   * Returns synchronously if the service is already discovered. Rejects with the errors of `discover()`,
+   * AmbiguousNameError or ClosedError.
+   */
   at(host: string): Service | Promise<Service> {
     if (this.#closing.signal.aborted)
-      return Promise.reject(new ClosedError("requests to services were closed", { op: "dispatch" }));
+      return Promise.reject(new ClosedError("the dispatcher was closed", { op: "dispatch" }));
     const given = this.#given.get(host);
     if (given !== undefined) return this.#views.of(given);
     if (this.#names === undefined) return this.#open().then(() => this.at(host));
@@ -70,9 +79,9 @@ export class ServiceHosts {
     await Promise.all([this.#names?.close(), this.#views.close()]);
   }
 
-  /** Rejects as `services()` does; the next request tries again. */
+  /** Rejects with the errors of `services()`. The next request retries. */
   #open(): Promise<void> {
-    this.#opening ??= NamesByHost.open(this.#registry, this.#suffix, this.#bounds).then(
+    this.#opening ??= NamesByHost.open(this.#registry, this.#suffix, this.#callOptions).then(
       (names) => {
         this.#names = names;
       },
@@ -84,7 +93,9 @@ export class ServiceHosts {
     return this.#opening;
   }
 
-  /** Chooses among the services with these names. If none is registered yet, the host is the only known name. */
+  /**
+   * Chooses among the services with these names. If there are none yet, the host name is used as the service's name.
+   */
   #among(names: readonly string[], host: string): Service | Promise<Service> {
     const own = host.slice(0, host.length - this.#suffix.length);
     const [name = own, ...others] = names;
@@ -92,26 +103,25 @@ export class ServiceHosts {
     return Promise.all(names.map(async (each) => this.#views.of(each))).then((services) => this.#chosen(services, own));
   }
 
-  /** Chooses the service that has instances. The directory of a service that went stays for a while, and must not make the host ambiguous. */
+  /**
+   * Chooses the service that has instances. The znode of a removed service lingers for a while, and must not make the
+   * host ambiguous.
+   */
   #chosen(services: readonly Service[], own: string): Service {
     const [first, ...others] = services.filter(({ instances }) => instances.length > 0);
     if (first === undefined) return services[0] as Service;
     if (others.length === 0) return first;
     const names = [first, ...others].map(({ name }) => JSON.stringify(name)).join(" and ");
-    const same = `the services ${names} are one host, ${own}${this.#suffix}`;
+    const same = `the services ${names} have the same host name, ${own}${this.#suffix}`;
     const exact = [first, ...others].find(({ name }) => name === own);
-    if (exact === undefined) throw new AmbiguousNameError(`${same}: say by the option names which is meant`);
+    if (exact === undefined) throw new AmbiguousNameError(`${same}: choose one with the "names" option`);
     if (!this.#warned.has(own)) this.#logger.warn(`${same}: requests go to ${JSON.stringify(own)}`);
     this.#warned.add(own);
     return exact;
   }
 }
 
-function refuse(message: string, op: string): never {
-  throw new InvalidArgumentError(message, { op });
-}
-
-/** The names of all services by the hosts that URLs make of them, always current. */
+/** A live index of service names by normalized host name. */
 export class NamesByHost {
   readonly #suffix: string;
   readonly #names: ServiceNames | undefined;
@@ -122,20 +132,24 @@ export class NamesByHost {
     this.#suffix = suffix;
   }
 
-  /** It knows no names if this client may not list them. Otherwise rejects as `services()` does. */
-  static async open(registry: ServiceRegistry, suffix: string, callOptions: CallOptions): Promise<NamesByHost> {
-    const names = await registry.services(callOptions).catch((error: unknown) => {
+  /**
+   * The index is empty if the client has no permission to list services. Rejects with any other error of `services()`.
+   */
+  static async open(registry: ServiceRegistry, suffix: string, options: CallOptions): Promise<NamesByHost> {
+    const names = await registry.services(options).catch((error: unknown) => {
       if (!(error instanceof NoAuthError)) throw error;
       const { logger, basePath } = registry;
-      logger.warn(`${basePath} may not be listed: services are found only by names that are hosts as they stand`);
+      logger.warn(
+        `no permission to list ${basePath}: only services whose names are already normalized host names can be found`,
+      );
       return undefined;
     });
     const byHost = new NamesByHost(names, suffix);
-    if (names !== undefined) await byHost.#follow(names, registry);
+    if (names !== undefined) await byHost.#watch(names, registry);
     return byHost;
   }
 
-  /** The services that this host stands for. There are several if URLs keep no difference between their names. */
+  /** The services that match this host. There are several if their names normalize to the same host name. */
   at(host: string): readonly string[] {
     return [...(this.#byHost.get(host) ?? [])];
   }
@@ -144,43 +158,43 @@ export class NamesByHost {
     await this.#names?.close();
   }
 
-  /** Resolves when the names of the first view are in place. */
-  async #follow(names: ServiceNames, { logger, basePath }: ServiceRegistry): Promise<void> {
+  /** Resolves when the initial names are indexed. */
+  async #watch(names: ServiceNames, { logger, basePath }: ServiceRegistry): Promise<void> {
     const changes = names.watch();
     const first = await changes.next();
     if (first.done !== true && first.value.type === "snapshot") for (const name of first.value.names) this.#add(name);
-    const goOn = async (): Promise<void> => {
+    const applyChanges = async (): Promise<void> => {
       for await (const change of changes) {
         if (change.type === "added") this.#add(change.name);
         else if (change.type === "removed") this.#remove(change.name);
       }
     };
-    goOn().catch((error: unknown) => logger.error(`${basePath} is not followed any more`, { error }));
+    applyChanges().catch((error: unknown) => logger.error(`stopped watching ${basePath}`, { error }));
   }
 
   #add(name: string): void {
     const host = hostName(name + this.#suffix);
     if (host === undefined) return;
-    const there = this.#byHost.get(host);
-    if (there === undefined) this.#byHost.set(host, new Set([name]));
-    else there.add(name);
+    const existing = this.#byHost.get(host);
+    if (existing === undefined) this.#byHost.set(host, new Set([name]));
+    else existing.add(name);
   }
 
   #remove(name: string): void {
     const host = hostName(name + this.#suffix);
     if (host === undefined) return;
-    const there = this.#byHost.get(host);
-    there?.delete(name);
-    if (there?.size === 0) this.#byHost.delete(host);
+    const existing = this.#byHost.get(host);
+    existing?.delete(name);
+    if (existing?.size === 0) this.#byHost.delete(host);
   }
 }
 
-/** These characters end a host in a URL, or come before one. A name with one of them would be read as something else. */
+/** These characters delimit the host in a URL, so a name that contains one would be parsed as something else. */
 const delimiters = /[/\\?#@:]/;
 
 /**
- * The host of a URL that has `text` in its place: in lower case, with Punycode for characters outside ASCII. Undefined if no host can have this
- * text.
+ * Normalizes a host name as a URL does: lower case, with Punycode for non-ASCII characters. Returns undefined if it is
+ * invalid.
  */
 function hostName(text: string): string | undefined {
   if (delimiters.test(text)) return undefined;
@@ -207,7 +221,10 @@ export class ServiceViews {
     this.#options = options;
   }
 
-  /** Answers at once if the service is discovered already. Rejects as `discover()` does; the next request tries again. */
+  /**
+   * Returns synchronously if the service is already discovered. Rejects with the errors of `discover()`, and the next
+   * request retries.
+   */
   of(name: string): Service | Promise<Service> {
     const view = this.#views.get(name) ?? this.#open(name);
     return view.service ?? view.opening;

@@ -12,7 +12,7 @@ interface AbortEmitter {
 }
 
 export interface WaitingRequest<T> {
-  /** `fetch` passes none: it rejects by itself, and cancels the request before anything is sent. */
+  /** `fetch` passes no signal. It rejects on its own, and cancels the request before anything is sent. */
   readonly signal: RequestSignal | null | undefined;
   send(discovered: T): void;
   reject(error: Error, isAborted: boolean): void;

@@ -1,6 +1,8 @@
 import type { Logger } from "@quorate/core";
 import { describe, expect, it } from "vitest";
-import { type InstanceFilter, Picker, resolvedPolicy, TrackRecords } from "../../src/picker.ts";
+import { InstanceStats, resolvedPolicy } from "../../src/ejection.ts";
+import { type InstanceFilter } from "../../src/filter.ts";
+import { Picker } from "../../src/picker.ts";
 import type { ServiceInstance } from "../../src/service-instance.ts";
 import { leastLoaded, random, roundRobin, type Strategy, sticky, weighted } from "../../src/strategies.ts";
 import { seeded } from "../support/contexts.ts";
@@ -8,7 +10,7 @@ import { instance, instances } from "../support/instances.ts";
 
 type Payload = { readonly zone: string; readonly weight: number };
 
-/** Instances that count how often anything of them is read. */
+/** Instances that count their property reads. */
 function counted(count: number): { readonly all: readonly ServiceInstance<Payload>[]; reads(): number } {
   let reads = 0;
   const handler: ProxyHandler<ServiceInstance<Payload>> = {
@@ -35,7 +37,7 @@ const errors: string[] = [];
 const logger: Logger = { debug() {}, info() {}, warn() {}, error: (message) => errors.push(message) };
 
 function pickerOf<P>(strategy: Strategy<P>, all: readonly ServiceInstance<P>[], outliers = 0) {
-  const records = new TrackRecords(resolvedPolicy({ failures: 1 }));
+  const records = new InstanceStats(resolvedPolicy({ failures: 1 }));
   const paths = all.map(({ path }) => path);
   for (const path of paths.slice(0, outliers)) records.reported(path, "failure", paths, performance.now());
   const picker = new Picker<P>({ strategy, records, random: seeded(1), logger });
@@ -51,13 +53,13 @@ const strategies: Readonly<Record<string, () => Strategy<Payload>>> = {
   weighted: () => weighted(({ payload }) => payload.weight),
 };
 
-describe("a pick among many", () => {
+describe("pick() with many instances", () => {
   describe.each(Object.keys(strategies))("%s", (name) => {
     it.each([
-      ["all", (): undefined => undefined],
-      ["a filter of data, made for each pick", () => ({ zone: "a" })],
-      ["a function, made for each pick", () => (each: ServiceInstance<Payload>) => each.payload.zone === "a"],
-    ])("%s: looks at no more of 5 000 than of 500, some of them ejected", (_, filter) => {
+      ["no filter", (): undefined => undefined],
+      ["a new criteria object for each pick", () => ({ zone: "a" })],
+      ["a new predicate for each pick", () => (each: ServiceInstance<Payload>) => each.payload.zone === "a"],
+    ])("with %s, reads a bounded number of instances out of 500 or 5,000, some of them ejected", (_, filter) => {
       const perPick = [500, 5_000].map((count) => {
         const { all, reads } = counted(count);
         const pick = pickerOf(strategies[name]!(), all, 100);
@@ -70,12 +72,12 @@ describe("a pick among many", () => {
         }
         return reads() / 200;
       });
-      // A look at every one would be 500 at least.
-      for (const looks of perPick) expect(looks).toBeLessThan(300);
+      // A full scan would take at least 500 reads.
+      for (const readsPerPick of perPick) expect(readsPerPick).toBeLessThan(300);
     });
   });
 
-  it("round robin: each once in any round, also when instances are picked by a filter meanwhile", () => {
+  it("roundRobin() picks each instance once per round, even with filtered picks in between", () => {
     const { all } = counted(200);
     const pick = pickerOf(roundRobin(), all);
     const filtered = Array.from({ length: 50 }, () => pick({ zone: "a" })?.id);
@@ -84,7 +86,7 @@ describe("a pick among many", () => {
     expect(new Set(Array.from({ length: 200 }, () => pick()?.id)).size).toBe(200);
   });
 
-  it("weighted: as likely as the weight says, by a filter too, and weights that change count", () => {
+  it("weighted() picks in proportion to the weights, also with a filter and after weights change", () => {
     const weights = new Map<string, number>([
       ["instance-7", 1],
       ["instance-70", 3],
@@ -102,18 +104,18 @@ describe("a pick among many", () => {
     expect([share("instance-70"), share("instance-9")]).toEqual([0, expect.closeTo(0.5, 1)]);
   });
 
-  it("sticky: the same as among the wanted ones alone", () => {
+  it("sticky() with a filter picks the same instance as from a prefiltered list", () => {
     const all = instances(100);
     const pick = pickerOf(sticky(), all);
     for (let i = 0; i < 50; i++) {
-      const isWanted = ({ id }: ServiceInstance): boolean => (id.charCodeAt(id.length - 1) + i) % 3 === 0;
-      const alone = pickerOf(sticky(), all.filter(isWanted))(undefined, `${i}`);
+      const matches = ({ id }: ServiceInstance): boolean => (id.charCodeAt(id.length - 1) + i) % 3 === 0;
+      const alone = pickerOf(sticky(), all.filter(matches))(undefined, `${i}`);
       expect(alone).toBeDefined();
-      expect(pick(isWanted, `${i}`)).toBe(alone);
+      expect(pick(matches, `${i}`)).toBe(alone);
     }
   });
 
-  it("finds the only one that a function wants", () => {
+  it("every strategy finds the only instance that a predicate accepts", () => {
     for (const strategy of Object.values(strategies)) {
       const { all } = counted(300);
       const pick = pickerOf(strategy(), all);
@@ -122,7 +124,7 @@ describe("a pick among many", () => {
     }
   });
 
-  it("a strategy of one's own gets all the candidates, the same list while nothing changes", () => {
+  it("a custom strategy gets all candidates, in the same array until something changes", () => {
     const lists = new Set<unknown>();
     const own: Strategy = (candidates) => {
       lists.add(candidates);
@@ -135,23 +137,23 @@ describe("a pick among many", () => {
   });
 });
 
-describe("what the application gives and fails", () => {
+describe("pick() when an application callback throws", () => {
   const failing = (): never => {
     throw new Error("broken");
   };
 
-  it("a strategy: any instance is picked, and the error is logged", () => {
+  it("logs a strategy's error and picks a random instance", () => {
     errors.length = 0;
     expect(pickerOf(failing, instances(3))()).toBeDefined();
     expect(pickerOf(weighted(failing), instances(100))(() => true)).toBeDefined();
     expect(errors).toContain("the strategy failed");
   });
 
-  it("a filter: the instance is not wanted, and the error is logged once for a pick", () => {
+  it("logs a filter's error once per pick and skips the instance", () => {
     errors.length = 0;
     const pick = pickerOf(roundRobin(), instances(3));
     expect(pick(failing)).toBeUndefined();
-    expect(errors).toEqual(["the filter of a pick failed"]);
+    expect(errors).toEqual(["the filter passed to pick() threw an error"]);
     expect(pick(({ id }) => (id === "instance-1" ? true : failing()))?.id).toBe("instance-1");
     expect(pick({ payload: failing })).toBeUndefined();
   });

@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { decodeInstance, encodeInstance, InvalidEntryError, type PayloadSchema } from "../../src/entry.ts";
+import { decodeInstance, encodeInstance, type PayloadSchema } from "../../src/entry.ts";
+import { InvalidEntryError } from "../../src/errors.ts";
 import { instance } from "../support/instances.ts";
 
 const path = "/services/orders/1";
@@ -19,8 +20,8 @@ const full = {
   enabled: false,
 };
 
-/** The error, which must show nothing of the data. */
-function refusalOf(text: string | null, schema?: PayloadSchema): Error {
+/** Returns the decoding error, and checks that it reveals none of the data. */
+function errorOf(text: string | null, schema?: PayloadSchema): Error {
   try {
     decodeInstance(path, text === null ? null : Buffer.from(text), schema);
   } catch (error) {
@@ -33,8 +34,8 @@ function refusalOf(text: string | null, schema?: PayloadSchema): Error {
   return expect.fail("it was accepted");
 }
 
-describe("an entry", () => {
-  it("as Curator writes it", () => {
+describe("the entry format", () => {
+  it("decodeInstance() reads an entry as Curator writes it", () => {
     expect(decode(JSON.stringify(full))).toEqual({ ...full, path });
     const bare = { name: "orders", id: "1", address: null, port: null, sslPort: null, payload: null, uriSpec: null };
     expect(decode(JSON.stringify(bare))).toEqual({
@@ -42,11 +43,11 @@ describe("an entry", () => {
     });
   });
 
-  it("fields of other versions are passed over", () => {
+  it("decodeInstance() ignores unknown fields", () => {
     expect(decode(JSON.stringify({ ...full, weight: 3, "@class": "x" }))).toEqual({ ...full, path });
   });
 
-  it("a payload of Java's keeps its class, and is written again as it was", () => {
+  it("a Java payload keeps its @class and round-trips unchanged", () => {
     const spring =
       '{"name":"orders","id":"1","address":"h","port":1,"sslPort":null,"payload":{"@class":"org.springframework.cloud.zookeeper.' +
       'discovery.ZookeeperInstance","id":"orders-1","name":"orders","metadata":{"zone":"eu","instance_status":"UP"}},' +
@@ -56,7 +57,7 @@ describe("an entry", () => {
     expect(encodeInstance(decode(spring))).toBe(spring);
   });
 
-  it("out of service with Spring Cloud it is not enabled", () => {
+  it("decodeInstance() disables an instance whose Spring Cloud status is not UP", () => {
     const enabledWith = (status: unknown, more = {}): boolean =>
       decode(JSON.stringify({ ...full, enabled: true, payload: { metadata: { instance_status: status } }, ...more }))
         .enabled;
@@ -65,7 +66,7 @@ describe("an entry", () => {
     expect(enabledWith("UP", { enabled: false })).toBe(false);
   });
 
-  it("drained, a payload of Spring Cloud's says so, and no other", () => {
+  it("encodeInstance() writes OUT_OF_SERVICE for a drained instance only into a Spring Cloud payload", () => {
     const drained = (payload: unknown, springCloud?: boolean): unknown =>
       (JSON.parse(encodeInstance(instance("1", { payload, enabled: false }), springCloud)) as { payload: unknown })
         .payload;
@@ -85,32 +86,32 @@ describe("an entry", () => {
     expect(() => drained("text", true)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
   });
 
-  it("a port of 0 is none, as with Spring Cloud", () => {
+  it("decodeInstance() treats port 0 as missing, like Spring Cloud", () => {
     expect(decode(JSON.stringify({ ...full, port: 0, sslPort: 0 }))).toMatchObject({
       port: undefined,
       sslPort: undefined,
     });
   });
 
-  it("says what is wrong, without what is in it", () => {
-    expect(refusalOf(null).message).toContain("empty");
-    expect(refusalOf("").message).toContain("empty");
-    expect(refusalOf('{"secret"').message).toContain("not JSON");
-    expect(refusalOf("[]").message).toContain("not an object");
-    expect(refusalOf("null").message).toContain("not an object");
-    expect(refusalOf('{"id":"secret"}').message).toContain("no name");
-    expect(refusalOf('{"name":"secret"}').message).toContain("no id");
+  it("decodeInstance() names the invalid field without revealing its value", () => {
+    expect(errorOf(null).message).toContain("empty");
+    expect(errorOf("").message).toContain("empty");
+    expect(errorOf('{"secret"').message).toContain("not JSON");
+    expect(errorOf("[]").message).toContain("not an object");
+    expect(errorOf("null").message).toContain("not an object");
+    expect(errorOf('{"id":"secret"}').message).toContain("no name");
+    expect(errorOf('{"name":"secret"}').message).toContain("no id");
     const wrong = { address: 1, port: "secret", sslPort: 70_000, registrationTimeUTC: "secret", enabled: "secret" };
     const types = { serviceType: "secret", uriSpec: "secret" };
     for (const [key, value] of Object.entries({ ...wrong, ...types })) {
-      expect(refusalOf(JSON.stringify({ ...full, [key]: value })).message).toContain(key);
+      expect(errorOf(JSON.stringify({ ...full, [key]: value })).message).toContain(key);
     }
     for (const parts of [null, [null], [{ value: 1, variable: true }], [{ value: "secret" }]]) {
-      expect(refusalOf(JSON.stringify({ ...full, uriSpec: { parts } })).message).toContain("uriSpec");
+      expect(errorOf(JSON.stringify({ ...full, uriSpec: { parts } })).message).toContain("uriSpec");
     }
   });
 
-  it("is never fatal but by InvalidEntryError, whatever bytes there are", () => {
+  it("decodeInstance() throws only InvalidEntryError for arbitrary bytes", () => {
     fc.assert(
       fc.property(
         fc.oneof(
@@ -128,7 +129,7 @@ describe("an entry", () => {
     );
   });
 
-  it("comes back as it was registered", () => {
+  it("any instance round-trips through encodeInstance() and decodeInstance()", () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -145,7 +146,7 @@ describe("an entry", () => {
     );
   });
 
-  it("without JSON is refused", () => {
+  it("encodeInstance() rejects a payload that cannot be serialized as JSON", () => {
     const cyclic: { self?: unknown } = {};
     cyclic.self = cyclic;
     for (const payload of [cyclic, { big: 1n }]) {
@@ -155,7 +156,7 @@ describe("an entry", () => {
     }
   });
 
-  it("`enabled` is left out while true, as older readers know no such field", () => {
+  it("encodeInstance() omits enabled when it is true, for older Curator versions", () => {
     expect(encodeInstance(instance("1"))).toBe(
       '{"name":"orders","id":"1","address":"10.0.0.1","port":8080,"sslPort":null,"payload":null,' +
         '"registrationTimeUTC":1700000000000,"serviceType":"DYNAMIC","uriSpec":null}',
@@ -164,27 +165,27 @@ describe("an entry", () => {
   });
 });
 
-describe("a schema", () => {
+describe("decodeInstance() with a schema", () => {
   const schema = z.object({ zone: z.string(), weight: z.coerce.number().default(1) });
 
-  it("makes the payload what it is", () => {
+  it("returns the schema's output as the payload", () => {
     expect(decode(JSON.stringify(full), schema).payload).toEqual({ zone: "a", weight: 1 });
   });
 
-  it("says where the payload does not fit, and not what is there", () => {
-    const { message } = refusalOf(JSON.stringify({ ...full, payload: { zone: 7, weight: "secret" } }), schema);
+  it("names the fields that fail validation without revealing their values", () => {
+    const { message } = errorOf(JSON.stringify({ ...full, payload: { zone: 7, weight: "secret" } }), schema);
     expect(message).toMatch(/ zone: .*; weight: /);
     expect(message).not.toContain("secret");
-    expect(refusalOf(JSON.stringify({ ...full, payload: null }), schema).message).toContain("does not fit");
+    expect(errorOf(JSON.stringify({ ...full, payload: null }), schema).message).toContain("fails schema validation");
   });
 
-  it("that answers later, or fails, is refused", () => {
+  it("rejects the entry if the schema is asynchronous or throws", () => {
     const later = z.object({}).refine(async () => true);
-    expect(refusalOf(JSON.stringify(full), later).message).toMatch(/asynchronous|threw/);
+    expect(errorOf(JSON.stringify(full), later).message).toMatch(/asynchronous|threw/);
     const standard = (validate: () => never | Promise<never>): PayloadSchema =>
       ({ "~standard": { version: 1, vendor: "test", validate } }) as PayloadSchema;
     expect(
-      refusalOf(
+      errorOf(
         JSON.stringify(full),
         standard(() => Promise.reject(new Error("secret"))),
       ).message,
@@ -192,6 +193,6 @@ describe("a schema", () => {
     const failing = standard(() => {
       throw new Error("secret");
     });
-    expect(refusalOf(JSON.stringify(full), failing).message).toContain("threw");
+    expect(errorOf(JSON.stringify(full), failing).message).toContain("threw");
   });
 });

@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { buildUri, parseUriSpec, type ResolveOptions, resolve } from "../../src/entry.ts";
 import type { ServiceInstance } from "../../src/service-instance.ts";
+import { buildUri, parseUriSpec, type ResolveOptions, resolve } from "../../src/uri.ts";
 import { instance } from "../support/instances.ts";
 
 const hrefOf = (details: Partial<ServiceInstance>, options?: ResolveOptions): string =>
   resolve(instance("1", details), options).href;
 
 describe("a URI specification", () => {
-  it("is read as Curator reads it", () => {
+  it("parseUriSpec() parses Curator's notation", () => {
     expect(parseUriSpec("{scheme}://{ address }:{port}/api").parts).toEqual([
       { value: "scheme", variable: true },
       { value: "://", variable: false },
@@ -20,7 +20,7 @@ describe("a URI specification", () => {
     expect(() => parseUriSpec("{scheme}://{address")).toThrow(SyntaxError);
   });
 
-  it("knows Curator's variables, and those that are given", () => {
+  it("buildUri() expands Curator's variables and custom ones", () => {
     const build = (text: string, variables?: Record<string, string>): string =>
       buildUri(parseUriSpec(text), instance("1", { sslPort: 8443 }), variables);
     expect(build("{name} {id} {ssl-port} {registration-time-utc} {service-type}")).toBe(
@@ -31,8 +31,8 @@ describe("a URI specification", () => {
   });
 });
 
-describe("resolve", () => {
-  it("by address and port, TLS where there is nothing else", () => {
+describe("resolve()", () => {
+  it("uses the address and port, and https if there is only an sslPort", () => {
     expect(hrefOf({})).toBe("http://10.0.0.1:8080/");
     expect(hrefOf({ sslPort: 8443 })).toBe("http://10.0.0.1:8080/");
     expect(hrefOf({ port: undefined, sslPort: 8443 })).toBe("https://10.0.0.1:8443/");
@@ -40,7 +40,7 @@ describe("resolve", () => {
     expect(hrefOf({ address: "::1" })).toBe("http://[::1]:8080/");
   });
 
-  it("by the scheme asked for", () => {
+  it("chooses the port by the requested scheme", () => {
     expect(hrefOf({ sslPort: 8443 }, { scheme: "https" })).toBe("https://10.0.0.1:8443/");
     expect(hrefOf({}, { scheme: "https" })).toBe("https://10.0.0.1:8080/");
     expect(hrefOf({ sslPort: 8443 }, { scheme: "ws" })).toBe("ws://10.0.0.1:8080/");
@@ -48,14 +48,14 @@ describe("resolve", () => {
     expect(hrefOf({ sslPort: 8443, uriSpec }, { scheme: "https" })).toBe("https://10.0.0.1:8443/v1");
   });
 
-  it("by its specification", () => {
+  it("uses the instance's uriSpec if it has one", () => {
     expect(
       hrefOf({ uriSpec: parseUriSpec("{scheme}://{address}:{port}/{tenant}") }, { variables: { tenant: "t" } }),
     ).toBe("http://10.0.0.1:8080/t");
     expect(hrefOf({ address: "::1", uriSpec: parseUriSpec("tcp://{address}:{port}") })).toBe("tcp://[::1]:8080");
   });
 
-  it("a path goes below what the instance has", () => {
+  it("appends the path option to the instance's own path", () => {
     expect(hrefOf({}, { path: "/orders/1?x=2" })).toBe("http://10.0.0.1:8080/orders/1?x=2");
     const uriSpec = parseUriSpec("{scheme}://{address}:{port}/api");
     expect(hrefOf({ uriSpec }, { path: "orders/1" })).toBe("http://10.0.0.1:8080/api/orders/1");
@@ -63,7 +63,7 @@ describe("resolve", () => {
     expect(hrefOf({}, { path: "http://other/x" })).toMatch(/^http:\/\/10\.0\.0\.1:8080\//);
   });
 
-  it("what makes no URL is refused", () => {
+  it("throws INVALID_ARGUMENT if the registration does not yield a valid URL", () => {
     for (const details of [{ address: undefined }, { address: "a b" }, { uriSpec: parseUriSpec("{unknown}") }]) {
       expect(() => hrefOf(details)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
     }

@@ -13,7 +13,7 @@ import {
 import { contextOf, seeded } from "../support/contexts.ts";
 import { instance, instances } from "../support/instances.ts";
 
-/** How often each was chosen. */
+/** How often each candidate was chosen. */
 function counts(
   strategy: Strategy,
   candidates: readonly ServiceInstance[],
@@ -42,7 +42,7 @@ class Memory {
 const ids = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 12 }), { minLength: 1, maxLength: 30 });
 
 describe("roundRobin", () => {
-  it("each once in any as many picks as there are candidates", () => {
+  it("picks each of n candidates once in any n consecutive picks", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 0, max: 40 }), (count, start) => {
         const candidates = instances(count);
@@ -54,7 +54,7 @@ describe("roundRobin", () => {
     );
   });
 
-  it("newcomers come next; whoever goes leaves the others' order as it is", () => {
+  it("picks a new instance next, and keeps the order when an instance is removed", () => {
     const memory = new Memory();
     const [a, b, c, d] = instances(4) as [ServiceInstance, ServiceInstance, ServiceInstance, ServiceInstance];
     const [abc, bcd] = [
@@ -65,7 +65,7 @@ describe("roundRobin", () => {
     expect(picked).toEqual([a, b, c, d, b, c].map(({ id }) => id));
   });
 
-  it("starves nobody when picks of two kinds take turns", () => {
+  it("starves no instance when picks alternate between two candidate lists", () => {
     const memory = new Memory();
     const all = instances(4);
     const kinds = [all.slice(0, 2), all.slice(2)];
@@ -75,7 +75,7 @@ describe("roundRobin", () => {
 });
 
 describe("random", () => {
-  it("each as likely as the others", () => {
+  it("picks each instance equally often", () => {
     const context = contextOf();
     for (const count of counts(random(), instances(4), 4_000, () => context)) {
       expect(count).toBeGreaterThan(850);
@@ -89,7 +89,7 @@ describe("weighted", () => {
   const candidates = weights.map((weight, index) => instance(`${index}`, { payload: { weight } }));
   const strategy = weighted(({ payload }) => (payload as { weight: number }).weight);
 
-  it("as likely as the weight says; what is no positive number is nothing", () => {
+  it("picks in proportion to the weights, and treats non-positive or NaN weights as 0", () => {
     const context = contextOf();
     const [one, three, ...none] = counts(strategy, candidates, 4_000, () => context);
     expect(none).toEqual([0, 0, 0]);
@@ -97,7 +97,7 @@ describe("weighted", () => {
     expect(three! / one!).toBeLessThan(3.5);
   });
 
-  it("where all are 0, any", () => {
+  it("picks uniformly if all weights are 0", () => {
     const context = contextOf();
     for (const count of counts(
       weighted(() => 0),
@@ -108,7 +108,7 @@ describe("weighted", () => {
       expect(count).toBeGreaterThan(850);
   });
 
-  it("always one that has a weight, wherever the number falls", () => {
+  it("never picks a zero-weight instance while another has a weight", () => {
     fc.assert(
       fc.property(
         fc.array(fc.double({ min: 0, max: 1e9, noNaN: true }), { minLength: 1, maxLength: 20 }),
@@ -130,7 +130,7 @@ describe("sticky", () => {
   const idFor = (candidates: readonly ServiceInstance[], key: string): string =>
     candidates[sticky()(candidates, contextOf({ key }))]!.id;
 
-  it("the same for the same key, whatever the order", () => {
+  it("picks the same instance for a key regardless of the candidates' order", () => {
     fc.assert(
       fc.property(ids, fc.string(), (some, key) => {
         const candidates = some.map((id) => instance(id));
@@ -139,7 +139,7 @@ describe("sticky", () => {
     );
   });
 
-  it("when one goes only its keys move", () => {
+  it("moves only the keys of a removed instance", () => {
     fc.assert(
       fc.property(ids, fc.array(fc.string(), { maxLength: 20 }), fc.nat(), (some, keys, index) => {
         const all = some.map((id) => instance(id));
@@ -155,7 +155,7 @@ describe("sticky", () => {
     );
   });
 
-  it("spreads keys evenly, similar ones too", () => {
+  it("spreads keys evenly, even similar ones", () => {
     const keyed = (pick: number): PickContext => contextOf({ key: `customer-${pick}` });
     for (const count of counts(sticky(), instances(10), 20_000, keyed)) {
       expect(count).toBeGreaterThan(1_700);
@@ -163,7 +163,7 @@ describe("sticky", () => {
     }
   });
 
-  it("without a key all picks of one service stay with one", () => {
+  it("picks one instance per discovered service if there is no key", () => {
     const candidates = instances(10);
     const chosen = new Set(Array.from({ length: 5 }, () => sticky()(candidates, contextOf({ ownKey: "a" }))));
     expect(chosen.size).toBe(1);
@@ -171,7 +171,7 @@ describe("sticky", () => {
     expect(others.size).toBeGreaterThan(3);
   });
 
-  it("comes to what it always came to: other processes rely on it", () => {
+  it("keeps its mapping of keys to instances stable across releases", () => {
     const candidates = instances(5);
     expect(["a", "b", "c", "customer-42", "Zoë", ""].map((key) => idFor(candidates, key))).toMatchInlineSnapshot(`
       [
@@ -187,7 +187,7 @@ describe("sticky", () => {
 });
 
 describe("leastLoaded", () => {
-  it("never the busier of two, and never the busiest of all", () => {
+  it("never picks the busier of two instances, or the busiest of all", () => {
     const candidates = instances(5);
     const context = contextOf({ outstanding: ({ id }) => Number(id.at(-1)) });
     const found = counts(leastLoaded(), candidates, 2_000, () => context);
@@ -196,7 +196,7 @@ describe("leastLoaded", () => {
     expect(counts(leastLoaded(), candidates.slice(0, 2), 50, () => context)).toEqual([50, 0]);
   });
 
-  it("chooses two different ones, and takes the only one", () => {
+  it("compares two distinct instances, or picks the only one", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.integer(), (count, seed) => {
         const candidates = instances(count);

@@ -12,7 +12,7 @@ export function contextOf(details: Partial<PickContext> = {}): PickContext {
   };
 }
 
-/** The same numbers in every run: a linear congruential generator. */
+/** A deterministic random source: a linear congruential generator. */
 export function seeded(seed: number): RandomSource {
   let state = seed >>> 0;
   return {

@@ -1,21 +1,21 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { resolvedPolicy, TrackRecords } from "../../src/picker.ts";
+import { InstanceStats, resolvedPolicy } from "../../src/ejection.ts";
 
 const policy = resolvedPolicy({ failures: 3, ejectionMs: 100, maxEjectionMs: 250, maxFraction: 0.5 });
 const paths = ["/a", "/b", "/c", "/d"];
 
-function fail(records: TrackRecords, path: string, times: number, now: number, among = paths): void {
+function fail(records: InstanceStats, path: string, times: number, now: number, among = paths): void {
   for (let i = 0; i < times; i++) records.reported(path, "failure", among, now);
 }
 
-function out(records: TrackRecords, now: number, among = paths): string[] {
+function out(records: InstanceStats, now: number, among = paths): string[] {
   return [...records.ejected(among, now)].sort();
 }
 
-describe("track records", () => {
-  it("failures in a row eject, for a time; a success between them begins anew", () => {
-    const records = new TrackRecords(policy);
+describe("InstanceStats", () => {
+  it("ejects an instance for ejectionMs after consecutive failures, and a success resets the count", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 2, 0);
     records.reported("/a", "success", paths, 0);
     fail(records, "/a", 2, 0);
@@ -24,8 +24,8 @@ describe("track records", () => {
     expect([out(records, 0), out(records, 99), out(records, 100)]).toEqual([["/a"], ["/a"], []]);
   });
 
-  it("back again one failure ejects it, twice as long each time up to the longest; a success makes it trusted", () => {
-    const records = new TrackRecords(policy);
+  it("ejects a restored instance after one failure, with exponential backoff until a call succeeds", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 3, 0);
     fail(records, "/a", 1, 100);
     expect([out(records, 299), out(records, 300)]).toEqual([["/a"], []]);
@@ -38,8 +38,8 @@ describe("track records", () => {
     expect([out(records, 649), out(records, 650)]).toEqual([["/a"], []]);
   });
 
-  it("calls under way when it was ejected tell nothing new", () => {
-    const records = new TrackRecords(policy);
+  it("ignores calls that were in flight when the instance was ejected", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 10, 0);
     records.reported("/a", "success", paths, 50);
     expect(out(records, 99)).toEqual(["/a"]);
@@ -47,22 +47,22 @@ describe("track records", () => {
     expect(out(records, 299)).toEqual(["/a"]);
   });
 
-  it("what the caller gave up is neither success nor failure", () => {
-    const records = new TrackRecords(policy);
+  it("counts a cancelled call as neither success nor failure", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 2, 0);
     records.reported("/a", "cancelled", paths, 0);
     fail(records, "/a", 1, 0);
     expect(out(records, 0)).toEqual(["/a"]);
   });
 
-  it("the only one is never ejected", () => {
-    const records = new TrackRecords(policy);
+  it("never ejects the only instance", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 100, 0, ["/a"]);
     expect(out(records, 0, ["/a"])).toEqual([]);
   });
 
-  it("where as many are out as may be, another stays, and is not out once they are back", () => {
-    const records = new TrackRecords(policy);
+  it("does not eject beyond maxFraction, and ejects again only after a new failure", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 3, 0);
     fail(records, "/b", 3, 10);
     fail(records, "/c", 3, 50);
@@ -71,8 +71,8 @@ describe("track records", () => {
     expect(records.reported("/c", "failure", paths, 120)).toBe(true);
   });
 
-  it("when others go, those whose time is up first come back", () => {
-    const records = new TrackRecords(policy);
+  it("restores the instances closest to the end of their ejection when the service shrinks", () => {
+    const records = new InstanceStats(policy);
     fail(records, "/a", 3, 0);
     fail(records, "/b", 3, 10);
     expect(out(records, 20)).toEqual(["/a", "/b"]);
@@ -80,7 +80,7 @@ describe("track records", () => {
     expect(out(records, 20, ["/a"])).toEqual([]);
   });
 
-  it("never more than the fraction, whatever is reported", () => {
+  it("never ejects more than maxFraction for any sequence of outcomes", () => {
     const step = fc.record({
       path: fc.constantFrom(...paths),
       outcome: fc.constantFrom("success", "failure", "failure", "failure", "cancelled"),
@@ -89,7 +89,7 @@ describe("track records", () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
-        const records = new TrackRecords(policy);
+        const records = new InstanceStats(policy);
         let now = 0;
         for (const { path, outcome, afterMs, count } of steps) {
           now += afterMs;
@@ -100,8 +100,8 @@ describe("track records", () => {
     );
   });
 
-  it("counts the calls that are not over", () => {
-    const records = new TrackRecords(undefined);
+  it("counts outstanding calls", () => {
+    const records = new InstanceStats(undefined);
     records.picked("/a");
     records.picked("/a");
     records.picked("/b");
@@ -114,13 +114,13 @@ describe("track records", () => {
     expect([records.outstanding("/a"), records.lastPick("/a")]).toEqual([0, 0]);
   });
 
-  it("without a policy nobody is ejected", () => {
-    const records = new TrackRecords(undefined);
+  it("ejects nothing without a policy", () => {
+    const records = new InstanceStats(undefined);
     fail(records, "/a", 100, 0);
     expect(out(records, 0)).toEqual([]);
   });
 
-  it("refuses a policy that makes no sense", () => {
+  it("resolvedPolicy() throws INVALID_ARGUMENT for out-of-range options", () => {
     for (const wrong of [
       { failures: 0 },
       { failures: 1.5 },

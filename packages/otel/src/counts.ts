@@ -1,31 +1,34 @@
 import type { Attributes, ObservableResult } from "@opentelemetry/api";
 
-/** Counts things by their attributes. Counts that fall to zero stay, because a series that vanishes looks like a process that died. */
-export class Census {
+/**
+ * Counts objects by their attributes. Counts that drop to zero are still reported, because a vanishing series looks
+ * like a dead process.
+ */
+export class Counts {
   readonly #kindOf = new WeakMap<object, string>();
   readonly #kinds = new Map<string, { readonly attributes: Attributes; count: number }>();
 
   /**
-   * Counts the thing, which counted by other attributes until now, or not at all.
+   * Counts the object under these attributes, instead of any previous ones.
    *
-   * @returns whether it is the first ever with these attributes
+   * @returns whether these attributes are new
    */
-  put(thing: object, attributes: Attributes): boolean {
-    this.remove(thing);
+  put(item: object, attributes: Attributes): boolean {
+    this.remove(item);
     const key = JSON.stringify(attributes);
     const known = this.#kinds.get(key);
     const kind = known ?? { attributes, count: 0 };
     kind.count += 1;
     this.#kinds.set(key, kind);
-    this.#kindOf.set(thing, key);
+    this.#kindOf.set(item, key);
     return known === undefined;
   }
 
-  /** Does nothing if the thing does not count. */
-  remove(thing: object): void {
-    const kind = this.#kinds.get(this.#kindOf.get(thing) ?? "");
+  /** Does nothing if the object is not counted. */
+  remove(item: object): void {
+    const kind = this.#kinds.get(this.#kindOf.get(item) ?? "");
     if (kind !== undefined) kind.count -= 1;
-    this.#kindOf.delete(thing);
+    this.#kindOf.delete(item);
   }
 
   readonly report = (result: ObservableResult): void => {

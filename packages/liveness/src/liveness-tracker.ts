@@ -1,0 +1,118 @@
+import type { Stat } from "@quorate/core";
+
+/**
+ * - `alive`: the process's znode exists.
+ * - `suspected`: the process was last seen alive, but its current state is unknown. Either this client is disconnected,
+ *   or the znode was deleted less than `graceMs` ago.
+ * - `dead`: the znode does not exist.
+ */
+export type LifeStatus = "alive" | "suspected" | "dead";
+
+export interface Liveness {
+  readonly path: string;
+  readonly status: LifeStatus;
+  /**
+   * When this status began, by this process's `performance.now()`. For `alive`, this is when the znode was first seen,
+   * even if it was `suspected` in between. For `dead`, it is when the deletion was seen.
+   */
+  readonly since: number;
+  /**
+   * The last known stat of the znode. Its `ctime` is the server's wall-clock time. Undefined if the znode has never
+   * been read successfully.
+   */
+  readonly stat: Stat | undefined;
+}
+
+interface TrackedNode {
+  stat: Stat | undefined;
+  /** When the znode was first seen, or when its deletion was seen. */
+  since: number;
+  /** When the process counts as dead. Undefined while its znode exists. */
+  deadAt: number | undefined;
+  reported: Liveness | undefined;
+}
+
+/**
+ * Tracks the status of a set of processes, and the changes that are still to be reported. Pure: callers pass the time.
+ */
+export class LivenessTracker {
+  readonly #graceMs: number;
+  readonly #nodes = new Map<string, TrackedNode>();
+  /** The processes that may have an unreported change, in order of arrival. */
+  readonly #dirty = new Set<string>();
+  /** The processes that are gone but not reported dead yet, the earliest death first. */
+  readonly #dying = new Set<string>();
+  #suspectedSince: number | undefined;
+
+  constructor(graceMs: number) {
+    this.#graceMs = graceMs;
+  }
+
+  /** @param stat undefined if the client has no read permission */
+  seen(path: string, stat: Stat | undefined, now: number): void {
+    const node = this.#nodes.get(path);
+    const isAnother = stat !== undefined && node?.stat !== undefined && stat.czxid !== node.stat.czxid;
+    const same = isAnother || node?.deadAt !== undefined ? undefined : node;
+    this.#nodes.set(path, {
+      stat: stat ?? same?.stat,
+      since: same?.since ?? now,
+      deadAt: undefined,
+      reported: node?.reported,
+    });
+    this.#dying.delete(path);
+    this.#dirty.add(path);
+  }
+
+  gone(path: string, now: number): void {
+    const node = this.#nodes.get(path);
+    const graceMs = node === undefined ? 0 : this.#graceMs;
+    this.#nodes.set(path, { stat: node?.stat, since: now, deadAt: now + graceMs, reported: node?.reported });
+    this.#dying.delete(path);
+    if (graceMs > 0) this.#dying.add(path);
+    this.#dirty.add(path);
+  }
+
+  /** Sets whether the client's view is current. While it is not, live processes are `suspected`. */
+  setCertain(isCertain: boolean, now: number): void {
+    if (isCertain === (this.#suspectedSince === undefined)) return;
+    this.#suspectedSince = isCertain ? undefined : now;
+    for (const path of this.#nodes.keys()) this.#dirty.add(path);
+  }
+
+  /** The time when the next missing process counts as dead. */
+  get nextDeathAt(): number | undefined {
+    const [first] = this.#dying;
+    return first === undefined ? undefined : this.#nodes.get(first)?.deadAt;
+  }
+
+  /** The oldest unreported change. */
+  next(now: number): Liveness | undefined {
+    for (const path of this.#dying) {
+      if ((this.#nodes.get(path)?.deadAt ?? now) > now) break;
+      this.#dying.delete(path);
+      this.#dirty.add(path);
+    }
+    for (const path of this.#dirty) {
+      this.#dirty.delete(path);
+      const node = this.#nodes.get(path);
+      if (node === undefined) continue;
+      const liveness = this.#livenessOf(path, node, now);
+      if (liveness.status === node.reported?.status && liveness.since === node.reported.since) continue;
+      node.reported = liveness;
+      return liveness;
+    }
+    return undefined;
+  }
+
+  /** Drops a path: nothing more is reported about it. */
+  forget(path: string): void {
+    this.#nodes.delete(path);
+    this.#dying.delete(path);
+  }
+
+  #livenessOf(path: string, { stat, since, deadAt }: TrackedNode, now: number): Liveness {
+    if (deadAt !== undefined) return { path, status: deadAt <= now ? "dead" : "suspected", since, stat };
+    if (this.#suspectedSince === undefined) return { path, status: "alive", since, stat };
+    return { path, status: "suspected", since: this.#suspectedSince, stat };
+  }
+}

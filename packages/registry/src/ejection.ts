@@ -1,0 +1,171 @@
+import {
+  backoffMs,
+  checkInteger,
+  checkOptions,
+  defineOptions,
+  invalidArgument,
+  type OptionNames,
+} from "@quorate/core/internal";
+
+/**
+ * The result of a call. `cancelled` means that the caller aborted it, and does not count for or against the instance.
+ */
+export type CallOutcome = "success" | "failure" | "cancelled";
+
+interface InstanceRecord {
+  lastPick: number;
+  outstanding: number;
+  /** The number of consecutive failures. */
+  failures: number;
+  /** The number of ejections since the last success. */
+  ejections: number;
+  ejectedUntil: number;
+}
+
+/** The cached set of ejected instances. */
+interface Ejected {
+  readonly enabled: readonly string[];
+  readonly paths: ReadonlySet<string>;
+  /** The period during which this set is valid. */
+  readonly from: number;
+  readonly until: number;
+}
+
+/** Per-instance call statistics and ejection state, by path. Pure: callers pass the time from `performance.now()`. */
+export class InstanceStats {
+  readonly #policy: ResolvedEjectionPolicy | undefined;
+  readonly #records = new Map<string, InstanceRecord>();
+  #picks = 0;
+  #ejected: Ejected | undefined;
+
+  /** @param policy undefined disables ejection */
+  constructor(policy: ResolvedEjectionPolicy | undefined) {
+    this.#policy = policy;
+  }
+
+  lastPick(path: string): number {
+    return this.#records.get(path)?.lastPick ?? 0;
+  }
+
+  outstanding(path: string): number {
+    return this.#records.get(path)?.outstanding ?? 0;
+  }
+
+  /** Records the start of a call. */
+  picked(path: string): void {
+    const record = this.#of(path);
+    record.lastPick = ++this.#picks;
+    record.outstanding++;
+  }
+
+  /**
+   * Records the end of a call.
+   *
+   * @param enabled the paths of the instances to pick from
+   * @returns whether this outcome ejected the instance
+   */
+  reported(path: string, outcome: CallOutcome, enabled: readonly string[], now: number): boolean {
+    const record = this.#of(path);
+    record.outstanding = Math.max(0, record.outstanding - 1);
+    // Ignore calls that were in flight when the instance was ejected.
+    if (outcome === "cancelled" || record.ejectedUntil > now) return false;
+    if (outcome === "success") {
+      record.failures = 0;
+      record.ejections = 0;
+      return false;
+    }
+    record.failures++;
+    return this.#ejectIfFailing(record, enabled, now);
+  }
+
+  /**
+   * The currently ejected instances among `enabled`. If removals have pushed their share above the policy's limit,
+   * those closest to the end of their ejection are restored. The result is cached, because every pick calls this and
+   * must not scan all instances.
+   */
+  ejected(enabled: readonly string[], now: number): ReadonlySet<string> {
+    if (this.#policy === undefined || this.#records.size === 0) return none;
+    const known = this.#ejected;
+    if (known?.enabled === enabled && now >= known.from && now < known.until) return known.paths;
+    const until = (path: string): number => this.#records.get(path)?.ejectedUntil ?? 0;
+    const out = enabled.filter((path) => until(path) > now).sort((a, b) => until(b) - until(a));
+    const limit = Math.floor(enabled.length * this.#policy.maxFraction);
+    const last = out.at(-1);
+    this.#ejected = {
+      enabled,
+      paths: out.length === 0 ? none : new Set(out.slice(0, limit)),
+      from: now,
+      until: last === undefined ? Number.POSITIVE_INFINITY : until(last),
+    };
+    return this.#ejected.paths;
+  }
+
+  /** Drops an instance's statistics. If it registers again, it starts from zero. */
+  forget(path: string): void {
+    this.#records.delete(path);
+    this.#ejected = undefined;
+  }
+
+  #ejectIfFailing(record: InstanceRecord, enabled: readonly string[], now: number): boolean {
+    if (this.#policy === undefined) return false;
+    const { failures, ejectionMs, maxEjectionMs, maxFraction } = this.#policy;
+    // After an ejection, one failure is enough for the next one, until a call succeeds.
+    const tolerated = record.ejections > 0 ? 1 : failures;
+    const isFull = this.ejected(enabled, now).size + 1 > Math.floor(enabled.length * maxFraction);
+    if (record.failures < tolerated || isFull) return false;
+    record.ejectedUntil = now + backoffMs(record.ejections, { initialMs: ejectionMs, maxMs: maxEjectionMs, jitter: 0 });
+    record.ejections++;
+    record.failures = 0;
+    this.#ejected = undefined;
+    return true;
+  }
+
+  #of(path: string): InstanceRecord {
+    let record = this.#records.get(path);
+    if (record === undefined) {
+      record = { lastPick: 0, outstanding: 0, failures: 0, ejections: 0, ejectedUntil: 0 };
+      this.#records.set(path, record);
+    }
+    return record;
+  }
+}
+
+const none: ReadonlySet<string> = new Set();
+
+/** When to eject a failing instance, and for how long. This is also known as outlier detection. */
+export interface EjectionPolicy {
+  /** The number of consecutive failures that eject an instance, at least 1. Default 5. */
+  readonly failures?: number | undefined;
+  /** The length of the first ejection in milliseconds. It doubles with each further ejection. Default 30,000. */
+  readonly ejectionMs?: number | undefined;
+  /** The maximum length of an ejection in milliseconds. Default 300,000. */
+  readonly maxEjectionMs?: number | undefined;
+  /**
+   * The maximum fraction of enabled instances that may be ejected at the same time, from 0 to 1. The count is rounded
+   * down. Default 0.5.
+   */
+  readonly maxFraction?: number | undefined;
+}
+
+const policyNames: OptionNames<EjectionPolicy> = defineOptions({
+  failures: true,
+  ejectionMs: true,
+  maxEjectionMs: true,
+  maxFraction: true,
+});
+
+export type ResolvedEjectionPolicy = { readonly [Key in keyof EjectionPolicy]-?: number };
+
+/** @throws InvalidArgumentError */
+export function resolvedPolicy(policy: EjectionPolicy): ResolvedEjectionPolicy {
+  checkOptions(policy, policyNames, { op: "discover: ejection" });
+  const { failures = 5, ejectionMs = 30_000, maxEjectionMs = 300_000, maxFraction = 0.5 } = policy;
+  const context = { op: "discover" };
+  checkInteger("ejection.failures", failures, { min: 1 }, context);
+  if (!(ejectionMs >= 0)) throw invalidArgument("ejection.ejectionMs", "a number >= 0", ejectionMs, context);
+  if (!(maxEjectionMs >= 0)) throw invalidArgument("ejection.maxEjectionMs", "a number >= 0", maxEjectionMs, context);
+  if (!(maxFraction >= 0 && maxFraction <= 1)) {
+    throw invalidArgument("ejection.maxFraction", "a number from 0 to 1", maxFraction, context);
+  }
+  return { failures, ejectionMs, maxEjectionMs, maxFraction };
+}

@@ -1,0 +1,103 @@
+import type { CacheChange, CachedNode } from "@quorate/core";
+import { decodeInstance, type PayloadSchema } from "./entry.ts";
+import { InvalidEntryError } from "./errors.ts";
+import { type InstanceFilter, matchesFilter } from "./filter.ts";
+import type { ServiceInstance } from "./service-instance.ts";
+
+/**
+ * - `snapshot`: the current instances. Always the first event.
+ * - `added`, `removed`: an instance that was deleted and recreated yields `removed` and then `added`, even if the
+ *   client missed the deletion. They also occur when an instance starts or stops passing the filter or the schema.
+ * - `updated`: a field of the entry changed, such as `enabled`.
+ */
+export type ServiceChange<Payload = unknown> =
+  | { readonly type: "snapshot"; readonly instances: readonly ServiceInstance<Payload>[] }
+  | { readonly type: "added"; readonly instance: ServiceInstance<Payload> }
+  | {
+      readonly type: "updated";
+      readonly instance: ServiceInstance<Payload>;
+      readonly before: ServiceInstance<Payload>;
+    }
+  | { readonly type: "removed"; readonly instance: ServiceInstance<Payload> };
+
+/** Translates a change of the service's znodes into instance events. */
+export function changesOf<Payload>(
+  change: CacheChange,
+  entryOf: (node: CachedNode) => DecodedEntry<Payload>,
+): ServiceChange<Payload>[] {
+  const after = change.type === "removed" ? undefined : instanceIn(entryOf(change.node));
+  const nodeBefore = nodeBeforeOf(change);
+  const before = nodeBefore && instanceIn(entryOf(nodeBefore));
+  if (before === undefined) return after === undefined ? [] : [{ type: "added", instance: after }];
+  if (after === undefined) return [{ type: "removed", instance: before }];
+  if (nodeBefore?.stat.czxid !== change.node.stat.czxid) {
+    return [
+      { type: "removed", instance: before },
+      { type: "added", instance: after },
+    ];
+  }
+  // The same data was written again.
+  if (Buffer.from(nodeBefore.data ?? []).equals(change.node.data ?? Buffer.of())) return [];
+  return [{ type: "updated", instance: after, before }];
+}
+
+function nodeBeforeOf(change: CacheChange): CachedNode | undefined {
+  if (change.type === "added") return undefined;
+  return change.type === "updated" ? change.before : change.node;
+}
+
+function instanceIn<Payload>(entry: DecodedEntry<Payload>): ServiceInstance<Payload> | undefined {
+  return entry.kind === "instance" ? entry.instance : undefined;
+}
+
+/** An invalid entry, which discovery skips. */
+export interface InvalidEntry {
+  /** The path of its znode. */
+  readonly path: string;
+  readonly error: InvalidEntryError;
+}
+
+/** The result of decoding and filtering an entry. */
+export type DecodedEntry<Payload> =
+  | { readonly kind: "instance"; readonly instance: ServiceInstance<Payload> }
+  /** The instance does not pass the filter. */
+  | { readonly kind: "filtered" }
+  | { readonly kind: "invalid"; readonly error: InvalidEntryError };
+
+export interface EntryDecoderOptions<Payload> {
+  readonly schema: PayloadSchema<Payload> | undefined;
+  readonly filter: InstanceFilter<Payload> | undefined;
+  /** Called once for each version of an invalid entry. */
+  onInvalid(entry: InvalidEntry): void;
+}
+
+/** Decodes entries, once per version. */
+export class EntryDecoder<Payload> {
+  readonly #options: EntryDecoderOptions<Payload>;
+  readonly #read = new WeakMap<CachedNode, DecodedEntry<Payload>>();
+
+  constructor(options: EntryDecoderOptions<Payload>) {
+    this.#options = options;
+  }
+
+  of(node: CachedNode): DecodedEntry<Payload> {
+    const known = this.#read.get(node);
+    if (known !== undefined) return known;
+    const entry = this.#entryOf(node);
+    this.#read.set(node, entry);
+    if (entry.kind === "invalid") this.#options.onInvalid({ path: node.path, error: entry.error });
+    return entry;
+  }
+
+  #entryOf({ path, data }: CachedNode): DecodedEntry<Payload> {
+    const { schema, filter } = this.#options;
+    try {
+      const instance = decodeInstance(path, data, schema);
+      return matchesFilter(instance, filter) ? { kind: "instance", instance } : { kind: "filtered" };
+    } catch (error) {
+      if (error instanceof InvalidEntryError) return { kind: "invalid", error };
+      const details = { op: "discover", path, cause: error };
+      return { kind: "invalid", error: new InvalidEntryError(`${path}: the filter threw an error`, details) };
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import type { ChildrenCache, Client } from "@quorate/core";
+import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
+
+/** One reference to a shared cache. */
+export interface SharedCache {
+  readonly cache: ChildrenCache;
+  /** Idempotent. The cache closes when its last reference is released. */
+  release(): Promise<void>;
+}
+
+interface CacheRef {
+  readonly opening: Promise<ChildrenCache>;
+  readonly controller: AbortController;
+  users: number;
+}
+
+/** The reference-counted caches of one registry, one per path. A single server-side watch serves all of them. */
+export class SharedCaches {
+  readonly #client: Client;
+  readonly #watchAt: string;
+  readonly #refs = new Map<string, CacheRef>();
+
+  /** @param watchAt a common ancestor of all requested paths */
+  constructor(client: Client, watchAt: string) {
+    this.#client = client;
+    this.#watchAt = watchAt;
+  }
+
+  /**
+   * Returns the cache of a path's children, once it has loaded.
+   *
+   * @param data whether to cache their data; must be the same in every call for a path
+   */
+  async open(path: string, data: boolean, options: CallOptions, context: ErrorContext): Promise<SharedCache> {
+    const ref = this.#refs.get(path) ?? this.#createRef(path, data);
+    ref.users++;
+    let isReleased = false;
+    const release = async (): Promise<void> => {
+      if (isReleased) return;
+      isReleased = true;
+      if (--ref.users === 0) await this.#drop(path, ref);
+    };
+    try {
+      return { cache: await withDeadline(options, context, () => ref.opening), release };
+    } catch (error) {
+      await release();
+      throw error;
+    }
+  }
+
+  #createRef(path: string, data: boolean): CacheRef {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const opening = this.#client.cache(path, { mode: "children", data, watchAt: this.#watchAt, signal });
+    const ref = { opening, controller, users: 0 };
+    this.#refs.set(path, ref);
+    // Do not reuse a cache that failed to open, or that ended with the client.
+    const forget = (): void => this.#forget(path, ref);
+    opening.then(async (cache) => cache.ended.then(forget), forget);
+    return ref;
+  }
+
+  async #drop(path: string, ref: CacheRef): Promise<void> {
+    this.#forget(path, ref);
+    ref.controller.abort();
+    await ref.opening.then(
+      (cache) => cache.close(),
+      () => {},
+    );
+  }
+
+  #forget(path: string, ref: CacheRef): void {
+    if (this.#refs.get(path) === ref) this.#refs.delete(path);
+  }
+}
