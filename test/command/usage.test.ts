@@ -25,7 +25,7 @@ test.each([
   [["ls", "relative"], "relative"],
   [["ls", "--connect-timeout", "10"], "a number with a unit"],
   [["watch", "/", "--mode", "bogus"], "Allowed choices are node, children, recursive"],
-  [["ls", "--connect", "a b"], "is not host[:port]"],
+  [["ls", "--connect", "a b"], "must be host[:port]"],
   [["ls", "--auth-file", "/no/such/file"], "cannot read"],
 ])("%j is a usage error", async (args, message) => {
   const { status, stdout, stderr } = await quorate(args, { connect: nobody.connectString });

@@ -30,7 +30,7 @@ function fails(): never {
   throw failure;
 }
 
-/** As a callback of an application may fail. */
+/** The two ways in which an application's callback can fail. */
 const failing: readonly (readonly [how: string, callback: () => never])[] = [
   ["throws", fails],
   ["rejects", (async () => fails()) as unknown as () => never],
@@ -39,7 +39,7 @@ const failing: readonly (readonly [how: string, callback: () => never])[] = [
 describe.each(failing)("a callback that %s", (_, callback) => {
   const broken: Logger = { debug: callback, info: callback, warn: callback, error: callback };
 
-  test("as each method of a logger: the client connects, goes on in its next session, and closes", async () => {
+  test("as a logger does not stop the client from connecting, opening a new session or closing", async () => {
     const client = await open({ logger: broken });
     const before = client.session.id;
     server.expireSession(before);
@@ -49,7 +49,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     expect(await client.closed).toBeUndefined();
   });
 
-  test("as onRevoke: it is logged, and the lock is held and given back", async () => {
+  test("as onRevoke is logged, and the lock stays held until it is released", async () => {
     const error = vi.fn();
     const client = await open({ logger: { ...broken, error } });
     const mutex = new Mutex(client, `/revoked-${systemRandom.uuid()}`);
@@ -62,7 +62,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     expect(await mutex.holder()).toBeUndefined();
   });
 
-  test("as a health check: it counts as unhealthy, and is asked again", async () => {
+  test("as a health check counts as unhealthy, and is called again", async () => {
     const client = await open();
     let isBroken = true;
     const check = (): boolean => (isBroken ? callback() : true);
@@ -74,7 +74,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     expect(await client.exists(path)).toBeDefined();
   });
 
-  test("as a schema: the last good value stays, and the next good one is taken", async () => {
+  test("as a schema keeps the last valid value until the next valid one arrives", async () => {
     const client = await open();
     const path = `/configuration-${systemRandom.uuid()}`;
     await client.create(path, "1");
@@ -88,7 +88,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
     await vi.waitUntil(() => config.value === 3, 45_000);
   });
 
-  test("as what adds to an ack: the caller is told, and the item is still in hand", async () => {
+  test("as the with option of ack() makes ack() reject, and the item stays claimed", async () => {
     const client = await open();
     const queue = new Queue(client, `/queue-${systemRandom.uuid()}`);
     await queue.put("work");
@@ -100,7 +100,7 @@ describe.each(failing)("a callback that %s", (_, callback) => {
   });
 });
 
-test("a source of randomness that throws: the system's stands in, and that is logged", async () => {
+test("a random source that throws is logged, and systemRandom is used instead", async () => {
   const error = vi.fn();
   const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error };
   const client = await open({ random: { float: fails, uuid: fails }, logger });

@@ -113,7 +113,7 @@ test("fake timers drive a client and a server without sockets, after all others 
     await using listening = await EmbeddedServer.start();
     await using _client = await connect(listening.connectString);
     listening.freeze();
-    await expect(connect(listening.connectString, { connectTimeoutMs: 20 })).rejects.toThrow("no session");
+    await expect(connect(listening.connectString, { connectTimeoutMs: 20 })).rejects.toThrow("failed to connect");
     listening.thaw();
   }
   vi.useFakeTimers();

@@ -5,7 +5,7 @@ import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
 
-test("the manual's module for hot reload leaves one session and frees the old locks when it is evaluated again", async () => {
+test("the manual's hot reload module keeps one session and releases the old locks when it is evaluated again", async () => {
   await using server = await EmbeddedServer.start();
   const [, sample = ""] =
     /## Hot reload\n.*?```ts\n(.*?)```/s.exec(await readFile("docs/testing/test-kit.md", "utf8")) ?? [];

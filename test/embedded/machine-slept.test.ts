@@ -7,19 +7,19 @@ import { eventually } from "../support/eventually.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** As after a suspend: the monotonic clock has left out what the wall clock and the time since boot have counted. */
+/** Simulates waking from a suspend: the wall clock and the uptime have advanced, but the monotonic clock has not. */
 function wakeAfter(sleptMs: number): void {
   const [wall, uptime] = [Date.now, os.uptime];
   vi.spyOn(Date, "now").mockImplementation(() => wall() + sleptMs);
   vi.spyOn(os, "uptime").mockImplementation(() => uptime() + sleptMs / 1000);
 }
 
-it("a lease is not held any more on waking from a sleep longer than the session, and the lock can be had anew", async () => {
+it("a lease is lost after the machine sleeps longer than the session timeout, and the lock can be acquired again", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   const mutex = new Mutex(client, "/lock");
   const lease = await mutex.acquire();
-  // Its way to the server is gone as well: an answer would prove that the session lives.
+  // Freeze the server, because a response would prove that the session is alive.
   server.freeze();
   wakeAfter(60_000);
   expect(() => lease.assertHeld()).toThrow(expect.objectContaining({ code: "LEASE_LOST", reason: "deadline-passed" }));
@@ -31,7 +31,7 @@ it("a lease is not held any more on waking from a sleep longer than the session,
   expect(next.fencingToken).toBeGreaterThan(lease.fencingToken);
 });
 
-it("a lease stays held when the wall clock is set", async () => {
+it("a lease stays held when the wall clock changes", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   await using lease = await new Mutex(client, "/lock").acquire();

@@ -99,7 +99,7 @@ test.each<[what: string, tls: () => unknown, reason: string]>([
   ],
   ["gives a promise", async () => ({}), "promise"],
   ["gives nothing", () => undefined, "no object"],
-  ["gives an authority that is no certificate", () => ({ ca: "certificate" }), "option tls"],
+  ["gives an authority that is no certificate", () => ({ ca: "certificate" }), "invalid tls options"],
 ])("a function that %s at first is refused before anything is sent", async (_what, tls, reason) => {
   await using nobody = await refusingPort();
   const error = await failureOf(connect(nobody.connectString, { tls: tls as () => TlsOptions }));

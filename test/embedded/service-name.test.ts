@@ -26,7 +26,7 @@ afterAll(async () => {
 
 const named = (connectString: string): string => connectString.replace("127.0.0.1", "localhost");
 
-test("the servers come from the SRV records of the service", async () => {
+test("connect() with dns-srv:// takes its servers from the SRV records", async () => {
   names.services.set(service, [named(server.connectString)]);
   await using client = await connect(`dns-srv://${service}/app`);
   await client.create("/");
@@ -35,7 +35,7 @@ test("the servers come from the SRV records of the service", async () => {
   expect(client.servers).toEqual([named(server.connectString)]);
 });
 
-test("a session goes on at a server that the records name since", async () => {
+test("a session moves to a server that was added to the SRV records after it connected", async () => {
   const old = await FaultProxy.listen({ target: addressOf(server.connectString) });
   await using next = await FaultProxy.listen({ target: addressOf(server.connectString) });
   names.services.set(service, [named(old.connectString)]);
@@ -48,22 +48,22 @@ test("a session goes on at a server that the records name since", async () => {
   expect(client.session).toBe(session);
 });
 
-test("without a server in the records there is no session, and the error names the service", async () => {
-  const refused = connect(`dns-srv://${service}`, { connectTimeoutMs: 1000 });
-  await expect(refused).rejects.toMatchObject({
+test("connect() rejects and names the service if it has no SRV records", async () => {
+  const connecting = connect(`dns-srv://${service}`, { connectTimeoutMs: 1000 });
+  await expect(connecting).rejects.toMatchObject({
     code: "CONNECT",
     message: expect.stringContaining(`dns-srv://${service} (cannot look up the SRV records of`),
   });
 });
 
-test("a client may start before the records are there", async () => {
+test("a client with waitForSession: false connects when the SRV records appear", async () => {
   await using client = await connect(`dns-srv://${service}`, { waitForSession: false });
   await expect.poll(() => client.failedAttempts, { timeout: 30_000 }).not.toEqual([]);
   names.services.set(service, [named(server.connectString)]);
   expect(await client.exists("/", { timeoutMs: 30_000 })).toBeDefined();
 });
 
-test("an application that names the servers itself is not overruled", async () => {
+test("setServers() stops the client from following the SRV records", async () => {
   names.services.set(service, [named(server.connectString)]);
   await using client = await connect(`dns-srv://${service}`);
   client.setServers(server.connectString);

@@ -26,7 +26,7 @@ afterAll(async () => {
 
 const path = "/a";
 
-/** What a program in JavaScript may write: a name that is nearly right, and the one that was meant. */
+/** The intended name of an option, and a misspelling that a JavaScript program could contain. */
 const calls: readonly (readonly [meant: string, wrong: string, call: (options: never) => unknown])[] = [
   ["sessionTimeoutMs", "sessionTimeout", (options) => connect(server.connectString, options)],
   ["timeoutMs", "timeout", (options) => client.get(path, options)],
@@ -74,14 +74,14 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["dialRetryMs", "dialRetry", (options) => FaultProxy.listen(options)],
 ];
 
-test.each(calls)("%s is told of where it is written %s", async (meant, wrong, call) => {
+test.each(calls)("the error suggests %s for the unknown option %s", async (meant, wrong, call) => {
   const calling = async (): Promise<unknown> => call({ [wrong]: 1 } as never);
   const message = expect.stringContaining(`has no option "${wrong}": did you mean ${meant}?`);
   await expect(calling()).rejects.toMatchObject({ code: "INVALID_ARGUMENT", message });
   expect(await client.exists(path)).toBeUndefined();
 });
 
-test("one object of options goes through all the calls that a program passes it on to", async () => {
+test("one options object can be passed to a lock and to the client's calls inside it", async () => {
   const { signal } = new AbortController();
   const options = { signal, timeoutMs: 30_000, owner: "me", onRevoke: () => {} };
   const result = await new Mutex(client, "/shared/lock").run(async () => {
@@ -173,7 +173,7 @@ test("set() accepts the options object that create() has used, but never one wit
   await expect(counter.set(4, writing)).rejects.toThrow('has no option "version"');
 });
 
-test("a fetch Request serves as options although it has a mode", async () => {
+test("set() accepts a fetch Request as its options, although that has a mode property", async () => {
   await client.create("/request");
   const stat = await client.set("/request", "1", new Request("http://localhost/"));
   expect(stat.version).toBe(1);

@@ -167,7 +167,7 @@ test("a client that follows makes no use of members whose addresses mean nothing
   await admin.reconfig({ members: [...servers.keys()].map(asParticipant) });
   const unusable: string[] = [];
   const debug = (message: string): void => {
-    if (message.endsWith("cannot be used from here")) unusable.push(message);
+    if (message.endsWith("is not reachable from this client")) unusable.push(message);
   };
   const logger = { debug, info() {}, warn() {}, error() {} };
   const options = { followEnsemble: true, sessionTimeoutMs: 4_000, connectTimeoutMs: 10_000, logger };

@@ -38,8 +38,8 @@ beforeEach(async () => {
 const identities = async (client: Client): Promise<readonly string[]> =>
   (await client.whoAmI()).filter(({ authScheme }) => authScheme !== "ip").map(({ user }) => user);
 
-describe("digest", () => {
-  test("at connect: the server knows the user, and what the user creates for itself is closed to others", async () => {
+describe("digest authentication", () => {
+  test("the auth option authenticates the user, and creatorAcl denies access to others", async () => {
     await using client = await connect(connectString, { auth: ann });
     expect(await identities(client)).toEqual(["ann"]);
     await client.create(`${root}/own`, "mine", { acl: creatorAcl });
@@ -55,14 +55,14 @@ describe("digest", () => {
     expect(await failureOf(wrong.get(`${root}/own`))).toBeInstanceOf(NoAuthError);
   });
 
-  test("several at connect, and more added later", async () => {
+  test("the auth option accepts several identities, and addAuth() adds another", async () => {
     await using client = await connect(connectString, { auth: [ann, bob] });
     expect(await identities(client)).toEqual(["ann", "bob"]);
     await client.addAuth({ scheme: "digest", credential: "cat:top-secret-cat" });
     expect(await identities(client)).toEqual(["ann", "bob", "cat"]);
   });
 
-  test("added later: opens what was closed", async () => {
+  test("addAuth() grants access to a znode that was denied before", async () => {
     await observer.create(`${root}/of-bob`, "b", { acl: [digestAcl("bob", "top-secret-bob")] });
     await using client = await connect(connectString);
     await client.sync(root);
@@ -71,7 +71,7 @@ describe("digest", () => {
     expect((await client.get(`${root}/of-bob`)).stat.dataLength).toBe(1);
   });
 
-  test("a client's default ACL is what its znodes get", async () => {
+  test("the acl option applies to new znodes and their parents", async () => {
     await using client = await connect(connectString, { auth: ann, acl: creatorAcl });
     const { path } = await client.create(`${root}/a/b`, null, { parents: true });
     for (const at of [path, `${root}/a`]) {
@@ -79,7 +79,7 @@ describe("digest", () => {
     }
   });
 
-  test("every permission is enforced on its own", async () => {
+  test("each permission allows only its own operation", async () => {
     await using client = await connect(connectString, { auth: ann });
     const only = async (perms: number): Promise<string> => {
       const path = `${root}/only-${perms}`;
@@ -108,7 +108,7 @@ describe("digest", () => {
     }
   });
 
-  test("credentials are presented again at every reconnect, those added later too", async () => {
+  test("credentials are sent again on every reconnect, including those from addAuth()", async () => {
     await using proxy = await proxyTo(members[0]);
     await using client = await connect(proxy.connectString, { auth: ann });
     await client.addAuth(bob);
@@ -124,7 +124,7 @@ describe("digest", () => {
     expect(client.session.id).toBe(id);
   });
 
-  test("one added while no server can be reached is presented when one is", async () => {
+  test("addAuth() while disconnected resolves after the reconnect", async () => {
     await using proxy = await proxyTo(members[0]);
     await using client = await connect(proxy.connectString);
     proxy.mode = "refuse";
@@ -136,7 +136,7 @@ describe("digest", () => {
     expect(await identities(client)).toEqual(["ann"]);
   });
 
-  test("credentials are presented in the next session as well", async () => {
+  test("credentials are sent again in a new session", async () => {
     await using proxy = await proxyTo(members[0]);
     await using client = await connect(proxy.connectString, { auth: ann, sessionTimeoutMs: 1000 });
     await client.addAuth(bob);
@@ -150,10 +150,10 @@ describe("digest", () => {
   });
 });
 
-describe("a scheme the servers do not know", () => {
+describe("an unknown authentication scheme", () => {
   const unknown = { scheme: "nonsense", credential: "top-secret" };
 
-  test("at connect: ConnectError, at once and with the reason", async () => {
+  test("makes connect() reject with a ConnectError whose cause is AuthFailedError", async () => {
     const error = await failureOf(connect(connectString, { auth: unknown }));
     expect(error).toBeInstanceOf(ConnectError);
     expect(error.cause).toBeInstanceOf(AuthFailedError);
@@ -161,7 +161,7 @@ describe("a scheme the servers do not know", () => {
     expect(shown(error)).not.toContain("top-secret");
   });
 
-  test("added later: AuthFailedError, and the client ends with it", async () => {
+  test("makes addAuth() reject with AuthFailedError, and closes the client", async () => {
     await using client = await connect(connectString);
     const path = await ownPath(client);
     const error = await failureOf(client.addAuth(unknown));

@@ -9,7 +9,7 @@ import { ownPath } from "../support/own-path.ts";
 
 const { connectString } = inject("zookeeper");
 
-/** Without a chroot: sees where things really are. */
+/** A client without a chroot, which sees the server's paths. */
 let observer: Client;
 let chroot: string;
 let client: Client;
@@ -22,13 +22,13 @@ afterAll(async () => {
   await observer?.close();
 });
 
-/** Makes the observer see what others wrote. */
-async function there(path: string): Promise<boolean> {
+/** Whether the znode exists, after a quorum sync. */
+async function existsOnServer(path: string): Promise<boolean> {
   await observer.sync(path, { quorum: true });
   return (await observer.exists(path)) !== undefined;
 }
 
-describe("a chroot that exists", () => {
+describe("with a chroot that exists", () => {
   beforeEach(async () => {
     chroot = `${await ownPath(observer)}/app`;
     await observer.create(chroot, "of the chroot");
@@ -36,9 +36,9 @@ describe("a chroot that exists", () => {
     return () => client.close();
   });
 
-  test("every operation works below it, and tells paths as the caller writes them", async () => {
+  test("every operation acts below the chroot, and returns paths without it", async () => {
     expect((await client.create("/a", "1")).path).toBe("/a");
-    expect(await there(`${chroot}/a`)).toBe(true);
+    expect(await existsOnServer(`${chroot}/a`)).toBe(true);
     expect((await client.get("/a")).data).toEqual(bytes("1"));
     expect((await client.set("/a", "2")).version).toBe(1);
     expect(await client.exists("/a")).toBeDefined();
@@ -51,11 +51,11 @@ describe("a chroot that exists", () => {
     await observer.sync(chroot, { quorum: true });
     expect(await observer.children(`${chroot}/a/b`)).toEqual(["c"]);
     await client.delete("/a", { recursive: true });
-    expect(await there(`${chroot}/a`)).toBe(false);
-    expect(await there(chroot)).toBe(true);
+    expect(await existsOnServer(`${chroot}/a`)).toBe(false);
+    expect(await existsOnServer(chroot)).toBe(true);
   });
 
-  test("the root is the chroot itself", async () => {
+  test("the path / refers to the chroot znode", async () => {
     expect((await client.get("/")).data).toEqual(bytes("of the chroot"));
     await client.create("/one");
     await client.create("/two");
@@ -66,15 +66,15 @@ describe("a chroot that exists", () => {
     expect((await observer.get(chroot)).data).toEqual(bytes("changed"));
   });
 
-  test("a path that repeats the chroot is one below it", async () => {
+  test("a path that starts with the chroot's own name is still placed below the chroot", async () => {
     const { path } = await client.create(`${chroot}/inner`, null, { parents: true });
     expect(path).toBe(`${chroot}/inner`);
-    expect(await there(`${chroot}${chroot}/inner`)).toBe(true);
+    expect(await existsOnServer(`${chroot}${chroot}/inner`)).toBe(true);
     const error = await failureOf(client.get(`${chroot}/none`));
     expect(error.path).toBe(`${chroot}/none`);
   });
 
-  test("sequential and protected names", async () => {
+  test("sequential and protected creates return paths without the chroot", async () => {
     const first = await client.create("/n-", null, { mode: "persistent-sequential" });
     const bare = await client.create("/", null, { mode: "persistent-sequential" });
     const [together] = await client.transaction().create("/", null, { mode: "persistent-sequential" }).commit();
@@ -86,7 +86,7 @@ describe("a chroot that exists", () => {
     );
   });
 
-  test("ephemerals: those below it, without it", async () => {
+  test("ephemerals() returns paths without the chroot", async () => {
     await client.create("/dir");
     await client.create("/mine", null, { mode: "ephemeral" });
     await client.create("/dir/mine", null, { mode: "ephemeral" });
@@ -94,7 +94,7 @@ describe("a chroot that exists", () => {
     expect(await client.session.ephemerals("/dir")).toEqual(["/dir/mine"]);
   });
 
-  test("transactions: results and the failing operation", async () => {
+  test("a transaction's results and errors have paths without the chroot", async () => {
     const results = await client
       .transaction()
       .create("/a", "1")
@@ -112,14 +112,14 @@ describe("a chroot that exists", () => {
       "check /a",
       "delete /box",
     ]);
-    expect(await there(`${chroot}/a/n-0000000000`)).toBe(true);
+    expect(await existsOnServer(`${chroot}/a/n-0000000000`)).toBe(true);
     const error = await failureOf(client.transaction().set("/a", "3").delete("/none").commit());
     expect(error).toBeInstanceOf(NoNodeError);
     expect(error).toMatchObject({ index: 1, path: "/none" });
     expect(error.message).not.toContain(chroot);
   });
 
-  test("watches tell paths below it", async () => {
+  test("watch events have paths without the chroot", async () => {
     await using watch = client.watch("/", { mode: "recursive" });
     await watch.ready;
     await observer.create(`${chroot}/seen`);
@@ -132,7 +132,7 @@ describe("a chroot that exists", () => {
     expect(paths).toEqual(["/seen", "/seen/too"]);
   });
 
-  test("a lock in it is the one another client knows by the whole path", async () => {
+  test("a lock excludes a client that uses the full path", async () => {
     const lease = await new Mutex(client, "/lock").acquire();
     expect(await new Mutex(observer, `${chroot}/lock`).tryAcquire()).toBeUndefined();
     await lease.release();
@@ -140,20 +140,20 @@ describe("a chroot that exists", () => {
     expect(other.fencingToken).toBeGreaterThan(lease.fencingToken);
   });
 
-  test("the ensemble's configuration and whoAmI are outside of it", async () => {
+  test("ensembleConfig() and whoAmI() are not affected", async () => {
     expect((await client.ensembleConfig()).text).toContain("server.1=");
     expect(await client.whoAmI()).toEqual(await observer.whoAmI());
   });
 });
 
-describe("a chroot that is missing", () => {
+describe("with a chroot that does not exist", () => {
   beforeEach(async () => {
     chroot = `/missing-${randomUUID()}/inner`;
     client = await connect(`${connectString}${chroot}`);
     return () => client.close();
   });
 
-  test("connecting works; reads and plain creates say NO_NODE, of the caller's path", async () => {
+  test("connect() succeeds, and reads and creates reject with NO_NODE for the caller's path", async () => {
     expect(await client.exists("/")).toBeUndefined();
     expect(await client.exists("/a")).toBeUndefined();
     for (const [path, call] of [
@@ -166,40 +166,40 @@ describe("a chroot that is missing", () => {
       expect(error).toBeInstanceOf(NoNodeError);
       expect(error.path).toBe(path);
     }
-    expect(await there(chroot)).toBe(false);
+    expect(await existsOnServer(chroot)).toBe(false);
   });
 
   test("parents: true creates the chroot too", async () => {
     expect((await client.create("/a/b", "1", { parents: true })).path).toBe("/a/b");
-    expect(await there(`${chroot}/a/b`)).toBe(true);
+    expect(await existsOnServer(`${chroot}/a/b`)).toBe(true);
     expect(await client.children("/")).toEqual(["a"]);
   });
 
-  test("parents: true creates the chroot for a znode right below it", async () => {
+  test("parents: true creates the chroot for a direct child", async () => {
     expect((await client.create("/a", "1", { parents: true })).path).toBe("/a");
-    expect(await there(`${chroot}/a`)).toBe(true);
+    expect(await existsOnServer(`${chroot}/a`)).toBe(true);
   });
 
-  test("parents: true creates the chroot for a sequential znode named by its number alone", async () => {
+  test("parents: true creates the chroot for a sequential znode without a prefix", async () => {
     expect((await client.create("/", "1", { mode: "persistent-sequential", parents: true })).path).toBe("/0000000000");
-    expect(await there(`${chroot}/0000000000`)).toBe(true);
+    expect(await existsOnServer(`${chroot}/0000000000`)).toBe(true);
   });
 
-  test("a client can create its chroot by creating the root", async () => {
+  test('create("/") creates the chroot', async () => {
     expect((await client.create("/", "root", { parents: true })).path).toBe("/");
     await observer.sync(chroot, { quorum: true });
     expect((await observer.get(chroot)).data).toEqual(bytes("root"));
   });
 
-  test("a lock creates it", async () => {
+  test("acquiring a lock creates the chroot", async () => {
     await using lease = await new Mutex(client, "/locks/one").acquire();
     lease.assertHeld();
-    expect(await there(`${chroot}/locks/one`)).toBe(true);
+    expect(await existsOnServer(`${chroot}/locks/one`)).toBe(true);
   });
 });
 
-test("a chroot of / is none", async () => {
+test("a chroot of / has no effect", async () => {
   await using plain = await connect(`${connectString}/`);
   const path = await ownPath(plain);
-  expect(await there(path)).toBe(true);
+  expect(await existsOnServer(path)).toBe(true);
 });

@@ -23,32 +23,32 @@ afterAll(async () => {
 
 type Zk = Client | Session;
 
-/** What a program without types, or with values from elsewhere, may hand in. */
+/** Bypasses the type checker, as a JavaScript caller or external input would. */
 const anything = (value: unknown): never => value as never;
 
 interface Bad {
-  /** Shown in the error's message. */
+  /** A fragment of the error's message. */
   readonly value: string;
   readonly call: (zk: Zk) => unknown;
 }
 
 const bad = (value: string, call: Bad["call"]): Bad => ({ value, call });
 
-const badPaths: readonly [path: unknown, offence: string][] = [
-  ["", "does not start with /"],
-  ["relative", "does not start with /"],
-  ["/a/", "ends with /"],
-  ["//", "ends with /"],
-  ["/a//b", "has an empty component"],
-  ["/a/./b", "has a relative component"],
-  ["/a/..", "has a relative component"],
-  ["/nul\u0000", "contains a character ZooKeeper forbids"],
-  ["/control\u001f", "contains a character ZooKeeper forbids"],
-  ["/private\ue000", "contains a character ZooKeeper forbids"],
-  ["/pair🦓", "contains a character ZooKeeper forbids"],
-  ["/lone\ud800", "contains a character ZooKeeper forbids"],
-  [undefined, "is not a string but undefined"],
-  [7, "is not a string but number"],
+const badPaths: readonly [path: unknown, rule: string][] = [
+  ["", "must start with /"],
+  ["relative", "must start with /"],
+  ["/a/", "must not end with /"],
+  ["//", "must not end with /"],
+  ["/a//b", "must not have an empty component"],
+  ["/a/./b", "must not have a relative component"],
+  ["/a/..", "must not have a relative component"],
+  ["/nul\u0000", "must not contain a character ZooKeeper forbids"],
+  ["/control\u001f", "must not contain a character ZooKeeper forbids"],
+  ["/private\ue000", "must not contain a character ZooKeeper forbids"],
+  ["/pair🦓", "must not contain a character ZooKeeper forbids"],
+  ["/lone\ud800", "must not contain a character ZooKeeper forbids"],
+  [undefined, "must be a string, got undefined"],
+  [7, "must be a string, got number"],
 ];
 
 const pathCalls: Readonly<Record<string, (zk: Zk, path: string) => unknown>> = {
@@ -76,8 +76,9 @@ const clientPathCalls: Readonly<Record<string, (zk: Client, path: string) => unk
   Mutex: (zk, path) => new Mutex(zk, path),
 };
 
-/** As messages show a value: texts in quotes. */
+/** Formats a value as error messages do, with strings in quotes. */
 const inMessages = (value: unknown): string => (typeof value === "string" ? JSON.stringify(value) : String(value));
+const timeoutRule = (value: unknown): string => `timeoutMs must be a number >= 0, got ${inMessages(value)}`;
 
 const openAcl = [{ perms: 31, id: { scheme: "world", id: "anyone" } }];
 const badArguments: readonly Bad[] = [
@@ -95,10 +96,12 @@ const badArguments: readonly Bad[] = [
     bad(typeof data, (zk) => zk.set("/a", anything(data))),
     bad(typeof data, (zk) => zk.transaction().set("/a", anything(data))),
   ]),
-  ...[[], undefined, "world:anyone", {}].map((acl) => bad("no entries", (zk) => zk.setAcl("/a", anything(acl)))),
-  bad("no entries", (zk) => zk.create("/a", "top-secret", { acl: [] })),
+  ...[[], undefined, "world:anyone", {}].map((acl) => bad("non-empty array", (zk) => zk.setAcl("/a", anything(acl)))),
+  bad("non-empty array", (zk) => zk.create("/a", "top-secret", { acl: [] })),
   ...[-1, 32, 1.5, "31"].map((perms) =>
-    bad(`perms ${perms}`, (zk) => zk.setAcl("/a", [{ ...openAcl[0], perms } as never])),
+    bad(`perms must be an integer from 0 to 31, got ${inMessages(perms)}`, (zk) =>
+      zk.setAcl("/a", [{ ...openAcl[0], perms } as never]),
+    ),
   ),
   ...[undefined, {}, { scheme: "" }, { scheme: "digest" }].map((id) =>
     bad("acl entry 1", (zk) => zk.create("/a", "top-secret", { acl: anything([...openAcl, { perms: 31, id }]) })),
@@ -106,7 +109,9 @@ const badArguments: readonly Bad[] = [
   bad('"eternal"', (zk) => zk.create("/a", "top-secret", { mode: anything("eternal") })),
   bad('"toString"', (zk) => zk.transaction().create("/a", null, { mode: anything("toString") })),
   ...[0, -1, 1.5, Number.NaN, 2 ** 40, "1000"].map((ttlMs) =>
-    bad(`ttlMs ${inMessages(ttlMs)}`, (zk) => zk.create("/a", "top-secret", { ttlMs: anything(ttlMs) })),
+    bad(`ttlMs must be an integer from 1 to 1099511627775, got ${inMessages(ttlMs)}`, (zk) =>
+      zk.create("/a", "top-secret", { ttlMs: anything(ttlMs) }),
+    ),
   ),
   ...(["ephemeral", "ephemeral-sequential", "container"] as const).map((mode) =>
     bad(mode, (zk) => zk.create("/a", "top-secret", { ttlMs: 1000, mode })),
@@ -115,13 +120,9 @@ const badArguments: readonly Bad[] = [
   bad("sequential", (zk) => zk.create("/a", "top-secret", { protected: true, mode: "ephemeral" })),
   bad('"containers"', (zk) => zk.create("/a/b", "top-secret", { parents: anything("containers") })),
   ...[-1, Number.NaN, "100"].flatMap((timeoutMs) => [
-    bad(`timeoutMs ${inMessages(timeoutMs)}`, (zk) => zk.get("/a", { timeoutMs: anything(timeoutMs) })),
-    bad(`timeoutMs ${inMessages(timeoutMs)}`, (zk) =>
-      zk.create("/a/b", "x", { timeoutMs: anything(timeoutMs), parents: true }),
-    ),
-    bad(`timeoutMs ${inMessages(timeoutMs)}`, (zk) =>
-      zk.delete("/a", { timeoutMs: anything(timeoutMs), recursive: true }),
-    ),
+    bad(timeoutRule(timeoutMs), (zk) => zk.get("/a", { timeoutMs: anything(timeoutMs) })),
+    bad(timeoutRule(timeoutMs), (zk) => zk.create("/a/b", "x", { timeoutMs: anything(timeoutMs), parents: true })),
+    bad(timeoutRule(timeoutMs), (zk) => zk.delete("/a", { timeoutMs: anything(timeoutMs), recursive: true })),
   ]),
   ...["now", {}, new AbortController()].map((signal) =>
     bad("signal", (zk) => zk.get("/a", { signal: anything(signal) })),
@@ -146,14 +147,12 @@ const badClientArguments: readonly BadForClients[] = [
   badOfClients("mode", (zk) => zk.watch("/a", { mode: anything("deep") })),
   badOfClients('"list"', (zk) => zk.cache("/a", { mode: anything("list") })),
   ...[-1, "100"].map((timeoutMs) =>
-    badOfClients(`timeoutMs ${inMessages(timeoutMs)}`, (zk) =>
-      new Mutex(zk, "/a").acquire({ timeoutMs: anything(timeoutMs) }),
-    ),
+    badOfClients(timeoutRule(timeoutMs), (zk) => new Mutex(zk, "/a").acquire({ timeoutMs: anything(timeoutMs) })),
   ),
 ];
 
-/** Whether the call is rejected or throws before anything could come from a server. */
-async function failsAtOnce(call: () => unknown): Promise<Error> {
+/** Returns the call's error, and asserts that it came before any server could have responded. */
+async function failsImmediately(call: () => unknown): Promise<Error> {
   let settled = false;
   const failing = failureOf(async () => await call()).finally(() => {
     settled = true;
@@ -168,60 +167,60 @@ async function sendsNothing(run: () => Promise<void>): Promise<void> {
   expect((await traffic(proxy, run)).requests).toEqual({});
 }
 
-async function refusesPaths(call: (path: string) => unknown): Promise<void> {
+async function rejectsPaths(call: (path: string) => unknown): Promise<void> {
   await sendsNothing(async () => {
-    for (const [path, offence] of badPaths) {
-      const error = await failsAtOnce(() => call(anything(path)));
+    for (const [path, rule] of badPaths) {
+      const error = await failsImmediately(() => call(anything(path)));
       expect(error).toBeInstanceOf(InvalidArgumentError);
       expect(error).toMatchObject({ code: "INVALID_ARGUMENT", retryable: false });
-      expect(error.message).toContain(`${typeof path === "string" ? JSON.stringify(path) : "path"} ${offence}`);
+      expect(error.message).toContain(`path ${rule}${typeof path === "string" ? `, got ${JSON.stringify(path)}` : ""}`);
     }
   });
 }
 
-async function refusesArguments<T extends Zk>(
+async function rejectsArguments<T extends Zk>(
   zk: T,
   calls: readonly { readonly value: string; readonly call: (zk: T) => unknown }[],
 ): Promise<void> {
   for (const { value, call } of calls) {
-    const error = await failsAtOnce(() => call(zk));
+    const error = await failsImmediately(() => call(zk));
     expect(error, call.toString()).toBeInstanceOf(InvalidArgumentError);
     expect(error.message).toContain(value);
     expect(shown(error)).not.toContain("top-secret");
   }
 }
 
-describe("nothing is sent for", () => {
-  test.each(Object.entries(clientPathCalls))("a client's bad paths: %s", (_method, call) =>
-    refusesPaths((path) => call(client, path)),
+describe("validation before anything is sent", () => {
+  test.each(Object.entries(clientPathCalls))("a client's %s rejects invalid paths", (_method, call) =>
+    rejectsPaths((path) => call(client, path)),
   );
 
-  test.each(Object.entries(pathCalls))("a session's bad paths: %s", (_method, call) =>
-    refusesPaths((path) => call(client.session, path)),
+  test.each(Object.entries(pathCalls))("a session's %s rejects invalid paths", (_method, call) =>
+    rejectsPaths((path) => call(client.session, path)),
   );
 
-  test("a client's other bad arguments, each named", () =>
-    sendsNothing(() => refusesArguments(client, badClientArguments)));
+  test("a client rejects other invalid arguments and names them", () =>
+    sendsNothing(() => rejectsArguments(client, badClientArguments)));
 
-  test("a session's other bad arguments, each named", () =>
-    sendsNothing(() => refusesArguments(client.session, badArguments)));
+  test("a session rejects other invalid arguments and names them", () =>
+    sendsNothing(() => rejectsArguments(client.session, badArguments)));
 });
 
-test("without a server to ask, bad arguments are told at once all the same", async () => {
+test("a disconnected client rejects invalid arguments immediately", async () => {
   await using own = await proxyTo(members[0]);
-  await using lonely = await connect(own.connectString);
+  await using disconnected = await connect(own.connectString);
   own.mode = "refuse";
   own.cut();
-  await eventually(() => lonely.state === "suspended");
-  await refusesArguments(lonely, badClientArguments);
+  await eventually(() => disconnected.state === "suspended");
+  await rejectsArguments(disconnected, badClientArguments);
 });
 
-describe("connect refuses, and dials nobody", () => {
+describe("connect() opens no connection and rejects", () => {
   const server = (): string => proxy.connectString;
 
-  async function refused(servers: unknown, options: object = {}): Promise<Error> {
+  async function connectError(servers: unknown, options: object = {}): Promise<Error> {
     const before = proxy.stats().connections;
-    const error = await failsAtOnce(() => connect(anything(servers), options));
+    const error = await failsImmediately(() => connect(anything(servers), options));
     expect(error, JSON.stringify(servers)).toBeInstanceOf(InvalidArgumentError);
     expect(shown(error)).not.toContain("top-secret");
     expect(proxy.stats().connections).toBe(before);
@@ -232,12 +231,12 @@ describe("connect refuses, and dials nobody", () => {
     ["", '""'],
     ["  ", '"  "'],
     ["/only/chroot", '""'],
-    [",", "names no server"],
+    [",", "must list at least one server"],
     ["HOST/app,HOST/other", "write the chroot once"],
     [":2181", '":2181"'],
     ["host:port", '"host:port"'],
-    ["host:0", "port 0"],
-    ["host:65536", "port 65536"],
+    ["host:0", "from 1 to 65535, got 0"],
+    ["host:65536", "from 1 to 65535, got 65536"],
     ["host:2181:2182", '"host:2181:2182"'],
     ["http://host:2181", '"http://"'],
     ["[::1", '"[::1"'],
@@ -247,11 +246,11 @@ describe("connect refuses, and dials nobody", () => {
     ["HOST//app", '"//app"'],
     ["HOST/a/../b", '"/a/../b"'],
   ])("the connect string %j", async (servers, named) => {
-    expect((await refused(servers.replaceAll("HOST", server()))).message).toContain(named);
+    expect((await connectError(servers.replaceAll("HOST", server()))).message).toContain(named);
   });
 
-  test.each([undefined, null, 2181, ["host:2181"]])("%j for a connect string", async (servers) => {
-    await refused(servers);
+  test.each([undefined, null, 2181, ["host:2181"]])("%j as a connect string", async (servers) => {
+    await connectError(servers);
   });
 
   const numbers = [
@@ -265,7 +264,7 @@ describe("connect refuses, and dials nobody", () => {
   test.each(
     numbers.flatMap((name) => [0, -1, Number.NaN, Number.POSITIVE_INFINITY, "10"].map((value) => ({ name, value }))),
   )("the option $name: $value", async ({ name, value }) => {
-    const { message } = await refused(server(), { [name]: value });
+    const { message } = await connectError(server(), { [name]: value });
     expect(message).toContain(name);
     expect(message).toContain(String(value));
   });
@@ -274,7 +273,7 @@ describe("connect refuses, and dials nobody", () => {
     [{ retry: { retries: -1 } }, "retry.retries"],
     [{ retry: { minDelayMs: Number.NaN } }, "retry.minDelayMs"],
     [{ acl: [] }, "acl"],
-    [{ acl: [{ perms: 99, id: { scheme: "world", id: "anyone" } }] }, "perms 99"],
+    [{ acl: [{ perms: 99, id: { scheme: "world", id: "anyone" } }] }, "perms must be an integer from 0 to 31, got 99"],
     [{ auth: { scheme: "digest", username: "jo" } }, "password"],
     [{ auth: { scheme: "digest", username: "", password: "top-secret" } }, "username"],
     [{ auth: { scheme: "digest", username: "a:b", password: "top-secret" } }, "colon"],
@@ -284,12 +283,12 @@ describe("connect refuses, and dials nobody", () => {
     [{ tls: { cert: "not a certificate: top-secret", key: "top-secret" } }, "tls"],
     [{ signal: "now" }, "signal"],
   ])("the options %o", async (options, named) => {
-    expect((await refused(server(), options)).message).toContain(named);
+    expect((await connectError(server(), options)).message).toContain(named);
   });
 });
 
-test("setServers refuses a bad list and keeps the one it has", async () => {
-  const error = await failsAtOnce(() => client.setServers("host:0"));
+test("setServers() rejects an invalid list, and the client keeps working", async () => {
+  const error = await failsImmediately(() => client.setServers("host:0"));
   expect(error).toBeInstanceOf(InvalidArgumentError);
   expect(await client.exists("/")).toBeDefined();
 });

@@ -139,7 +139,7 @@ describe.each([
   ["a client with a chroot", "/inner/chroot", (client: Client): Zk => client],
   ["a session", "", (client: Client): Zk => client.session],
   ["a session with a chroot", "/inner/chroot", (client: Client): Zk => client.session],
-])("through %s", (_name, chroot, through) => {
+])("server errors on %s", (_name, chroot, through) => {
   let owner: Client;
   let client: Client;
 
@@ -166,7 +166,7 @@ describe.each([
   });
 
   describe.each(cases)("%s", (code, serverCode, type, calls) => {
-    test.each(calls)("by $name", async ({ call, op, path }) => {
+    test.each(calls)("from $name has the right class, op and path, and changes nothing", async ({ call, op, path }) => {
       const before = await owner.countDescendants("/");
       const error = await failureOf(call(through(client)));
       expect(error).toBeInstanceOf(type);
@@ -181,7 +181,7 @@ describe.each([
   });
 });
 
-describe("refusals that concern no znode of the caller", () => {
+describe("other server errors", () => {
   let client: Client;
 
   beforeAll(async () => {
@@ -192,19 +192,19 @@ describe("refusals that concern no znode of the caller", () => {
     await client?.close();
   });
 
-  test.each(["/", "/zookeeper"])("BAD_ARGUMENTS by deleting %s", async (path) => {
+  test.each(["/", "/zookeeper"])("delete() of %s rejects with BAD_ARGUMENTS", async (path) => {
     const error = await failureOf(client.delete(path));
     expect(error).toBeInstanceOf(ServerError);
     expect(error).toMatchObject({ code: "BAD_ARGUMENTS", serverCode: -8, op: "delete", path });
   });
 
-  test("RECONFIG_DISABLED where reconfiguring is off, as it is by default", async () => {
+  test("reconfig() rejects with RECONFIG_DISABLED on servers with default settings", async () => {
     const error = await failureOf(client.reconfig({ leaving: [3] }));
     expect(error).toBeInstanceOf(ServerError);
     expect(error).toMatchObject({ code: "RECONFIG_DISABLED", serverCode: -123, op: "reconfig" });
   });
 
-  test("UNIMPLEMENTED, as UnsupportedError, by a TTL where extended types are off, as they are by default", async () => {
+  test("create() with ttlMs rejects with UnsupportedError on servers with default settings", async () => {
     const path = `${await ownPath(client)}/ttl`;
     const error = await failureOf(client.create(path, secret, { ttlMs: 1000 }));
     expect(error).toBeInstanceOf(UnsupportedError);
@@ -212,7 +212,7 @@ describe("refusals that concern no znode of the caller", () => {
     expect(shown(error)).not.toContain(secret);
   });
 
-  test("the session and its connection outlive every refusal", async () => {
+  test("server errors do not end the session or the connection", async () => {
     const { id } = client.session;
     const states: string[] = [];
     const following = (async () => {
@@ -238,7 +238,7 @@ describe("refusals that concern no znode of the caller", () => {
   });
 });
 
-test("AUTH_FAILED ends the client: another session would fare no better", async () => {
+test("AUTH_FAILED closes the client, and later calls reject with it", async () => {
   const client = await connect(connectString);
   const path = await ownPath(client);
   const pending = failureOf(client.addAuth({ scheme: "nonsense", credential: "top-secret-password" }));

@@ -8,7 +8,7 @@ import { proxyTo, traffic } from "../support/wire.ts";
 
 const { members } = inject("zookeeper");
 
-/** The default of ZooKeeper's `jute.maxbuffer`, which bounds a whole request. */
+/** The default of ZooKeeper's `jute.maxbuffer`, which limits the size of a whole request. */
 const maxRequestBytes = 1_048_575;
 
 let proxy: Proxy;
@@ -32,7 +32,7 @@ beforeEach(async () => {
   root = await ownPath(client);
 });
 
-/** Bytes that show where they were cut or mixed up. */
+/** Bytes that encode their own offset, so that truncation or reordering is detected. */
 function pattern(length: number): Uint8Array {
   const content = new Uint8Array(length);
   for (let at = 0; at < length; at += 4) new DataView(content.buffer).setUint32(at, at);
@@ -41,10 +41,10 @@ function pattern(length: number): Uint8Array {
 
 const rounded = (length: number): number => length - (length % 4);
 
-/** What a request for `path` holds beside its data: xid, type, path, length of the data, version. */
+/** The bytes of a setData request other than its data: xid, type, path, data length and version. */
 const overheadOfSet = (path: string): number => 4 + 4 + 4 + Buffer.byteLength(path) + 4 + 4;
 
-test("a megabyte, up to the last byte the servers take, goes there and comes back", async () => {
+test("set() and get() transfer the largest data that the servers accept", async () => {
   const path = (await client.create(`${root}/large`)).path;
   const largest = maxRequestBytes - overheadOfSet(path);
   const data = new Uint8Array(largest);
@@ -57,7 +57,7 @@ test("a megabyte, up to the last byte the servers take, goes there and comes bac
   expect(Buffer.compare((await client.get(path)).data ?? new Uint8Array(), data)).toBe(0);
 });
 
-test("one byte more is refused before it is sent, and the session kept", async () => {
+test("a request that is one byte too large is rejected before it is sent, and the session survives", async () => {
   const path = (await client.create(`${root}/large`, "kept")).path;
   const before = client.session.id;
   const tooMuch = new Uint8Array(maxRequestBytes - overheadOfSet(path) + 1).fill(0x61);
@@ -69,13 +69,13 @@ test("one byte more is refused before it is sent, and the session kept", async (
     expect(error.message).toContain(String(maxRequestBytes + 1));
     expect(error.message).toContain("jute.maxbuffer");
     expect(shown(error)).not.toContain("aaaa");
-    const refused = [
+    const rejected = [
       client.create(`${root}/other`, tooMuch),
       client.session.set(path, tooMuch),
       client.transaction().set(path, tooMuch.subarray(1)).set(path, "x").commit(),
       client.set(path, tooMuch, { timeoutMs: 10_000, version: 0 }),
     ];
-    for (const failure of await Promise.all(refused.map((each: Promise<unknown>) => failureOf(each)))) {
+    for (const failure of await Promise.all(rejected.map((each: Promise<unknown>) => failureOf(each)))) {
       expect(failure).toBeInstanceOf(TooLargeError);
     }
   });
@@ -85,29 +85,29 @@ test("one byte more is refused before it is sent, and the session kept", async (
   expect((await client.get(path)).stat.version).toBe(0);
 });
 
-test("requests in flight beside one that is too large are served", async () => {
+test("a request that is too large does not affect the other requests in flight", async () => {
   const path = (await client.create(`${root}/n`)).path;
-  const [first, refused, last] = await Promise.allSettled([
+  const [first, rejected, last] = await Promise.allSettled([
     client.set(path, "first"),
     client.set(path, new Uint8Array(2 * maxRequestBytes)),
     client.set(path, "last"),
   ]);
-  expect([first.status, refused.status, last.status]).toEqual(["fulfilled", "rejected", "fulfilled"]);
+  expect([first.status, rejected.status, last.status]).toEqual(["fulfilled", "rejected", "fulfilled"]);
   expect((await client.get(path)).stat.version).toBe(2);
 });
 
-test("a server that takes less than it was said to cuts the connection: the write is lost, the session kept", async () => {
-  await using daring = await connect(proxy.connectString, { maxRequestBytes: 4 * 1024 * 1024, retry: false });
-  const { id } = daring.session;
-  const path = (await daring.create(`${root}/n`, "kept")).path;
-  const error = await failureOf(daring.set(path, new Uint8Array(2 * 1024 * 1024)));
+test("a request above the server's real limit causes a connection loss, and the session survives", async () => {
+  await using misconfigured = await connect(proxy.connectString, { maxRequestBytes: 4 * 1024 * 1024, retry: false });
+  const { id } = misconfigured.session;
+  const path = (await misconfigured.create(`${root}/n`, "kept")).path;
+  const error = await failureOf(misconfigured.set(path, new Uint8Array(2 * 1024 * 1024)));
   expect(error).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown", op: "set", path });
-  await daring.whenConnected();
-  expect(daring.session.id).toBe(id);
-  expect((await daring.get(path)).stat.version).toBe(0);
+  await misconfigured.whenConnected();
+  expect(misconfigured.session.id).toBe(id);
+  expect((await misconfigured.get(path)).stat.version).toBe(0);
 });
 
-describe("children by the thousand", () => {
+describe("with 4,000 children", () => {
   const count = 4000;
   const nameOf = (index: number): string => `${"n".repeat(100)}-${String(index).padStart(6, "0")}`;
   let parent: string;
@@ -124,7 +124,7 @@ describe("children by the thousand", () => {
     await client.sync(parent, { quorum: true });
   });
 
-  test("a listing of several hundred KB, in many TCP chunks", async () => {
+  test("children() reads a listing that spans many TCP chunks", async () => {
     const before = proxy.stats();
     const names = await client.children(parent);
     const after = proxy.stats();
@@ -135,7 +135,7 @@ describe("children by the thousand", () => {
     expect(await client.exists(parent)).toMatchObject({ numChildren: count });
   });
 
-  test("large replies one after the other, with small ones in between, are told apart", async () => {
+  test("interleaved large and small responses each reach their own call", async () => {
     const data = pattern(rounded(900_000));
     await client.create(`${root}/large`, data);
     await client.create(`${root}/small`, "small");
@@ -149,7 +149,7 @@ describe("children by the thousand", () => {
     }
   });
 
-  test("are deleted with their parent", async () => {
+  test("a recursive delete removes the parent and all children", async () => {
     await client.delete(parent, { recursive: true });
     await observer.sync("/", { quorum: true });
     expect(await observer.exists(parent)).toBeUndefined();

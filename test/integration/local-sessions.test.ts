@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { failureOf } from "../support/failures.ts";
 
-/** Servers that open local sessions and do not upgrade them: no client of theirs can ever have an ephemeral znode. */
+/** Servers that open local sessions and do not upgrade them, so that their clients cannot create ephemeral znodes. */
 let ensemble: ZooKeeperEnsemble;
 
 beforeAll(async () => {
@@ -17,11 +17,11 @@ beforeAll(async () => {
 afterAll(() => ensemble?.close());
 
 test.each<[what: string, act: (client: Client) => Promise<unknown>]>([
-  ["a znode", (client) => client.create("/mine", null, { mode: "ephemeral" })],
-  ["a lock", (client) => new Mutex(client, "/lock").acquire()],
-  ["a kept znode", (client) => EphemeralNode.keep(client, "/alive")],
-  ["an election", (client) => new LeaderLatch(client, "/latch").terms().next()],
-])("%s rejects with what the servers lack, instead of being tried for ever", async (_what, act) => {
+  ["create()", (client) => client.create("/mine", null, { mode: "ephemeral" })],
+  ["Mutex.acquire()", (client) => new Mutex(client, "/lock").acquire()],
+  ["EphemeralNode.keep()", (client) => EphemeralNode.keep(client, "/alive")],
+  ["LeaderLatch.terms()", (client) => new LeaderLatch(client, "/latch").terms().next()],
+])("%s rejects with EPHEMERAL_ON_LOCAL_SESSION instead of retrying forever", async (_what, act) => {
   await using client = await connect(ensemble.connectString);
   const error = await failureOf(act(client));
   expect(error).toMatchObject({ code: "EPHEMERAL_ON_LOCAL_SESSION", retryable: false });

@@ -28,7 +28,7 @@ const kinds: readonly [kind: string, of: (client: Client, id: string) => Acquira
 test.each(kinds)("%s names a holder when the time is up", async (_, of) => {
   await using _lease = await of(two, "holder").acquire();
   const { message, ...details } = (await failureOf(of(one, "waiter").acquire({ timeoutMs: 50 }))) as Error;
-  expect(message).toMatch(/not done within 50 ms; \/\S+ is held by "holder" \(session 0x[\da-f]+\) since 2\d{3}-\S+Z$/);
+  expect(message).toMatch(/timed out after 50 ms; \/\S+ is held by "holder" \(session 0x[\da-f]+\) since 2\d{3}-\S+Z$/);
   expect(details).toMatchObject({ code: "TIMEOUT", op: "acquire", path });
 });
 

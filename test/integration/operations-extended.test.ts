@@ -33,14 +33,14 @@ beforeEach(async () => {
 
 const isGone = async (path: string): Promise<boolean> => (await client.exists(path)) === undefined;
 
-/** Resolves when the server has looked for what is to be removed, after this was called. */
+/** Resolves after the server's next sweep for expired containers and TTL nodes. */
 async function reaperHasRun(): Promise<void> {
   const bait = await client.create(`${root}/bait-`, null, { mode: "persistent-sequential", ttlMs: 1 });
   await eventually(() => isGone(bait.path));
 }
 
 describe("containers", () => {
-  test("are removed by the server after their last child, and not before", async () => {
+  test("are deleted by the server only after their last child is gone", async () => {
     await client.create(`${root}/box`, "data", { mode: "container" });
     await client.create(`${root}/box/child`);
     await reaperHasRun();
@@ -49,7 +49,7 @@ describe("containers", () => {
     await eventually(() => isGone(`${root}/box`));
   });
 
-  test("as parents go one after the other; persistent parents stay", async () => {
+  test("that were created as parents are deleted bottom up, while persistent parents stay", async () => {
     await client.create(`${root}/kept/n`, null, { parents: true });
     await client.create(`${root}/a/b/c/n`, null, { parents: "container" });
     await client.delete(`${root}/kept/n`);
@@ -58,13 +58,13 @@ describe("containers", () => {
     expect(await isGone(`${root}/kept`)).toBe(false);
   });
 
-  test("made in a transaction are of the same kind", async () => {
+  test("that were created in a transaction are deleted too", async () => {
     await client.transaction().create(`${root}/box`, null, { mode: "container" }).create(`${root}/box/n`).commit();
     await client.delete(`${root}/box/n`);
     await eventually(() => isGone(`${root}/box`));
   });
 
-  test("that vanish between two calls do not make a create with parents fail", async () => {
+  test("that the server deletes concurrently do not make create() with parents fail", async () => {
     const made = new Set<bigint | undefined>();
     while (made.size <= 5) {
       const { path } = await client.create(`${root}/busy/box/n`, null, { mode: "ephemeral", parents: "container" });
@@ -75,23 +75,23 @@ describe("containers", () => {
 });
 
 describe("znodes with a TTL", () => {
-  test("are removed by the server once they are old enough", async () => {
+  test("are deleted by the server after the TTL", async () => {
     const { path, stat } = await client.create(`${root}/short`, "data", { ttlMs: 50 });
     expect(path).toBe(`${root}/short`);
     expect(stat).toMatchObject({ version: 0, dataLength: 4, numChildren: 0 });
     await eventually(() => isGone(path));
   });
 
-  test("sequential ones get their number", async () => {
+  test("get a sequence number in persistent-sequential mode", async () => {
     const options = { mode: "persistent-sequential", ttlMs: 2 ** 39 } as const;
     const first = await client.create(`${root}/n-`, null, options);
     const second = await client.create(`${root}/n-`, null, options);
     expect([first.path, second.path]).toEqual([`${root}/n-0000000000`, `${root}/n-0000000001`]);
   });
 
-  test("stay while they are young, or have children", async () => {
+  test("stay until the TTL has passed and they have no children", async () => {
     await client.create(`${root}/long`, null, { ttlMs: 0xff_ffff_ffff });
-    // At once: the server could remove the one before the other comes.
+    // Use a transaction, or the server could delete the parent before the child exists.
     await client.transaction().create(`${root}/parent`, null, { ttlMs: 1 }).create(`${root}/parent/child`).commit();
     await reaperHasRun();
     await reaperHasRun();
@@ -100,14 +100,14 @@ describe("znodes with a TTL", () => {
     await eventually(() => isGone(`${root}/parent`));
   });
 
-  test("made in a transaction are of the same kind", async () => {
+  test("that were created in a transaction are deleted too", async () => {
     const [created] = await client.transaction().create(`${root}/short`, null, { ttlMs: 50 }).commit();
     expect(created).toMatchObject({ op: "create", path: `${root}/short`, stat: { version: 0 } });
     await eventually(() => isGone(`${root}/short`));
   });
 });
 
-test("ephemeral znodes belong to their session beside extended types, too", async () => {
+test("an ephemeral znode is owned by its session when extended types are enabled", async () => {
   await using other = await connect(ensemble.connectString);
   const { stat } = await other.create(`${root}/mine`, null, { mode: "ephemeral" });
   expect(stat.ephemeralOwner).toBe(other.session.id);
@@ -115,7 +115,7 @@ test("ephemeral znodes belong to their session beside extended types, too", asyn
   expect(await isGone(`${root}/mine`)).toBe(true);
 });
 
-test("QUOTA_EXCEEDED where a hard quota is enforced", async () => {
+test("create() and set() reject with QUOTA_EXCEEDED at a hard quota", async () => {
   await client.create(`${root}/full/1`, null, { parents: true });
   const quota = "count=-1,bytes=-1=;byteHardLimit=100;countHardLimit=3";
   await client.create(`/zookeeper/quota${root}/full/zookeeper_limits`, quota, { parents: true });

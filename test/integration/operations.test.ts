@@ -9,7 +9,7 @@ import { ask, proxyTo, traffic } from "../support/wire.ts";
 const { connectString, members } = inject("zookeeper");
 
 let client: Client;
-/** Looks at what the servers have, by another session. */
+/** Checks the servers' state from another session. */
 let observer: Client;
 
 beforeAll(async () => {
@@ -22,7 +22,7 @@ afterAll(async () => {
   await observer?.close();
 });
 
-/** The observer's view, of a server that has caught up. */
+/** Reads a znode through the observer, after a quorum sync. */
 async function seen(path: string): ReturnType<Client["get"]> {
   await observer.sync(path, { quorum: true });
   return await observer.get(path);
@@ -31,7 +31,7 @@ async function seen(path: string): ReturnType<Client["get"]> {
 describe.each([
   ["a client", (): Client | Session => client],
   ["a session", (): Client | Session => client.session],
-])("through %s", (_name, through) => {
+])("on %s", (_name, through) => {
   let zk: Client | Session;
   let root: string;
 
@@ -40,8 +40,8 @@ describe.each([
     root = await ownPath(client);
   });
 
-  describe("create", () => {
-    test("persistent: outlives its session, with the path and stat of the znode", async () => {
+  describe("create()", () => {
+    test("returns the path and stat of a persistent znode, which outlives its session", async () => {
       await using other = await connect(connectString);
       const creator = zk === client ? other : other.session;
       const { path, stat } = await creator.create(`${root}/persistent`, "data");
@@ -57,7 +57,7 @@ describe.each([
       expect(await seen(path)).toEqual({ data: bytes("data"), stat });
     });
 
-    test("ephemeral: owned by the session, gone with it", async () => {
+    test("makes an ephemeral znode that the session owns, and that is deleted with it", async () => {
       await using other = await connect(connectString);
       const creator = zk === client ? other : other.session;
       const { path, stat } = await creator.create(`${root}/ephemeral`, null, { mode: "ephemeral" });
@@ -71,7 +71,7 @@ describe.each([
     });
 
     test.each(["persistent-sequential", "ephemeral-sequential"] as const)(
-      "%s: the server appends ten digits that grow, also to a path that ends with a slash",
+      "in %s mode appends an increasing ten-digit number, also after a trailing slash",
       async (mode) => {
         const parent = `${root}/${mode}`;
         await zk.create(parent);
@@ -89,13 +89,13 @@ describe.each([
       },
     );
 
-    test("container: owned by no session", async () => {
+    test("makes a container that no session owns", async () => {
       const { path, stat } = await zk.create(`${root}/container`, "c", { mode: "container" });
       expect(stat.ephemeralOwner).toBe(0n);
       expect(await seen(path)).toEqual({ data: bytes("c"), stat });
     });
 
-    test("parents: true creates what is missing, persistent and empty, and leaves what is there", async () => {
+    test("with parents: true creates missing ancestors as empty persistent znodes, and leaves existing ones unchanged", async () => {
       await zk.create(`${root}/there`, "kept");
       await zk.create(`${root}/there/a/b/leaf`, "leaf", { parents: true });
       expect((await seen(`${root}/there`)).data).toEqual(bytes("kept"));
@@ -108,7 +108,7 @@ describe.each([
       );
     });
 
-    test('parents: "container" makes them by the one request that makes containers', async () => {
+    test('with parents: "container" creates the ancestors with createContainer requests', async () => {
       await using proxy = await proxyTo(members[0]);
       await using other = await connect(proxy.connectString);
       const creator = zk === client ? other : other.session;
@@ -116,27 +116,27 @@ describe.each([
       const { requests } = await traffic(proxy, async () => {
         expect((await creator.create(`${root}/line/of/n-`, null, options)).path).toBe(`${root}/line/of/n-0000000000`);
       });
-      // Once in vain, then all ancestors, of which the root of the test is there already, then again.
+      // One failed create, one request for each ancestor (including the test's existing root), then the retry.
       expect(requests).toEqual({ create2: 2, createContainer: 3 });
       await observer.sync(root, { quorum: true });
       expect(await observer.children(`${root}/line/of`)).toEqual(["n-0000000000"]);
     });
 
-    test("many at once below the same missing parents: all succeed", async () => {
+    test("succeeds for many concurrent calls below the same missing parents", async () => {
       const names = Array.from({ length: 20 }, (_, index) => `n${index}`);
       await Promise.all(names.map((name) => zk.create(`${root}/shared/branch/${name}`, name, { parents: true })));
       await observer.sync(root, { quorum: true });
       expect((await observer.children(`${root}/shared/branch`)).sort()).toEqual(names.sort());
     });
 
-    test("protected: Curator's prefix before the name", async () => {
+    test("with protected adds Curator's prefix to the name", async () => {
       const { path } = await zk.create(`${root}/task-`, "t", { mode: "persistent-sequential", protected: true });
       const uuid = "[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}";
       expect(path).toMatch(new RegExp(`^${root}/_c_${uuid}-task-\\d{10}$`));
       expect((await seen(path)).data).toEqual(bytes("t"));
     });
 
-    test("acl: as asked for, else open", async () => {
+    test("applies the acl option, and defaults to the open ACL", async () => {
       await zk.create(`${root}/guarded`, null, { acl: [digestAcl("jo", "pw", Permission.read)] });
       await zk.create(`${root}/open`);
       await observer.sync(root, { quorum: true });
@@ -151,7 +151,7 @@ describe.each([
   });
 
   describe("data", () => {
-    test("null and empty are two things", async () => {
+    test("create() and set() distinguish null from empty data", async () => {
       await zk.create(`${root}/null`, null);
       await zk.create(`${root}/none`);
       await zk.create(`${root}/empty`, "");
@@ -166,7 +166,7 @@ describe.each([
       expect((await seen(`${root}/null`)).data).toEqual(bytes(""));
     });
 
-    test("every byte value, and text as UTF-8", async () => {
+    test("create() stores every byte value, and encodes strings as UTF-8", async () => {
       const every = Uint8Array.from({ length: 256 }, (_, index) => index);
       await zk.create(`${root}/bytes`, every);
       await zk.create(`${root}/text`, "schöne Grüße, 世界 🦓");
@@ -174,12 +174,12 @@ describe.each([
       expect(text((await seen(`${root}/text`)).data)).toBe("schöne Grüße, 世界 🦓");
     });
 
-    test("a view into a larger buffer is sent as just that", async () => {
+    test("create() sends only the viewed part of a larger buffer", async () => {
       await zk.create(`${root}/view`, bytes("0123456789").subarray(3, 6));
       expect((await seen(`${root}/view`)).data).toEqual(bytes("345"));
     });
 
-    test("what get returns is the caller's: changing it does not change the next reply", async () => {
+    test("modifying the result of get() does not affect the next read", async () => {
       await zk.create(`${root}/own`, "mine");
       const { data } = await zk.get(`${root}/own`);
       data?.fill(0);
@@ -187,7 +187,7 @@ describe.each([
     });
   });
 
-  test("names in any script, with spaces and punctuation, come back as given", async () => {
+  test("names with non-ASCII characters, spaces and punctuation are preserved", async () => {
     const names = ["schön", "名前", "Ω-ω", "a b", "a.b", "...", "percent%20", 'quote"', "back\\slash", "日本語\u3042"];
     const parent = (await zk.create(`${root}/names`)).path;
     for (const name of names) {
@@ -201,8 +201,8 @@ describe.each([
     expect(owned.sort()).toEqual(names.map((name) => `${parent}/${name}`).sort());
   });
 
-  describe("set", () => {
-    test("counts versions up and returns the new stat", async () => {
+  describe("set()", () => {
+    test("increments the version and returns the new stat", async () => {
       const created = await zk.create(`${root}/set`, "0");
       const first = await zk.set(`${root}/set`, "one");
       const second = await zk.set(`${root}/set`, "two!", { version: 1 });
@@ -214,7 +214,7 @@ describe.each([
       expect(await seen(`${root}/set`)).toEqual({ data: bytes("two!"), stat: second });
     });
 
-    test("with another version than the znode's: BAD_VERSION, nothing changed", async () => {
+    test("rejects with BAD_VERSION and changes nothing if the version differs", async () => {
       await zk.create(`${root}/cas`, "kept");
       for (const version of [1, 7, 2 ** 31 - 1]) {
         expect((await failureOf(zk.set(`${root}/cas`, "lost", { version }))).code).toBe("BAD_VERSION");
@@ -224,8 +224,8 @@ describe.each([
     });
   });
 
-  describe("delete", () => {
-    test("removes, with the right version only", async () => {
+  describe("delete()", () => {
+    test("with a version succeeds only if it matches", async () => {
       await zk.create(`${root}/gone`);
       await zk.set(`${root}/gone`, "v1");
       expect((await failureOf(zk.delete(`${root}/gone`, { version: 0 }))).code).toBe("BAD_VERSION");
@@ -234,7 +234,7 @@ describe.each([
       expect(await observer.exists(`${root}/gone`)).toBeUndefined();
     });
 
-    test("recursive: the whole subtree and nothing beside it", async () => {
+    test("with recursive deletes the subtree and not its siblings", async () => {
       const tree = ["a", "a/b", "a/b/c", "a/b/d", "a/e", "ab", "ab/x"];
       await zk.create(`${root}/tree`);
       for (const path of tree) await zk.create(`${root}/tree/${path}`);
@@ -245,7 +245,7 @@ describe.each([
       expect(await observer.children(`${root}/tree/ab`)).toEqual(["x"]);
     });
 
-    test("recursive: hundreds of children, while another adds more", async () => {
+    test("with recursive deletes hundreds of children while another client adds more", async () => {
       const parent = (await zk.create(`${root}/wide`)).path;
       await Promise.all(Array.from({ length: 300 }, (_, index) => zk.create(`${parent}/n${index}`)));
       const removing = zk.delete(parent, { recursive: true });
@@ -260,7 +260,7 @@ describe.each([
       }
     });
 
-    test("recursive with a version: the root's, which a wrong one protects", async () => {
+    test("with recursive deletes nothing if the root's version differs", async () => {
       await zk.create(`${root}/versioned`);
       await zk.set(`${root}/versioned`, "1");
       await zk.create(`${root}/versioned/child`);
@@ -271,13 +271,13 @@ describe.each([
       expect(await zk.exists(`${root}/versioned`)).toBeUndefined();
     });
 
-    test("recursive of what is not there: NO_NODE", async () => {
+    test("with recursive rejects with NO_NODE for a missing root", async () => {
       const error = await failureOf(zk.delete(`${root}/never`, { recursive: true }));
       expect(error).toMatchObject({ code: "NO_NODE", path: `${root}/never` });
     });
   });
 
-  test("exists: the stat, or undefined", async () => {
+  test("exists() returns the stat, or undefined for a missing znode", async () => {
     const { stat } = await zk.create(`${root}/exists`, "12345");
     expect(await zk.exists(`${root}/exists`)).toEqual(stat);
     expect(await zk.exists(`${root}/missing`)).toBeUndefined();
@@ -285,7 +285,7 @@ describe.each([
     expect(await zk.exists("/")).toBeDefined();
   });
 
-  test("children: names only, at one level; the parent's stat counts them", async () => {
+  test("children() returns the names of the direct children, which the parent's stat counts", async () => {
     const parent = (await zk.create(`${root}/family`)).path;
     expect(await zk.children(parent)).toEqual([]);
     await zk.create(`${parent}/one`);
@@ -299,7 +299,7 @@ describe.each([
     expect(await zk.children("/")).toContain("zookeeper");
   });
 
-  test("getAcl and setAcl: every permission bit, guarded by the ACL's version", async () => {
+  test("setAcl() and getAcl() preserve every permission bit, and setAcl() checks the ACL version", async () => {
     const path = (await zk.create(`${root}/acl`)).path;
     expect(await zk.getAcl(path)).toMatchObject({ stat: { aversion: 0 } });
     for (const [index, perms] of [1, 2, 4, 8, 31].entries()) {
@@ -317,7 +317,7 @@ describe.each([
     expect(await zk.exists(path)).toMatchObject({ version: 0, aversion: 5 });
   });
 
-  test("sync: what another wrote before is read afterwards, at any member", async () => {
+  test("a read after sync() sees another client's earlier write, on every server", async () => {
     const path = (await zk.create(`${root}/synced`, "0")).path;
     for (const member of members) {
       await using reader = await connect(member);
@@ -328,7 +328,7 @@ describe.each([
           await reader.sync(path);
           return (await reader.get(path)).stat.mzxid;
         };
-        // The leader tells the others to commit before it commits itself, and holds no sync up for that.
+        // The leader sends COMMIT to the followers before it commits locally, and does not delay a sync for that.
         if (isLeader) await eventually(async () => (await read()) === mzxid);
         else expect(await read()).toBe(mzxid);
       }
@@ -336,7 +336,7 @@ describe.each([
     await zk.sync(`${root}/not-there`);
   });
 
-  test("sync with a quorum: what another wrote before is read afterwards, at any member, and nothing is written", async () => {
+  test("a read after a quorum sync() sees another client's earlier write on every server, and the sync changes nothing", async () => {
     const path = (await zk.create(`${root}/in-turn`, "0")).path;
     for (const member of members) {
       await using reader = await connect(member);
@@ -344,19 +344,19 @@ describe.each([
         const before = await zk.set(path, `${member} ${round}`);
         await reader.sync(path, { quorum: true });
         expect((await reader.get(path)).stat).toMatchObject({ mzxid: before.mzxid, cversion: 0 });
-        // It was ordered among the writes.
+        // The sync consumed a zxid, so it was ordered among the writes.
         expect((await zk.set(path, `${member} ${round}`)).mzxid).toBeGreaterThan(before.mzxid + 1n);
       }
     }
   });
 
-  test("ephemerals: those of this session, below the prefix", async () => {
+  test("ephemerals() returns this session's ephemeral znodes at or below the prefix", async () => {
     const own = (await zk.create(`${root}/owned`)).path;
     await zk.create(`${own}/mine-1`, null, { mode: "ephemeral" });
     await zk.create(`${own}/mine-2`, null, { mode: "ephemeral" });
     await zk.create(`${own}/lasting`);
     await observer.create(`${own}/theirs`, null, { mode: "ephemeral" });
-    // Beside it: the names begin alike, and no more.
+    // Siblings whose names only start with the prefix.
     await zk.create(`${own}-too`, null, { mode: "ephemeral" });
     await zk.create(`${own}/mine-21`, null, { mode: "ephemeral" });
     expect((await zk.ephemerals(own)).sort()).toEqual([`${own}/mine-1`, `${own}/mine-2`, `${own}/mine-21`]);
@@ -365,7 +365,7 @@ describe.each([
     expect(await observer.ephemerals(own)).toEqual([`${own}/theirs`]);
   });
 
-  test("countDescendants: at any depth", async () => {
+  test("countDescendants() counts znodes at any depth", async () => {
     const parent = (await zk.create(`${root}/count`)).path;
     expect(await zk.countDescendants(parent)).toBe(0);
     for (const path of ["a", "a/b", "a/b/c", "d"]) await zk.create(`${parent}/${path}`);
@@ -373,31 +373,31 @@ describe.each([
     expect(await zk.countDescendants(`${parent}/a`)).toBe(2);
   });
 
-  test("whoAmI: the address the server sees, without credentials", async () => {
+  test("whoAmI() returns only the IP address if there are no credentials", async () => {
     expect(await zk.whoAmI()).toEqual([{ authScheme: "ip", user: expect.stringMatching(/^[\d.]+$|:/) }]);
   });
 
-  test("bounds: a call within them is like one without", async () => {
-    const bounds = { timeoutMs: 30_000, signal: new AbortController().signal };
-    const { path } = await zk.create(`${root}/bounded/deep`, "1", { parents: true, ...bounds });
-    expect((await zk.get(path, bounds)).data).toEqual(bytes("1"));
-    expect((await zk.set(path, "2", bounds)).version).toBe(1);
-    expect(await zk.children(`${root}/bounded`, bounds)).toEqual(["deep"]);
-    expect(await zk.exists(path, bounds)).toBeDefined();
-    await zk.sync(path, bounds);
-    await zk.delete(`${root}/bounded`, { recursive: true, ...bounds });
+  test("calls succeed with a timeout and a signal that are not triggered", async () => {
+    const options = { timeoutMs: 30_000, signal: new AbortController().signal };
+    const { path } = await zk.create(`${root}/bounded/deep`, "1", { parents: true, ...options });
+    expect((await zk.get(path, options)).data).toEqual(bytes("1"));
+    expect((await zk.set(path, "2", options)).version).toBe(1);
+    expect(await zk.children(`${root}/bounded`, options)).toEqual(["deep"]);
+    expect(await zk.exists(path, options)).toBeDefined();
+    await zk.sync(path, options);
+    await zk.delete(`${root}/bounded`, { recursive: true, ...options });
     expect(await zk.exists(`${root}/bounded`)).toBeUndefined();
   });
 });
 
-test("ensembleConfig: the three voting members", async () => {
+test("ensembleConfig() lists the three voting members", async () => {
   const { text: config, stat } = await client.ensembleConfig();
   expect(config.match(/^server\.\d+=.*:participant/gm)).toHaveLength(3);
   expect(config).toMatch(/^version=[0-9a-f]+$/m);
   expect(stat.dataLength).toBe(Buffer.byteLength(config));
 });
 
-test("requests of one tick are served in order", async () => {
+test("requests from the same tick are executed in order", async () => {
   const root = await ownPath(client);
   const [created, set, read, , missing] = await Promise.all([
     client.create(`${root}/fifo`, "0"),
@@ -412,7 +412,7 @@ test("requests of one tick are served in order", async () => {
   expect(missing).toBeUndefined();
 });
 
-test("a thousand requests in flight are all answered, each with its own answer", async () => {
+test("each of a thousand concurrent requests gets its own response", async () => {
   const root = await ownPath(client);
   const numbers = Array.from({ length: 1000 }, (_, index) => index);
   await Promise.all(numbers.map((number) => client.create(`${root}/n${number}`, String(number))));

@@ -23,7 +23,7 @@ afterEach(async () => {
 const hex = (id: bigint): string => `0x${BigInt.asUintN(64, id).toString(16)}`;
 
 describe("a session", () => {
-  test("is the server's: its id, its timeout, its ephemerals; gone with close()", async () => {
+  test("appears on the server with its id, timeout and ephemeral znodes until close()", async () => {
     const client = await connect(server, { sessionTimeoutMs: 6000 });
     const { id, negotiatedTimeoutMs } = client.session;
     expect(negotiatedTimeoutMs).toBe(6000);
@@ -32,17 +32,17 @@ describe("a session", () => {
     expect(await ask(server, "cons")).toMatch(new RegExp(`sid=${hex(id)},.*to=6000,`));
     expect(await ask(server, "dump")).toMatch(new RegExp(`${hex(id)}:\\n\\t${path}/mine\\n`));
     await client.close();
-    // The connection is taken off the server's list some time after it has answered that the session is closed.
+    // The server removes the connection from its list some time after it has confirmed the close.
     await eventually(async () => !(await ask(server, "cons")).includes(hex(id)));
     expect(await ask(server, "dump")).not.toContain(hex(id));
   });
 
-  // Ticks are of 500 ms: the servers give 2 to 20 of them.
+  // A tick is 500 ms, and the servers grant 2 to 20 ticks.
   test.each([
     [100, 1000],
     [2345, 2345],
     [60_000, 10_000],
-  ])("asked for %i ms lasts what the server grants: %i ms", async (sessionTimeoutMs, granted) => {
+  ])("that requests a timeout of %i ms is granted %i ms", async (sessionTimeoutMs, granted) => {
     await using client = await connect(server, { sessionTimeoutMs });
     const { session } = client;
     expect(session.negotiatedTimeoutMs).toBe(granted);
@@ -52,20 +52,20 @@ describe("a session", () => {
     expect(cautious.session.validUntil - performance.now()).toBeLessThanOrEqual(granted / 2);
   });
 
-  // A follower may die before it tells the leader: see test/simulation/found/silence-before-a-partition.test.ts.
-  test("counts from the start of a pause until the server has answered for a while", async () => {
+  // A follower may die before it reports to the leader: see test/simulation/found/silence-before-a-partition.test.ts.
+  test("counts its deadline from the start of a pause until the server has responded for a while", async () => {
     const sessionTimeoutMs = 10_000;
     await using client = await connect(server, { sessionTimeoutMs, sessionMarginMs: 1_000 });
     const { session } = client;
-    const endIfUntold = performance.now() + sessionTimeoutMs;
+    const deadlineFromPause = performance.now() + sessionTimeoutMs;
     holdEventLoop(2_200);
     await session.exists("/");
-    expect(session.validUntil).toBeLessThan(endIfUntold);
-    await eventually(() => session.validUntil > endIfUntold);
+    expect(session.validUntil).toBeLessThan(deadlineFromPause);
+    await eventually(() => session.validUntil > deadlineFromPause);
   });
 
-  test("lives on while nothing is asked, and moves its deadline on", async () => {
-    // A ping that is not answered within a quarter of it costs the connection.
+  test("stays alive and extends its deadline while it is idle", async () => {
+    // The client drops the connection if a ping gets no response within a quarter of this.
     const sessionTimeoutMs = 4000;
     await using client = await connect(proxy.connectString, { sessionTimeoutMs });
     const { session } = client;
@@ -78,7 +78,7 @@ describe("a session", () => {
     expect(proxy.stats().connections).toBe(1);
   });
 
-  test("survives its connection, and keeps its ephemerals", async () => {
+  test("survives a lost connection, and keeps its ephemeral znodes", async () => {
     await using client = await connect(proxy.connectString);
     const { session } = client;
     const path = await ownPath(client);
@@ -92,7 +92,7 @@ describe("a session", () => {
   });
 });
 
-test("what is asked of a closed session is refused, and its signal tells why", async () => {
+test("after close(), calls reject with ClosedError, which is also the reason of the session's signal", async () => {
   const client = await connect(server);
   const { session } = client;
   const path = await ownPath(client);
@@ -104,7 +104,7 @@ test("what is asked of a closed session is refused, and its signal tells why", a
   }
 });
 
-test("what is asked of a lost session is refused and never replayed; the client goes on in the next one", async () => {
+test("an expired session rejects its calls without retrying them, while the client's calls continue in the next session", async () => {
   await using client = await connect(proxy.connectString, { sessionTimeoutMs: 2000, operationTimeoutMs: 20_000 });
   await using observer = await connect(server);
   const first = client.session;

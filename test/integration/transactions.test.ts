@@ -23,12 +23,15 @@ import { proxyTo, traffic } from "../support/wire.ts";
 
 const { connectString, members } = inject("zookeeper");
 
-/** Servers before 3.7.2, 3.8.2 and 3.9.0 tell no stat of what a transaction creates, but for containers and TTL nodes. */
-const ifTold = (result: TransactionResult | undefined): unknown =>
+/**
+ * Servers older than 3.7.2, 3.8.2 and 3.9.0 return no stat for a create in a transaction, except for containers and TTL
+ * nodes.
+ */
+const optionalStat = (result: TransactionResult | undefined): unknown =>
   result?.op === "create" && result.stat !== undefined ? expect.objectContaining({ version: 0 }) : undefined;
 
 let client: Client;
-/** Looks at what the servers have, by another session. */
+/** Checks the servers' state from another session. */
 let observer: Client;
 let root: string;
 
@@ -46,7 +49,7 @@ beforeEach(async () => {
   root = await ownPath(client);
 });
 
-/** Everything below a path, with versions. */
+/** The data and version of every znode in a subtree. */
 async function tree(path: string): Promise<Record<string, string>> {
   await observer.sync(path, { quorum: true });
   const found: Record<string, string> = {};
@@ -62,8 +65,8 @@ async function tree(path: string): Promise<Record<string, string>> {
 describe.each([
   ["a client", (): Client | Session => client],
   ["a session", (): Client | Session => client.session],
-])("through %s", (_name, zk) => {
-  test("all of it is applied at once, in order, with a result each", async () => {
+])("a transaction on %s", (_name, zk) => {
+  test("applies its operations atomically and in order, and returns a result for each", async () => {
     await client.create(`${root}/a`, "0");
     await client.create(`${root}/old`);
     const results = await zk()
@@ -79,8 +82,8 @@ describe.each([
     expect(results).toEqual([
       { op: "check", path: `${root}/a` },
       { op: "set", path: `${root}/a`, stat: expect.objectContaining({ version: 1 }) },
-      { op: "create", path: `${root}/b`, stat: ifTold(results[2]) },
-      { op: "create", path: `${root}/b/n-0000000000`, stat: ifTold(results[3]) },
+      { op: "create", path: `${root}/b`, stat: optionalStat(results[2]) },
+      { op: "create", path: `${root}/b/n-0000000000`, stat: optionalStat(results[3]) },
       { op: "create", path: `${root}/c`, stat: expect.objectContaining({ version: 0, numChildren: 0 }) },
       { op: "set", path: `${root}/b`, stat: expect.objectContaining({ version: 1 }) },
       { op: "delete", path: `${root}/old` },
@@ -106,21 +109,26 @@ describe.each([
       (all: Transaction) => Transaction,
     ]
   >([
-    ["the first fails", 0, { code: "BAD_VERSION", op: "check", path: "/a" }, (all) => all.check(`${root}/a`, 7)],
     [
-      "a later one fails",
+      "the first operation fails",
+      0,
+      { code: "BAD_VERSION", op: "check", path: "/a" },
+      (all) => all.check(`${root}/a`, 7),
+    ],
+    [
+      "a later operation fails",
       2,
       { code: "NODE_EXISTS", op: "create", path: "/a" },
       (all) => all.set(`${root}/a`, "lost").create(`${root}/b`).create(`${root}/a`, "top-secret"),
     ],
     [
-      "one fails by what an earlier one did",
+      "an operation fails because of an earlier one",
       1,
       { code: "NO_NODE", op: "set", path: "/a" },
       (all) => all.delete(`${root}/a`).set(`${root}/a`, "top-secret"),
     ],
     [
-      "the last fails",
+      "a delete finds no znode",
       3,
       { code: "NO_NODE", op: "delete", path: "/none" },
       (all) => all.check(`${root}/a`).set(`${root}/a`, "lost").create(`${root}/b`).delete(`${root}/none`),
@@ -132,12 +140,12 @@ describe.each([
       (all) => all.create(`${root}/b`).set(`${root}/a`, "top-secret", { version: 3 }),
     ],
     [
-      "a znode that is deleted has children",
+      "a deleted znode has children",
       1,
       { code: "NOT_EMPTY", op: "delete", path: "" },
       (all) => all.create(`${root}/b`).delete(root),
     ],
-  ])("nothing is applied when %s, and the error tells which", async (_when, index, { code, op, path }, add) => {
+  ])("applies nothing if %s, and the error identifies the operation", async (_when, index, { code, op, path }, add) => {
     await client.create(`${root}/a`, "0");
     const before = await tree(root);
     const error = await failureOf(add(zk().transaction()).create(`${root}/after`).commit());
@@ -147,7 +155,7 @@ describe.each([
     expect(await tree(root)).toEqual(before);
   });
 
-  test("one request, and one round trip", async () => {
+  test("takes one request and one round trip", async () => {
     await using proxy = await proxyTo(members[0]);
     await using other = await connect(proxy.connectString);
     const creator = zk() === client ? other : other.session;
@@ -158,7 +166,7 @@ describe.each([
     expect(await client.children(root)).toHaveLength(50);
   });
 
-  test("an empty one sends nothing; none commits twice", async () => {
+  test("sends nothing if it is empty, and cannot be committed twice", async () => {
     await using proxy = await proxyTo(members[0]);
     await using other = await connect(proxy.connectString);
     const creator = zk() === client ? other : other.session;
@@ -173,7 +181,7 @@ describe.each([
     expect(await client.children(root)).toEqual(["once-0000000000"]);
   });
 
-  test("refused by an ACL: nothing is applied", async () => {
+  test("applies nothing if an ACL denies one operation", async () => {
     await client.create(`${root}/guarded`, "kept", { acl: [digestAcl("stranger", "pw")] });
     const error = await failureOf(zk().transaction().create(`${root}/x`).set(`${root}/guarded`, "top-secret").commit());
     expect(error).toMatchObject({ code: "NO_AUTH", index: 1, path: `${root}/guarded`, op: "set" });
@@ -181,7 +189,7 @@ describe.each([
   });
 });
 
-test("of two transactions on one version, one is applied", async () => {
+test("only one of two concurrent transactions on the same version is applied", async () => {
   await client.create(`${root}/counter`, "0");
   const raise = (zk: Client, name: string): Promise<unknown> =>
     zk.transaction().set(`${root}/counter`, name, { version: 0 }).create(`${root}/${name}`).commit();
@@ -194,11 +202,11 @@ test("of two transactions on one version, one is applied", async () => {
 });
 
 describe("a lease's transaction", () => {
-  test("is applied while the lease is held; results and indexes are those of the caller's operations", async () => {
+  test("is applied while the lease is held, and its results and indexes exclude the lease's own check", async () => {
     await using lease = await new Mutex(client, `${root}/lock`).acquire();
     const results = await lease.transaction().create(`${root}/a`, "1").set(`${root}/a`, "2").commit();
     expect(results).toEqual([
-      { op: "create", path: `${root}/a`, stat: ifTold(results[0]) },
+      { op: "create", path: `${root}/a`, stat: optionalStat(results[0]) },
       { op: "set", path: `${root}/a`, stat: expect.objectContaining({ version: 1 }) },
     ]);
     const error = await failureOf(lease.transaction().check(`${root}/a`, 1).create(`${root}/a`).commit());
@@ -213,7 +221,7 @@ describe("a lease's transaction", () => {
     );
   });
 
-  test("is refused by the server once a second holder has the lock, whatever the first one believes", async () => {
+  test("is rejected by the server after another client has acquired the lock, even if the first holder has not noticed", async () => {
     let isDeaf = false;
     const driver: Driver = {
       ...wireDriver(),
@@ -249,7 +257,7 @@ describe("a lease's transaction", () => {
     await first.release();
   });
 
-  test("is refused after release", async () => {
+  test("is rejected after release()", async () => {
     const lease = await new Mutex(client, `${root}/lock`).acquire();
     const write = lease.transaction().create(`${root}/late`);
     await lease.release();

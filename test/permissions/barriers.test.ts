@@ -6,7 +6,7 @@ import { identities } from "./support/identities.ts";
 
 const scene = identities();
 
-test("a barrier that one may not read holds up, and lets through", async () => {
+test("Barrier.wait() blocks and then resolves without read permission on the barrier", async () => {
   const { alice, bob, path } = scene;
   const at = `${path}/barrier`;
   await new Barrier(alice, at).set();
@@ -23,7 +23,7 @@ test("a barrier that one may not read holds up, and lets through", async () => {
   expect(await barrier.isSet()).toBe(false);
 });
 
-test("members of different identities begin and end together, round after round", async () => {
+test("members with different identities enter and leave a DoubleBarrier repeatedly", async () => {
   const { alice, bob, path } = scene;
   const members = [alice, bob, await scene.as("carol")].map(
     (client, index) => new DoubleBarrier(client, path, { members: 3, id: `member ${index}` }),
@@ -36,7 +36,7 @@ test("members of different identities begin and end together, round after round"
   }
 });
 
-test("a latch, a counter and a value are shared by their ACL, and refused without", async () => {
+test("a latch, a counter and a value can be shared with an open ACL, and reject with NO_AUTH without it", async () => {
   const { alice, bob, path } = scene;
   const latch = `${path}/latch`;
   const options = { count: 2, acl: openAcl };
@@ -58,7 +58,7 @@ test("a latch, a counter and a value are shared by their ACL, and refused withou
   await expect(new CountDownLatch(bob, `${path}/own`, { count: 1 }).wait()).rejects.toMatchObject({ code: "NO_AUTH" });
 });
 
-test("a queue is shared by its ACL, and refused without", async () => {
+test("a queue can be shared with an open ACL, and take() rejects with NO_AUTH without it", async () => {
   const { alice, bob, path } = scene;
   const at = `${path}/queue`;
   const taking = new Queue(bob, at, { acl: openAcl }).take();

@@ -6,7 +6,7 @@ import { identities } from "./support/identities.ts";
 const scene = identities();
 
 test.each([["node"], ["children"], ["tree"]] as const)(
-  "a %s cache keeps what is closed since, stale, until it may be read again",
+  "a %s cache keeps a znode's last data and is stale while it has no read permission",
   async (mode) => {
     const { alice, bob, path } = scene;
     const at = `${path}/a`;
@@ -25,7 +25,7 @@ test.each([["node"], ["children"], ["tree"]] as const)(
     expect([text(), cache.get(at)?.unreadable, cache.unreadable]).toEqual(["2", undefined, []]);
 
     await alice.setAcl(at, creatorAcl);
-    // Up to 3.8.3 a closed znode is known to be the same as long as it is.
+    // Up to 3.8.3, an unreadable znode is known to be unchanged until it is written.
     await alice.set(at, "3");
     await eventually(() => cache.stale);
     await alice.delete(at);
@@ -34,7 +34,7 @@ test.each([["node"], ["children"], ["tree"]] as const)(
   },
 );
 
-test("what never could be read is left out, named, and comes when it may be read", async () => {
+test("a cache omits a znode that was never readable, lists it as unreadable, and loads it when permitted", async () => {
   const { alice, bob, path } = scene;
   await alice.create(`${path}/a`, null, { acl: openAcl });
   await alice.create(`${path}/a/closed`, "1");
@@ -50,7 +50,7 @@ test("what never could be read is left out, named, and comes when it may be read
 });
 
 test.each([["node"], ["children"], ["tree"]] as const)(
-  "a %s cache can hold also what may not be read",
+  "a %s cache with unreadable: true includes znodes that it cannot read",
   async (mode) => {
     const { alice, bob, path } = scene;
     const at = `${path}/a`;

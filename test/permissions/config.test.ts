@@ -9,17 +9,17 @@ import { identities } from "./support/identities.ts";
 const scene = identities();
 const open = { acl: openAcl };
 
-/** A logger that keeps what warns of unreadable znodes. */
+/** A logger that collects the warnings about unreadable znodes. */
 function warnings() {
-  const told: string[] = [];
+  const messages: string[] = [];
   const ignore = (): void => {};
-  const warn = (message: string): void => void (message.includes("may not be read") && told.push(message));
-  return { told, logger: { debug: ignore, info: ignore, warn, error: ignore } };
+  const warn = (message: string): void => void (message.includes("may not be read") && messages.push(message));
+  return { messages, logger: { debug: ignore, info: ignore, warn, error: ignore } };
 }
 
-test("a configuration that is closed keeps its last value, stale and logged once, until it may be read again", async () => {
+test("ConfigWatcher keeps its last value, becomes stale and warns once while it has no read permission", async () => {
   const { alice, path } = scene;
-  const { told, logger } = warnings();
+  const { messages, logger } = warnings();
   const bob = await scene.as("bob", { logger });
   const at = `${path}/app`;
   await alice.create(at, `{"size":1}`, open);
@@ -29,7 +29,7 @@ test("a configuration that is closed keeps its last value, stale and logged once
   await eventually(() => config.stale);
   expect([config.value, config.missing, config.unreadable]).toEqual([{ size: 1 }, false, [at]]);
   await eventually(() => config.ageMs > 0);
-  expect(told).toHaveLength(1);
+  expect(messages).toHaveLength(1);
   await expect(config.update(() => ({ size: 3 }))).rejects.toMatchObject({ code: "NO_AUTH" });
   await alice.setAcl(at, openAcl);
   await eventually(() => !config.stale);
@@ -37,7 +37,7 @@ test("a configuration that is closed keeps its last value, stale and logged once
   expect([config.unreadable, config.ageMs]).toEqual([[], 0]);
 });
 
-test("at the start a closed one is refused, or served from the snapshot, stale", async () => {
+test("ConfigWatcher.open() without read permission rejects, or starts stale from the snapshot", async () => {
   const { alice, bob, path } = scene;
   const at = `${path}/app`;
   const snapshotFile = join(await temporaryDirectory(), "snapshot");
@@ -56,7 +56,7 @@ test("at the start a closed one is refused, or served from the snapshot, stale",
   expect([config.value, config.version.source]).toEqual([{ size: 1 }, "server"]);
 });
 
-test("one that comes closed leaves the default, and is not taken for missing", async () => {
+test("ConfigWatcher keeps the default and does not report missing when an unreadable znode is created", async () => {
   const { alice, bob, path } = scene;
   const at = `${path}/app`;
   await using config = await ConfigWatcher.open(bob, at, { default: { size: 0 } });
@@ -66,7 +66,7 @@ test("one that comes closed leaves the default, and is not taken for missing", a
   expect([config.value, config.missing, config.unreadable]).toEqual([{ size: 0 }, false, [at]]);
 });
 
-test("in a tree a closed znode stays what it was, in its layer, also over a restart with a snapshot", async () => {
+test("ConfigTree keeps an unreadable znode's last value in its layer, also after a restart from a snapshot", async () => {
   const { alice, bob, path } = scene;
   const roots = [`${path}/global`, `${path}/app`];
   const snapshotFile = join(await temporaryDirectory(), "snapshot");

@@ -8,7 +8,7 @@ import { identities } from "./support/identities.ts";
 const scene = identities();
 
 interface Recipe {
-  /** Directories below the scene's path that all parties have to be able to use. */
+  /** Directories below the test's path that all identities need access to. */
   readonly directories?: readonly string[];
   acquire(client: Client, path: string): Promise<Lease>;
 }
@@ -42,7 +42,7 @@ describe.each(Object.entries(recipes))("%s", (_, { directories = [], acquire }) 
     for (const name of directories) await scene.open.create(`${scene.path}/${name}`);
   });
 
-  test("is handed over between those who may not read each other's znodes, in turn", async () => {
+  test("passes in order between clients that cannot read each other's znodes", async () => {
     const { alice, bob, path } = scene;
     const carol = await scene.as("carol");
     let lease = await acquire(alice, path);
@@ -56,7 +56,7 @@ describe.each(Object.entries(recipes))("%s", (_, { directories = [], acquire }) 
         name,
         acquire(client, path).finally(() => order.push(name)),
       );
-      await linedUp(client);
+      await waitUntilEnqueued(client);
     }
     for (const name of ["bob", "carol"]) {
       expect(order).not.toContain(name);
@@ -68,36 +68,36 @@ describe.each(Object.entries(recipes))("%s", (_, { directories = [], acquire }) 
     expect(order).toEqual(["bob", "carol"]);
   });
 
-  test("is handed over when the holder's session ends", async () => {
+  test("passes to the next client when the holder's session ends", async () => {
     const { alice, bob, path } = scene;
     await acquire(alice, path);
     const next = acquire(bob, path);
-    await linedUp(bob);
+    await waitUntilEnqueued(bob);
     await alice.close();
     await (await next).release();
   });
 });
 
-/** Its znodes below the scene's path are the one it waits with. */
-const linedUp = (client: Client, count = 1): Promise<unknown> =>
+/** Waits until the client has `count` contender znodes below the test's path. */
+const waitUntilEnqueued = (client: Client, count = 1): Promise<unknown> =>
   eventually(async () => (await client.ephemerals(scene.path)).length === count);
 
 test("readers and a writer of different identities wait for each other", async () => {
   const { alice, bob, path } = scene;
   const reading = await new ReadWriteLock(alice, path).read.acquire();
-  const beside = await new ReadWriteLock(bob, path).read.acquire();
+  const secondReader = await new ReadWriteLock(bob, path).read.acquire();
   const writing = new ReadWriteLock(bob, path).write.acquire({ owner: "another" });
-  await linedUp(bob, 2);
-  await beside.release();
+  await waitUntilEnqueued(bob, 2);
+  await secondReader.release();
   await reading.release();
   const held = await writing;
   const next = new ReadWriteLock(alice, path).read.acquire();
-  await linedUp(alice);
+  await waitUntilEnqueued(alice);
   await held.release();
   await (await next).release();
 });
 
-test("who holds and who waits is seen, as far as names tell", async () => {
+test("Mutex.holder() reports only the path of an unreadable holder, and revoke() rejects with NO_AUTH", async () => {
   const { alice, bob, path } = scene;
   const lease = await new Mutex(alice, path, { id: "alice" }).acquire();
   const mutex = new Mutex(bob, path);
@@ -109,7 +109,7 @@ test("who holds and who waits is seen, as far as names tell", async () => {
   await lease.release();
 });
 
-test("a lock that was lost is taken over from another identity, after the delay", async () => {
+test("a lock that another identity lost can be acquired after lockDelayMs", async () => {
   const { alice, bob, path } = scene;
   await new Mutex(alice, path, { lockDelayMs: 1 }).acquire();
   await alice.close();
@@ -119,7 +119,7 @@ test("a lock that was lost is taken over from another identity, after the delay"
   expect(await scene.open.children(path)).toEqual([]);
 });
 
-test("a leader whose znode may not be read is seen by its name", async () => {
+test("LeaderLatch identifies an unreadable leader by its znode name", async () => {
   const { alice, bob, path } = scene;
   const latch = new LeaderLatch(bob, path, { id: "bob" });
   const seen: (string | undefined)[] = [];
@@ -139,7 +139,7 @@ test("a leader whose znode may not be read is seen by its name", async () => {
   await observing;
 });
 
-test("a directory that may not be read is refused", async () => {
+test("Mutex.acquire() rejects with NO_AUTH without permission on the lock's directory", async () => {
   const { alice, bob, path } = scene;
   await alice.create(`${path}/closed`);
   await expect(new Mutex(bob, `${path}/closed`).acquire()).rejects.toMatchObject({ code: "NO_AUTH" });

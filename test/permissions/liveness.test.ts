@@ -55,9 +55,9 @@ test("watch(), members() and watchAlive() reject with NO_AUTH without read permi
   const { alice, bob, path } = scene;
   await alice.create(`${path}/closed/worker`, null, { parents: true, acl: creatorAcl });
   const first = (followed: AsyncIterableIterator<unknown>) => followed.next();
-  const refused = { code: "NO_AUTH" };
-  await expect(first(new Group(bob, `${path}/closed`).watch())).rejects.toMatchObject(refused);
-  await expect(new Group(bob, `${path}/closed`).members()).rejects.toMatchObject(refused);
-  await expect(first(watchAlive(bob, `${path}/closed`, { mode: "children" }))).rejects.toMatchObject(refused);
-  await expect(first(watchAlive(bob, `${path}/closed/worker`))).rejects.toMatchObject(refused);
+  const rejected = { code: "NO_AUTH" };
+  await expect(first(new Group(bob, `${path}/closed`).watch())).rejects.toMatchObject(rejected);
+  await expect(new Group(bob, `${path}/closed`).members()).rejects.toMatchObject(rejected);
+  await expect(first(watchAlive(bob, `${path}/closed`, { mode: "children" }))).rejects.toMatchObject(rejected);
+  await expect(first(watchAlive(bob, `${path}/closed/worker`))).rejects.toMatchObject(rejected);
 });

@@ -11,7 +11,7 @@ import { identities } from "./support/identities.ts";
 const scene = identities();
 const instance = { name: "orders", id: "one", address: "10.0.0.1" };
 
-test("register() waits for an instance that may not be read, and follows it at once", async () => {
+test("register() waits for an unreadable instance with the same id, and succeeds when that is gone", async () => {
   const { alice, bob, path } = scene;
   await bob.create(`${path}/orders`, null, { acl: openAcl });
   const before = await new ServiceRegistry(alice, { basePath: path }).register(instance);
@@ -23,7 +23,7 @@ test("register() waits for an instance that may not be read, and follows it at o
   expect((await bob.get(`${path}/orders/one`)).stat.ephemeralOwner).toBe(bob.session.id);
 });
 
-test("register() says that the id is taken where such an instance stays", async () => {
+test("register() rejects with NODE_EXISTS if an unreadable instance with the same id stays", async () => {
   const { alice, path } = scene;
   const bob = await scene.as("bob", { sessionTimeoutMs: 4_000 });
   await bob.create(`${path}/orders`, null, { acl: openAcl });
@@ -33,7 +33,7 @@ test("register() says that the id is taken where such an instance stays", async 
   });
 });
 
-test("a kept node that its own client may not read is kept, written and removed", async () => {
+test("EphemeralNode updates, restores and deletes a znode that its own client cannot read", async () => {
   const { alice, bob, path } = scene;
   const at = `${path}/worker`;
   const { path: model } = await alice.create(`${path}/model`);
@@ -43,7 +43,8 @@ test("a kept node that its own client may not read is kept, written and removed"
   const text = async () => Buffer.from((await alice.get(at)).data ?? []).toString();
   await node.set("2");
   expect(await text()).toBe("2");
-  // Servers that answer here say nothing when the znode is deleted, and nothing refers the client to the list.
+  // Servers that allow exists() here send no event when the znode is deleted, so the client has no reason to check the
+  // parent.
   const isHidden = await bob.exists(at).then(
     () => false,
     () => true,
@@ -58,7 +59,7 @@ test("a kept node that its own client may not read is kept, written and removed"
   expect(await alice.exists(at)).toBeUndefined();
 });
 
-test("a service is called by its name where the names may not be listed", async () => {
+test("the dispatcher reaches a service by name without permission to list the services", async () => {
   const { alice, bob, path } = scene;
   const basePath = `${path}/services`;
   const backend = await HttpBackend.listen("orders");

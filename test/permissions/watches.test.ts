@@ -5,8 +5,8 @@ import { identities } from "./support/identities.ts";
 
 const scene = identities();
 
-test.each(["alone", "beside a recursive watch made before", "beside a recursive watch made after"])(
-  "a children watch %s tells of children that may not be read",
+test.each(["alone", "with a recursive watch set before", "with a recursive watch set after"])(
+  "a children watch %s reports children that the client cannot read",
   async (how) => {
     const { alice, bob, path } = scene;
     const recursive = () => bob.watch(path, { mode: "recursive" }).ready;

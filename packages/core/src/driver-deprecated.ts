@@ -1,6 +1,10 @@
 /** Former names of the exports of `@quorate/core/driver`. */
 
 export {
+  /** @deprecated Use `checkSupport`. */
+  checkSupport as cannot,
+} from "./errors/unsupported.ts";
+export {
   /** @deprecated Use `handshakeClosedError`. */
   handshakeClosedError as hungUpEarly,
   /** @deprecated Use `isCredentialRejected`. */

@@ -4,7 +4,7 @@ export { allCapabilities, neededCapabilities } from "./driver/capabilities.ts";
 export type { Credential } from "./driver/driver.ts";
 export * from "./driver-deprecated.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
-export { cannot } from "./errors/unsupported.ts";
+export { checkSupport } from "./errors/unsupported.ts";
 export { now } from "./time/clock.ts";
 export { timers } from "./time/timers.ts";
 export { netTransport } from "./transport/net-transport.ts";

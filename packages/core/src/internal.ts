@@ -11,11 +11,11 @@ export {
   checkOptions,
   defineCallOptions,
   defineOptions,
-  describeValue,
   type OptionNames,
   signalOptionNames,
   validatePath,
 } from "./arguments/arguments.ts";
+export { describeValue } from "./arguments/describe-value.ts";
 export { checkInteger, checkNumber, invalidArgument, type Range } from "./arguments/ranges.ts";
 export { onAbort, onceAborted, pause } from "./async/abort.ts";
 export { withCallerSignal, withDeadlineSignal } from "./async/deadline.ts";
@@ -28,7 +28,6 @@ export { guarded, guardedRandom } from "./diagnostics/logger.ts";
 export { hex, type LeasedResource, traced, type WaitTrace, waitChannel } from "./diagnostics/tracing.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
 export { quorumRead } from "./operations/quorum-read.ts";
-export { type Chroot } from "./operations/request-executor.ts";
 export { statAt } from "./operations/transaction.ts";
 export {
   assertContendersFit,
@@ -97,4 +96,5 @@ export { checkedSchema, type Schema, validate } from "./value/schema.ts";
 export { LimitError, TextError } from "./value/text-error.ts";
 export { utf8 } from "./value/utf8.ts";
 export { type OneShot, type OneShotKind, type OneShotReplies } from "./watch/one-shots.ts";
+export { type Chroot } from "./znode/chroot.ts";
 export { isWithin, joinPath, nodeName, parentPath } from "./znode/path.ts";

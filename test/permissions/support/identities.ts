@@ -2,24 +2,27 @@ import { type Client, type ConnectOptions, connect, creatorAcl } from "@quorate/
 import { afterEach, beforeEach, inject, vi } from "vitest";
 import { ownPath } from "../../support/own-path.ts";
 
-/** Two services that may not read each other's znodes, as docs/operating/production.md advises, and a directory open to both. */
+/**
+ * Two services that cannot read each other's znodes, as docs/operating/production.md recommends, and a directory that
+ * both can use.
+ */
 export interface Identities {
   readonly alice: Client;
   readonly bob: Client;
   readonly path: string;
-  /** Without an identity, and open to all in what it makes. */
+  /** An unauthenticated client, whose znodes are open to everyone. */
   readonly open: Client;
-  /** One more client of that name. */
+  /** Connects another client as this user. */
   as(username: string, options?: ConnectOptions): Promise<Client>;
 }
 
 const [setRealInterval, clearRealInterval] = [setInterval, clearInterval];
 
 /**
- * Caches look again every five seconds for what the servers do not tell: here those pass at once. Nothing else of the clients keeps time by
- * `setInterval`.
+ * Caches poll every five seconds for ACL changes, which trigger no watch. This speeds up that interval. Nothing else in
+ * the client uses `setInterval`.
  */
-function quickPatrol(): () => void {
+function speedUpAclPolling(): () => void {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const passing = setRealInterval(() => vi.advanceTimersByTime(5_000), 100);
   return () => {
@@ -28,11 +31,11 @@ function quickPatrol(): () => void {
   };
 }
 
-/** Set up anew for each test of the file. */
+/** Creates fresh clients for each test in the file. */
 export function identities(): Identities {
   const scene = {} as { -readonly [Key in keyof Identities]: Identities[Key] };
   const clients: Client[] = [];
-  // All at one member: what one wrote the others read, as no member lags behind itself.
+  // All clients use one server, so that each reads the others' writes without a sync.
   const connectString = (): string => inject("zookeeper").members[0] as string;
   scene.as = async (username, options) => {
     const auth = { scheme: "digest", username, password: "secret" } as const;
@@ -40,9 +43,9 @@ export function identities(): Identities {
     clients.push(client);
     return client;
   };
-  let endPatrol = (): void => {};
+  let restoreTimers = (): void => {};
   beforeEach(async () => {
-    endPatrol = quickPatrol();
+    restoreTimers = speedUpAclPolling();
     [scene.alice, scene.bob] = await Promise.all([scene.as("alice"), scene.as("bob")]);
     scene.open = await connect(connectString());
     clients.push(scene.open);
@@ -50,7 +53,7 @@ export function identities(): Identities {
   });
   afterEach(async () => {
     await Promise.all(clients.splice(0).map((client) => client.close()));
-    endPatrol();
+    restoreTimers();
   });
   return scene;
 }

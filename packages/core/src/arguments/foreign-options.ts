@@ -1,6 +1,6 @@
 /**
- * The options of other calls that a call may ignore. Programs pass one options object from call to call for its `signal` and `timeoutMs`. The lists
- * are fixed, so validation does not depend on which packages a program imports.
+ * Which options of other calls a call may ignore. Programs often pass one options object to several calls for its
+ * `signal` and `timeoutMs`. The lists are fixed, so validation does not depend on which packages a program imports.
  */
 
 /** Options that any call can ignore without harm. */
@@ -16,9 +16,12 @@ export const ignorableOptions: ReadonlySet<string> = words(`
   nodes observers provider tickTimeMs initLimit syncLimit image zookeeperHome config systemProperties files labels startTimeoutMs
 `);
 
-/** An option whose caller relies on a condition or a protection. A call that does not take it rejects it, unless it cannot matter to that call. */
+/**
+ * An option that requests a condition or a protection. A call that does not support it rejects it, unless it is
+ * irrelevant to that call.
+ */
 export interface SafetyOption {
-  /** Whether the option cannot matter to the call with this `op`. */
+  /** Whether the option is irrelevant to the call with this `op`. */
   readonly isIrrelevantTo: (op: string) => boolean;
   /** Whether a field of a class instance holds this option. Such a field may have another purpose, like the `mode` of a fetch `Request`. */
   readonly matches: (value: unknown) => boolean;
@@ -39,7 +42,7 @@ const acquisitions = words("acquire tryAcquire run lead terms enter leave take c
 const deletions = words("delete remove");
 const plainWrites = words("create set setAcl delete transaction");
 
-/** Calls that have an effect again when they are repeated: their caller could take `id` for an idempotency key. */
+/** Calls that are not idempotent. A caller could mistake `id` for an idempotency key. */
 const accumulations = words("put add subtract increment decrement");
 
 const isNumber = (value: unknown): boolean => typeof value === "number";

@@ -1,71 +1,72 @@
 import { clampDelay, timers } from "../time/timers.ts";
 
-interface Followers {
+interface ListenerGroup {
   readonly listeners: Set<() => void>;
-  /** The one listener on the signal itself. */
-  readonly tell: () => void;
-  /** Whether the signal had more than `crowd` listeners when it aborted. */
-  isCrowded: boolean;
+  /** The only listener that is registered on the signal itself. */
+  readonly dispatch: () => void;
+  isMassAbort: boolean;
 }
 
-const crowd = 100;
+const massAbortThreshold = 100;
 
-const followers = new WeakMap<AbortSignal, Followers>();
+const groups = new WeakMap<AbortSignal, ListenerGroup>();
 
 /**
- * Calls `listener` once, when the signal aborts; never if it has aborted already. All followers of a signal share one listener on it: a session's
- * signal, or a signal given to many calls, has dozens of followers, and Node.js 20 warns of a leak from the eleventh listener on.
+ * Calls `listener` once when the signal aborts, and never if it has already aborted. All listeners share one event
+ * listener on the signal: a session's signal can have dozens, and Node.js 20 warns of a leak when there are more than
+ * ten.
  *
- * @returns a function that stops following
+ * @returns a function that removes the listener
  */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined || signal.aborted) return () => {};
-  const { listeners, tell } = followersOf(signal);
-  const own = (): void => listener();
-  listeners.add(own);
+  const { listeners, dispatch } = groupOf(signal);
+  // A wrapper, so that the same function can be registered twice.
+  const wrapper = (): void => listener();
+  listeners.add(wrapper);
   return () => {
-    if (!listeners.delete(own) || listeners.size > 0 || signal.aborted) return;
-    followers.delete(signal);
-    signal.removeEventListener("abort", tell);
+    if (!listeners.delete(wrapper) || listeners.size > 0 || signal.aborted) return;
+    groups.delete(signal);
+    signal.removeEventListener("abort", dispatch);
   };
 }
 
-/** Like `onAbort`, but calls `listener` at once if the signal has aborted already. */
+/** Like `onAbort`, but calls `listener` immediately if the signal has already aborted. */
 export function onceAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal?.aborted === true) listener();
   return onAbort(signal, listener);
 }
 
-function followersOf(signal: AbortSignal): Followers {
-  const known = followers.get(signal);
-  if (known !== undefined) return known;
+function groupOf(signal: AbortSignal): ListenerGroup {
+  const existing = groups.get(signal);
+  if (existing !== undefined) return existing;
   const listeners = new Set<() => void>();
-  const tell = (): void => {
-    added.isCrowded = listeners.size > crowd;
-    // An earlier listener can remove a later one, which is then not called, as with the signal's own listeners.
+  const dispatch = (): void => {
+    group.isMassAbort = listeners.size > massAbortThreshold;
+    // As with EventTarget, a listener that an earlier one removes is not called.
     for (const listener of listeners) listener();
   };
-  const added = { listeners, tell, isCrowded: false };
-  followers.set(signal, added);
-  signal.addEventListener("abort", tell, { once: true });
-  return added;
+  const group = { listeners, dispatch, isMassAbort: false };
+  groups.set(signal, group);
+  signal.addEventListener("abort", dispatch, { once: true });
+  return group;
 }
 
 /** Whether the signal had more than 100 listeners when it aborted. */
 export function isMassAbort(signal: AbortSignal): boolean {
-  return followers.get(signal)?.isCrowded ?? false;
+  return groups.get(signal)?.isMassAbort ?? false;
 }
 
-/** Resolves after this time, 24 days at most, or as soon as one of the signals aborts. */
+/** Resolves after `delayMs` (at most 24 days), or as soon as one of the signals aborts. */
 export function pause(delayMs: number, ...signals: readonly (AbortSignal | undefined)[]): Promise<void> {
   return new Promise((resolve) => {
     const finish = (): void => {
       timers.clearTimeout(timer);
-      for (const unfollow of following) unfollow();
+      for (const unsubscribe of subscriptions) unsubscribe();
       resolve();
     };
     const timer = timers.setTimeout(finish, clampDelay(delayMs));
-    const following = signals.map((signal) => onAbort(signal, finish));
+    const subscriptions = signals.map((signal) => onAbort(signal, finish));
     if (signals.some((signal) => signal?.aborted === true)) finish();
   });
 }

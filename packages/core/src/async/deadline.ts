@@ -1,58 +1,62 @@
-import { checkObject, checkOptions, describeValue, type OptionNames } from "../arguments/arguments.ts";
-import { AbortedError, InvalidArgumentError, type Outcome, TimeoutError } from "../errors/client-errors.ts";
+import { checkObject, checkOptions, type OptionNames } from "../arguments/arguments.ts";
+import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
+import type { CallTarget } from "../errors/client-errors.ts";
+import { AbortedError, type Outcome, TimeoutError } from "../errors/client-errors.ts";
 import { clampDelay, ignoresFakeTimers, timers } from "../time/timers.ts";
 import { isMassAbort, onAbort } from "./abort.ts";
 
-/** How long a caller is willing to wait. */
+/** The cancellation and timeout options that every asynchronous call accepts. */
 export interface CallOptions {
-  /** Cancels the wait: the call rejects with AbortedError, whose cause is the signal's reason. */
+  /** Cancels the call. It rejects with AbortedError, whose `cause` is the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Milliseconds, at least 0; the call rejects with TimeoutError after that. It is then the only time limit, also for the wait for a server that
-   * cannot be reached; Infinity waits as long as it takes. Default: the call has no limit of its own.
+   * The call rejects with TimeoutError after this many milliseconds (at least 0). It replaces the client's
+   * `operationTimeoutMs`, so it also limits the wait for a connection; `Infinity` waits forever. Default: the call has
+   * no timeout of its own.
    */
   readonly timeoutMs?: number | undefined;
 }
 
-/** The call that the errors name. */
-export interface ErrorContext {
-  readonly op: string;
-  readonly path?: string | undefined;
-  /** The options that the call takes: an error names any other option. Default: their names are not checked. */
+/** Describes a call for the errors that it may reject with. */
+export interface ErrorContext extends CallTarget {
+  /** The options that the call accepts; any other option is an error. Default: option names are not checked. */
   readonly options?: OptionNames<object>;
-  /** Called when a bound is hit. Default `"unknown"`. */
+  /** Returns the error's `outcome` after a timeout or an abort. Default `"unknown"`. */
   readonly outcome?: () => Outcome;
-  /** Whether the timeout applies even if the caller sets none. Fake timers then do not end it for a client that runs in real time. */
+  /**
+   * Whether the timeout applies even if the caller sets none. Fake timers do not trigger such a timeout for a client
+   * that runs in real time.
+   */
   readonly hasDefaultTimeout?: boolean;
 }
 
 /**
- * Runs `run` within bounds. The returned promise settles as soon as a bound is hit, even if `run` does not stop. `run` learns of the bound from its
- * signal, whose reason is the error thrown here, and goes on alone to clean up. Later errors of `run` are ignored; a later result goes to `discard`,
- * as the caller never sees it.
+ * Calls `run` with a signal that aborts on the caller's timeout or abort. The returned promise then rejects with the
+ * signal's reason, even if `run` has not stopped, and `run` cleans up in the background. A late error from `run` is
+ * ignored. A late result goes to `discard`, because the caller never receives it.
  *
- * @param tidyMs called when a bound is hit: how long the caller may wait for the clean-up, so that nothing is left when it learns of the bound.
+ * @param cleanupMs called after a timeout or an abort. Returns how long to delay the rejection while `run` cleans up.
  *   Default 0.
  * @throws InvalidArgumentError, AbortedError, TimeoutError
  */
 export async function withDeadlineSignal<T>(
-  callOptions: CallOptions,
+  options: CallOptions,
   context: ErrorContext,
   run: (signal: AbortSignal) => Promise<T>,
   discard?: (value: T) => unknown,
-  tidyMs: () => number = () => 0,
+  cleanupMs: () => number = () => 0,
 ): Promise<T> {
-  checkCallOptions(callOptions, context);
-  const { signal, timeoutMs } = callOptions;
+  checkCallOptions(options, context);
+  const { signal, timeoutMs } = options;
   if (signal?.aborted) throw aborted(signal, { ...context, outcome: () => "not-applied" });
   return new Promise<T>((resolve, reject) => {
     const controller = new AbortController();
     const stop = (error: Error): void => {
       settle();
       controller.abort(error);
-      const waitMs = tidyMs();
+      const waitMs = cleanupMs();
       if (waitMs === 0) reject(error);
-      else settledWithin(waitMs, tidying, () => reject(error));
+      else settledWithin(waitMs, cleanup, () => reject(error));
     };
     const cancelTimeout =
       timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY
@@ -60,11 +64,11 @@ export async function withDeadlineSignal<T>(
         : startTimeout(() => stop(timedOut(timeoutMs, context)), clampDelay(timeoutMs), context);
     const settle = (): void => {
       cancelTimeout?.();
-      unfollow();
+      unsubscribe();
     };
-    const unfollow = onAbort(signal, () => stop(aborted(signal as AbortSignal, context)));
-    let tidying: Promise<unknown> = Promise.resolve();
-    tidying = started(run, controller.signal).then(
+    const unsubscribe = onAbort(signal, () => stop(aborted(signal as AbortSignal, context)));
+    let cleanup: Promise<unknown> = Promise.resolve();
+    cleanup = started(run, controller.signal).then(
       (value) => {
         if (controller.signal.aborted) return discard?.(value);
         settle();
@@ -79,12 +83,14 @@ export async function withDeadlineSignal<T>(
   });
 }
 
-/** How long a test with fake timers can hold back a timeout at least, milliseconds of real time. */
+/** Under fake timers, the minimum real time before a timeout fires, in milliseconds. */
 const minHeldTimeoutMs = 1_000;
 
 /**
- * A test with fake timers expects them to drive a call's `timeoutMs`. Real time ends the call too, so that it does not hang if the test never
- * advances them. @returns a function that cancels the timeout
+ * A test with fake timers expects them to drive a call's `timeoutMs`. A real timer runs as well, so that the call does
+ * not hang if the test never advances them.
+ *
+ * @returns a function that cancels the timeout
  */
 function startTimeout(expire: () => void, timeoutMs: number, { hasDefaultTimeout }: ErrorContext): () => void {
   const isFaked = hasDefaultTimeout !== true && ignoresFakeTimers();
@@ -98,7 +104,7 @@ function startTimeout(expire: () => void, timeoutMs: number, { hasDefaultTimeout
   };
 }
 
-/** Calls `done` once the work has settled, or after so many milliseconds. */
+/** Calls `done` when `work` settles, or after `ms` milliseconds. */
 function settledWithin(ms: number, work: Promise<unknown>, done: () => void): void {
   const timer = timers.setTimeout(done, ms);
   const settled = (): void => {
@@ -109,39 +115,40 @@ function settledWithin(ms: number, work: Promise<unknown>, done: () => void): vo
 }
 
 /**
- * Like {@link withDeadlineSignal}, for functions that make calls of their own: one timer covers them all, and the inner bounds tell them whether it runs.
- * Without bounds, `run` starts at once and without overhead.
+ * Like {@link withDeadlineSignal}, for a function that makes several calls. One timer covers them all, and `run`
+ * receives the options to pass to them. Without a signal and a timeout, `run` is called directly, with no overhead.
  */
 export function withDeadline<T>(
-  callOptions: CallOptions,
+  options: CallOptions,
   context: ErrorContext,
   run: (inner: CallOptions) => Promise<T>,
   discard?: (value: T) => unknown,
-  tidyMs?: () => number,
+  cleanupMs?: () => number,
 ): Promise<T> {
   try {
-    checkNames(callOptions, context);
-    if (callOptions.signal === undefined && callOptions.timeoutMs === undefined) return run({});
+    checkNames(options, context);
+    if (options.signal === undefined && options.timeoutMs === undefined) return run({});
   } catch (error) {
     return Promise.reject(error);
   }
-  const timeoutMs = callOptions.timeoutMs === undefined ? undefined : Number.POSITIVE_INFINITY;
-  return withDeadlineSignal(callOptions, context, (signal) => run({ signal, timeoutMs }), discard, tidyMs);
+  const timeoutMs = options.timeoutMs === undefined ? undefined : Number.POSITIVE_INFINITY;
+  return withDeadlineSignal(options, context, (signal) => run({ signal, timeoutMs }), discard, cleanupMs);
 }
 
 /**
- * Like {@link withDeadline}, but without a timeout `run` gets the caller's own signal. An inner AbortController would be most of the cost of a waiting call.
- * That signal outlives the call and has the caller's reason, so `run` must remove its listeners when it ends.
+ * Like {@link withDeadline}, but without a timeout `run` receives the caller's own signal, because an inner
+ * AbortController would be most of the cost of a waiting call. That signal outlives the call and carries the caller's
+ * reason, so `run` must remove its listeners when it ends.
  */
 export function withCallerSignal<T>(
-  callOptions: CallOptions,
+  options: CallOptions,
   context: ErrorContext,
   run: (inner: CallOptions) => Promise<T>,
 ): Promise<T> {
-  const signal = callOptions?.signal;
-  if (signal === undefined || callOptions.timeoutMs !== undefined) return withDeadline(callOptions, context, run);
+  const signal = options?.signal;
+  if (signal === undefined || options.timeoutMs !== undefined) return withDeadline(options, context, run);
   return new Promise((resolve, reject) => {
-    checkCallOptions(callOptions, context);
+    checkCallOptions(options, context);
     if (signal.aborted) throw aborted(signal, { ...context, outcome: () => "not-applied" });
     const off = onAbort(signal, () => reject(aborted(signal, context)));
     // After an abort, neither of these has an effect.
@@ -158,37 +165,34 @@ export function withCallerSignal<T>(
   });
 }
 
-/** Runs at once, and turns an error before the first await into a rejection too. */
+/** Calls `run` synchronously, and turns a synchronous exception into a rejection. */
 async function started<T>(run: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
   return run(signal);
 }
 
-/**
- * @throws InvalidArgumentError
- */
-export function checkCallOptions(callOptions: CallOptions, context: ErrorContext): void {
+/** @throws InvalidArgumentError if an option is unknown, or `signal` or `timeoutMs` is invalid */
+export function checkCallOptions(options: CallOptions, context: ErrorContext): void {
   const { op, path } = context;
-  checkNames(callOptions, context);
-  const { signal, timeoutMs } = callOptions;
-  if (timeoutMs !== undefined && !(typeof timeoutMs === "number" && timeoutMs >= 0)) {
-    const message = `timeoutMs ${describeValue(timeoutMs)} is not a number of milliseconds from 0 up`;
-    throw new InvalidArgumentError(message, { op, path });
-  }
-  // Checks the shape, because there are other implementations than the global one.
+  checkNames(options, context);
+  const { signal, timeoutMs } = options;
+  if (timeoutMs !== undefined) checkNumber("timeoutMs", timeoutMs, timeoutRange, context);
+  // Checks the shape instead of the class, because AbortSignal has other implementations than the global one.
   if (signal !== undefined && typeof signal?.aborted !== "boolean") {
-    throw new InvalidArgumentError("signal is not an AbortSignal", { op, path });
+    throw invalidArgument("signal", "an AbortSignal", signal, { op, path });
   }
 }
 
-function checkNames(callOptions: CallOptions, { op, path, options }: ErrorContext): void {
-  if (options === undefined) checkObject(callOptions, { op, path });
-  else checkOptions(callOptions, options, { op, path });
+const timeoutRange = { min: 0, max: Number.POSITIVE_INFINITY };
+
+function checkNames(options: CallOptions, { op, path, options: known }: ErrorContext): void {
+  if (known === undefined) checkObject(options, { op, path });
+  else checkOptions(options, known, { op, path });
 }
 
-/** The error of a call whose signal has aborted. */
+/** The error for a call whose signal has aborted. */
 export function aborted(signal: AbortSignal, context: ErrorContext): AbortedError {
-  // Capturing a stack is half the cost of an abort. An inner call's error never reaches the caller, and the calls of a mass abort share one stack,
-  // which the cause has.
+  // Capturing a stack trace is half the cost of an abort, so skip it where it adds nothing. An inner call's error never
+  // reaches the caller, and the calls of a mass abort share one stack trace, which `cause` already has.
   const isInner = signal.reason instanceof AbortedError || signal.reason instanceof TimeoutError;
   const { stackTraceLimit } = Error;
   const { op, path, outcome } = details(context);
@@ -206,7 +210,7 @@ export function aborted(signal: AbortSignal, context: ErrorContext): AbortedErro
 }
 
 function timedOut(timeoutMs: number, context: ErrorContext): TimeoutError {
-  return new TimeoutError(`${describe(context)}: not done within ${timeoutMs} ms`, details(context));
+  return new TimeoutError(`${describe(context)}: timed out after ${timeoutMs} ms`, details(context));
 }
 
 function describe({ op, path }: ErrorContext): string {

@@ -4,20 +4,22 @@ import { onAbort } from "./abort.ts";
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Rejects the wait with ConnectionLossError, `outcome: "not-applied"`, when it passes. Default: no limit. */
+  /**
+   * When this limit expires, the wait rejects with ConnectionLossError and `outcome: "not-applied"`. Default: no limit.
+   */
   readonly limit?: WaitLimit | undefined;
 }
 
 export interface WaitLimit {
   /** Milliseconds after `since`. */
   readonly ms: number;
-  /** A moment of `performance.now()`: several waits may share a limit. */
+  /** A `performance.now()` timestamp, so that several waits can share one limit. */
   readonly since: number;
   /** The option that set the limit, for the error. */
   readonly option: string;
 }
 
-/** A condition that many can wait for. It comes and goes, and can fail for good. */
+/** A condition that any number of callers can wait for. It opens and closes repeatedly, and can fail permanently. */
 export class Gate {
   #open = false;
   #failure: Error | undefined;
@@ -33,18 +35,21 @@ export class Gate {
     for (const waiter of this.#waiters) waiter.resolve();
   }
 
-  shut(): void {
+  close(): void {
     this.#open = false;
   }
 
-  /** Final: rejects every wait, now and later. */
+  /** Rejects all current and future waits. */
   fail(error: Error): void {
     this.#open = false;
     this.#failure ??= error;
     for (const waiter of this.#waiters) waiter.reject(this.#failure);
   }
 
-  /** Rejects with the failure, with the signal's reason, or with ConnectionLossError at the limit. */
+  /**
+   * Resolves when the gate is open. Rejects with the gate's failure, the signal's reason, or ConnectionLossError when
+   * the limit expires.
+   */
   wait({ signal, limit }: WaitOptions = {}): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#open) return Promise.resolve();
@@ -52,7 +57,7 @@ export class Gate {
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         timers.clearTimeout(timer);
-        unfollow();
+        unsubscribe();
         this.#waiters.delete(waiter);
       };
       const waiter = {
@@ -72,7 +77,7 @@ export class Gate {
               () => waiter.reject(noServer(limit)),
               clampDelay(limit.since + limit.ms - timers.performance.now()),
             );
-      const unfollow = onAbort(signal, () => waiter.reject(signal?.reason));
+      const unsubscribe = onAbort(signal, () => waiter.reject(signal?.reason));
       this.#waiters.add(waiter);
     });
   }

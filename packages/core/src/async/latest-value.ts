@@ -1,7 +1,8 @@
 import { onAbort } from "./abort.ts";
 
 /**
- * A value whose changes any number of iterators can follow. A slow iterator misses intermediate values and always gets the newest: nothing is queued.
+ * A value that any number of iterators can observe. Nothing is queued: a slow iterator skips intermediate values and
+ * gets the latest.
  */
 export class LatestValue<T> {
   #value: T;
@@ -24,13 +25,15 @@ export class LatestValue<T> {
     this.#wake();
   }
 
-  /** Every iterator finishes once it has seen the last value. */
+  /** Finishes each iterator after it has yielded the last value. */
   end(): void {
     this.#ended = true;
     this.#wake();
   }
 
-  /** Yields the current value and then each newer one. Finishes at `end()`, when the signal aborts, or at once by `return()`. */
+  /**
+   * Yields the current value and then each newer one. Finishes after `end()`, when the signal aborts, or on `return()`.
+   */
   follow(signal?: AbortSignal): AsyncIterableIterator<T, void, undefined> {
     return stoppable(signal, (stopped) => this.#values(stopped));
   }
@@ -53,10 +56,10 @@ export class LatestValue<T> {
     return new Promise((resolve) => {
       const wake = (): void => {
         this.#waiting.delete(wake);
-        unfollow();
+        unsubscribe();
         resolve();
       };
-      const unfollow = onAbort(signal, wake);
+      const unsubscribe = onAbort(signal, wake);
       this.#waiting.add(wake);
     });
   }
@@ -67,8 +70,9 @@ export class LatestValue<T> {
 }
 
 /**
- * Makes an iteration from a generator whose waits end when its signal aborts: by the caller's `signal` or by `return()`. Both finish the iteration
- * even while `next()` waits, which a bare generator cannot do. Later errors of the generator are dropped.
+ * Wraps a generator in an iterator that the caller's `signal` or `return()` can finish even while `next()` is pending,
+ * which a plain generator does not allow. The generator must stop waiting when its signal aborts. Its errors after that
+ * are ignored.
  */
 export function stoppable<T>(
   signal: AbortSignal | undefined,
@@ -76,14 +80,14 @@ export function stoppable<T>(
 ): AsyncIterableIterator<T, void, undefined> {
   const controller = new AbortController();
   const generator = generate(controller.signal);
-  // Follows the signal from the first step on: an iteration that never begins leaves nothing behind.
-  let unfollow: (() => void) | undefined;
-  const follow = (): (() => void) => {
+  // Subscribes on the first next(), so that an iterator that is never started leaves no listener on the signal.
+  let unsubscribe: (() => void) | undefined;
+  const subscribe = (): (() => void) => {
     if (signal?.aborted === true) controller.abort(signal.reason);
     return onAbort(signal, () => controller.abort(signal?.reason));
   };
   const end = async (): Promise<IteratorResult<T, void>> => {
-    unfollow?.();
+    unsubscribe?.();
     // Even for an aborted signal, abort() creates a DOMException, which is slow.
     if (!controller.signal.aborted) controller.abort();
     await generator.return();
@@ -91,7 +95,7 @@ export function stoppable<T>(
   };
   const iterator: AsyncIterableIterator<T, void, undefined> = {
     next: async () => {
-      unfollow ??= follow();
+      unsubscribe ??= subscribe();
       try {
         const result = controller.signal.aborted ? undefined : await generator.next();
         if (result?.done === false && !controller.signal.aborted) return result;

@@ -1,20 +1,20 @@
-/** Wakes the one waiter, now or at its next wait. Several rings in between wake it once. */
+/** Wakes a single waiter, now or at its next `wait()`. Several notifications between two waits count as one. */
 export class Notifier {
-  #isRung = false;
+  #isNotified = false;
   #wake: (() => void) | undefined;
 
   notify(): void {
-    this.#isRung = true;
+    this.#isNotified = true;
     this.#wake?.();
   }
 
   async wait(): Promise<void> {
-    if (!this.#isRung) {
+    if (!this.#isNotified) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
     }
-    this.#isRung = false;
+    this.#isNotified = false;
     this.#wake = undefined;
   }
 }

@@ -1,4 +1,7 @@
-/** A plain value where possible: codecs and most schemas are synchronous, and the way from event to value stays short. */
+/**
+ * A plain value where possible. Codecs and most schemas are synchronous, and avoiding a promise lowers the latency from
+ * event to value.
+ */
 export type MaybePromise<T> = T | Promise<T>;
 
 export function isPromise(value: unknown): value is Promise<unknown> {
@@ -11,7 +14,10 @@ export function chain<A, B>(value: MaybePromise<A>, next: (value: A) => MaybePro
 
 const settled = Promise.resolve();
 
-/** Runs something after the code that runs now. Node.js makes an AsyncResource for each `queueMicrotask()`, which costs several times as much. */
+/**
+ * Runs a callback in a microtask. `queueMicrotask()` is several times slower, because Node.js creates an AsyncResource
+ * for each call.
+ */
 export function soon(run: () => void): void {
   void settled.then(run);
 }

@@ -1,8 +1,9 @@
 import type { Stat } from "@quorate/protocol";
 import { soon } from "../async/promises.ts";
 import type { Logger } from "../diagnostics/logger.ts";
+import { targetOf } from "../operations/error-names.ts";
 import { ReadBatch } from "../operations/read-batch.ts";
-import { type RequestExecutor, subjectOf } from "../operations/request-executor.ts";
+import { type RequestExecutor } from "../operations/request-executor.ts";
 import type { Subscription } from "../watch/subscription.ts";
 import type { HubWatchOptions } from "../watch/watch-hub.ts";
 import type { AclPoller } from "./acl-poller.ts";
@@ -30,7 +31,7 @@ export function cacheReader(
   const { toServer } = executor.chroot;
   const reads = new ReadBatch(
     (operation) => executor.call(operation, "read"),
-    (operation) => subjectOf(operation, executor.chroot),
+    (operation) => targetOf(operation, executor.chroot),
   );
   return {
     get: (path) => {

@@ -1,14 +1,15 @@
 import { types } from "node:util";
+import { typeOf } from "../arguments/describe-value.ts";
 import type { Credential, SaslCredential } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
-/** An identity to present to the servers. */
+/** An identity to authenticate with. */
 export type Auth =
   | { readonly scheme: "digest"; readonly username: string; readonly password: string }
   | { readonly scheme: "sasl"; readonly username: string; readonly password: string }
   | { readonly scheme: string; readonly credential: Uint8Array | string };
 
-/** The method that took the identity, for the errors. */
+/** The method that received the identity, for error messages. */
 type Op = "connect" | "addAuth";
 
 export interface Credentials {
@@ -17,7 +18,9 @@ export interface Credentials {
 }
 
 /**
- * @throws InvalidArgumentError on an incomplete identity; never shows the secret
+ * Splits the `auth` option into `auth` packets and the SASL identity.
+ *
+ * @throws InvalidArgumentError if an identity is incomplete. The message never contains the secret.
  */
 export function credentialsOf(auth: Auth | readonly Auth[] | undefined): Credentials {
   const op = "connect";
@@ -25,10 +28,10 @@ export function credentialsOf(auth: Auth | readonly Auth[] | undefined): Credent
   const isSasl = ({ scheme }: Auth): boolean => scheme === "sasl";
   for (const one of all) checkShape(op, one);
   const [first, second] = all.filter(isSasl);
-  if (second !== undefined) throw invalid(op, "sasl can be given once only");
+  if (second !== undefined) throw invalid(op, "only one sasl identity is allowed");
   return {
     credentials: all.filter((one) => !isSasl(one)).map((one) => credentialOf(one, op)),
-    sasl: first && { username: textOf(op, first, "username"), password: textOf(op, first, "password") },
+    sasl: first && { username: requiredString(op, first, "username"), password: requiredString(op, first, "password") },
   };
 }
 
@@ -40,16 +43,19 @@ export function credentialsOf(auth: Auth | readonly Auth[] | undefined): Credent
 export function credentialOf(auth: Auth, op: Op): Credential {
   checkShape(op, auth);
   const { scheme } = auth;
-  if (scheme === "sasl") throw invalid(op, "sasl can be given when connecting only");
+  if (scheme === "sasl") throw invalid(op, "a sasl identity must be passed to connect()");
   if ("credential" in auth) {
     const { credential } = auth;
     if (typeof credential === "string") return { scheme, credential: Buffer.from(credential) };
     if (types.isUint8Array(credential)) return { scheme, credential };
-    throw invalid(op, `credential of scheme ${JSON.stringify(scheme)} is neither text nor bytes`);
+    throw invalid(
+      op,
+      `credential of scheme ${JSON.stringify(scheme)} must be a string or a Uint8Array, got ${typeOf(credential)}`,
+    );
   }
-  const username = textOf(op, auth, "username");
-  if (username.includes(":")) throw invalid(op, "a digest username cannot contain a colon");
-  return { scheme, credential: Buffer.from(`${username}:${textOf(op, auth, "password")}`) };
+  const username = requiredString(op, auth, "username");
+  if (username.includes(":")) throw invalid(op, "a digest username must not contain a colon");
+  return { scheme, credential: Buffer.from(`${username}:${requiredString(op, auth, "password")}`) };
 }
 
 function isList(auth: Auth | readonly Auth[]): auth is readonly Auth[] {
@@ -57,17 +63,21 @@ function isList(auth: Auth | readonly Auth[]): auth is readonly Auth[] {
 }
 
 function checkShape(op: Op, auth: Auth): void {
-  if (typeof auth !== "object" || auth === null) throw invalid(op, "an identity is an object");
-  textOf(op, auth, "scheme");
+  if (typeof auth !== "object" || auth === null)
+    throw invalid(op, `an identity must be an object, got ${typeOf(auth)}`);
+  requiredString(op, auth, "scheme");
 }
 
-function textOf(op: Op, auth: Auth, name: "scheme" | "username" | "password"): string {
+function requiredString(op: Op, auth: Auth, name: "scheme" | "username" | "password"): string {
   const value = (auth as Partial<Record<typeof name, unknown>>)[name];
   if (typeof value === "string" && value !== "") return value;
-  const whose = name === "scheme" ? "an identity" : `scheme ${JSON.stringify(auth.scheme)}`;
-  throw invalid(op, `${name} of ${whose} is missing`);
+  const owner = name === "scheme" ? "an identity" : `scheme ${JSON.stringify(auth.scheme)}`;
+  throw invalid(
+    op,
+    `${name} of ${owner} must be a non-empty string, got ${value === "" ? "an empty string" : typeOf(value)}`,
+  );
 }
 
-function invalid(op: Op, why: string): InvalidArgumentError {
-  return new InvalidArgumentError(`auth: ${why}`, { op });
+function invalid(op: Op, problem: string): InvalidArgumentError {
+  return new InvalidArgumentError(`auth: ${problem}`, { op });
 }

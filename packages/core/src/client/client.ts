@@ -23,18 +23,14 @@ import {
   SessionExpiredError,
 } from "../errors/client-errors.ts";
 import { type EnsembleConfig, ensembleConfig, type ReconfigOptions, reconfigure } from "../operations/reconfig.ts";
-import {
-  type CallerOptions,
-  type Chroot,
-  chroot,
-  RequestExecutor,
-  type Route,
-} from "../operations/request-executor.ts";
+import { type ExecutorOptions, RequestExecutor } from "../operations/request-executor.ts";
+import { type Route } from "../operations/route.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
 import { type Watch, type WatchOptions, watchOptions } from "../watch/watch.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
+import { type Chroot, chroot } from "../znode/chroot.ts";
 import { type Auth, credentialOf } from "./auth.ts";
 import { type ConnectString, formatServer, parseConnectString } from "./connect-string.ts";
 import { type ConnectionEvent, type ConnectionState, nextState } from "./connection-state.ts";
@@ -45,11 +41,24 @@ import { followService } from "./service-follower.ts";
 
 const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = defineCallOptions({ timeoutMs: true });
 
-/** A client of one ensemble. It outlives its sessions: after the loss of one it opens the next by itself. Made by `connect()`. */
+/**
+ * A client of one ZooKeeper ensemble, created by `connect()`. It reconnects automatically, and opens a new session when
+ * the current one expires.
+ *
+ * @example
+ * ```ts
+ * await using client = await connect("localhost:2181");
+ * await client.create("/app/greeting", "hello", { parents: true });
+ * const { data, stat } = await client.get("/app/greeting");
+ * ```
+ */
 export class Client extends ZnodeOperations implements AsyncDisposable {
-  /** Resolves when the client is closed: with the error that forced it (a refused credential), else with undefined. Never rejects. */
+  /**
+   * Resolves when the client has closed: with the error that forced it to close (failed authentication), or with
+   * undefined. Never rejects.
+   */
   readonly closed: Promise<Error | undefined>;
-  protected readonly caller: RequestExecutor;
+  protected readonly executor: RequestExecutor;
   protected readonly defaultAcl: readonly Acl[];
   readonly #options: ResolvedOptions;
   readonly #chroot: Chroot;
@@ -65,7 +74,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   #session: Session | undefined;
   #settleClosed: (reason: Error | undefined) => void = () => {};
 
-  /** Use `connect()`. */
+  /** Do not call this directly: use `connect()`. */
   constructor(target: ConnectString, options: ResolvedOptions) {
     super();
     this.#options = options;
@@ -78,34 +87,43 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       () => this.#core,
       (waiting) => this.#gate.wait(waiting),
     );
-    this.caller = new RequestExecutor(route, { ...this.#callerOptions(), outlivesSession: true });
+    this.executor = new RequestExecutor(route, { ...this.#executorOptions(), outlivesSession: true });
     this.closed = new Promise((resolve) => {
       this.#settleClosed = resolve;
     });
     traceState(this, this.state, undefined);
     this.#core = this.#openSession();
     if (target.service !== undefined) {
-      const failed = (server: string, cause: Error): void => this.#failed(server, cause);
+      const failed = (server: string, cause: Error): void => this.#recordFailedAttempt(server, cause);
       void followService({ client: this, servers: this.#servers, core: () => this.#core, failed }, this.#stop.signal);
     }
     if (options.followEnsemble) {
       void new EnsembleFollower({
         options,
-        caller: this.caller,
+        executor: this.executor,
         watches: this.#watches,
         servers: this.#servers,
         core: () => this.#core,
-        alone: (server, its) => new Client({ servers: [server], chroot: "" }, its),
-        callerOf: (client) => client.caller,
+        createProbe: (server, probeOptions) => new Client({ servers: [server], chroot: "" }, probeOptions),
+        executorOf: (client) => client.executor,
       }).run(this.#stop.signal);
     }
   }
 
+  /** The current state of the connection. */
   get state(): ConnectionState {
     return this.#state.value;
   }
 
-  /** Yields the current state and every newer one; a slow reader misses intermediate states. Finishes after `closed` or when `signal` aborts. */
+  /**
+   * Yields the current state and each later one; a slow consumer skips intermediate states. Finishes after `closed`, or
+   * when `signal` aborts.
+   *
+   * @example
+   * ```ts
+   * for await (const state of client.states()) console.log(`ZooKeeper is ${state}`);
+   * ```
+   */
   states(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<ConnectionState, void, undefined> {
@@ -119,8 +137,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   }
 
   /**
-   * The oldest release that the server in use can be, judged by the requests it knows: servers do not tell their version. `"3.7"` stands for newer
-   * ones too. Undefined before a session is open, and with a driver that does not find out.
+   * A lower bound on the version of the connected server, inferred from the requests that it supports: servers do not
+   * report their version to clients. `"3.7"` means 3.7 or newer. Undefined before the first session, or if the driver
+   * does not detect it.
    */
   get serverVersion(): ServerVersion | undefined {
     return this.#core.info?.serverVersion;
@@ -130,62 +149,78 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     return this.#options.logger;
   }
 
-  /** Whether the server in use is cut off from the quorum and serves reads only; see the option `readOnly`. */
+  /** Whether the connected server has lost its quorum and serves only reads. See the `readOnly` option. */
   get readOnly(): boolean {
     return this.#core.info?.readOnly ?? false;
   }
 
-  /** The IP address from which this process reaches its server; undefined before there is a server, and if the driver cannot tell. */
+  /**
+   * The local IP address of the connection. Undefined before the first connection, or if the driver does not report it.
+   */
   get localAddress(): string | undefined {
     return this.#core.info?.localAddress;
   }
 
-  /** The `host:port` of each server that the client may use: those it was given, and those it learned by the option `followEnsemble`. */
+  /**
+   * The `host:port` of each server that the client may use: the configured ones, and those discovered by
+   * `followEnsemble`.
+   */
   get servers(): readonly string[] {
     return this.#servers.all.map(formatServer);
   }
 
-  /** The current ZooKeeper session. While the client opens the next one, it is the last session, which has ended. */
+  /**
+   * The current ZooKeeper session. While the client opens a new one, this is the previous session, which has ended.
+   *
+   * @throws ClosedError before the first session
+   */
   get session(): Session {
-    if (this.#session === undefined) throw new ClosedError("there was no session yet", { op: "session" });
+    if (this.#session === undefined) throw new ClosedError("the client has no session yet", { op: "session" });
     return this.#session;
   }
 
-  /** The newest failure of every server that the client has tried since the last success. */
+  /** The latest failure of each server that the client has tried since it last connected. */
   get failedAttempts(): readonly ConnectAttempt[] {
     return [...this.#attempts.values()];
   }
 
   /**
-   * The server that the client is trying right now; undefined while connected, between two attempts, and with a driver that does not know. Of several
-   * servers it is the one nearest to serving: see `allTrying`.
+   * The server that the client is connecting to. Undefined while connected, between attempts, or if the driver does not
+   * report it. If several attempts are in progress, this is the most advanced one: see `allTrying`.
    */
   get trying(): string | undefined {
     return this.allTrying[0];
   }
 
-  /** Every server that the client is trying right now: a silent server holds up no other. */
+  /**
+   * All servers that the client is connecting to. Attempts overlap, so that an unresponsive server does not delay the
+   * others.
+   */
   get allTrying(): readonly string[] {
     return this.#core.allTrying.map(formatServer);
   }
 
   /**
-   * Resolves with the session as soon as a server serves it. Waits through lost sessions.
+   * Resolves with the session as soon as the client is connected. Keeps waiting if a session expires in the meantime.
    *
    * @throws TimeoutError, AbortedError, ClosedError
    */
-  whenConnected(callOptions: CallOptions = {}): Promise<Session> {
+  whenConnected(options: CallOptions = {}): Promise<Session> {
     const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
-    return withDeadline(callOptions, context, async ({ signal }) => {
+    return withDeadline(options, context, async ({ signal }) => {
       await this.#gate.wait({ signal });
       return this.session;
     });
   }
 
   /**
-   * Follows a znode, its children or its subtree, across reconnects and new sessions. The watch is armed at once: it sees all later changes of this
-   * client.
+   * Watches a znode, its children or its subtree, across reconnects and new sessions. The watch is registered
+   * immediately, so it reports every later write by this client.
    *
+   * @example
+   * ```ts
+   * for await (const event of client.watch("/app/greeting")) console.log(event.type);
+   * ```
    * @throws InvalidArgumentError
    */
   watch(path: string, options: WatchOptions = {}): Watch {
@@ -198,10 +233,15 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   }
 
   /**
-   * Keeps a copy of a znode, of its children or of its subtree (the default) in memory. Resolves with the first full view; a missing root is
-   * an empty cache that fills when it appears.
+   * Keeps an in-memory copy of a znode, its children or its subtree (the default). Resolves when the initial load is
+   * complete. If the root does not exist, the cache stays empty until it is created.
    *
-   * @throws InvalidArgumentError, NoAuthError (the root may not be read), TimeoutError, AbortedError, ClosedError
+   * @example
+   * ```ts
+   * const cache = await client.cache("/app");
+   * console.log(cache.get("/app/greeting")?.data);
+   * ```
+   * @throws InvalidArgumentError, NoAuthError (no read permission on the root), TimeoutError, AbortedError, ClosedError
    */
   async cache<Mode extends CacheMode = "tree">(
     path: string,
@@ -209,10 +249,10 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   ): Promise<CacheTypes[Mode]> {
     validatePath(path, "cache");
     const { toServer, toClient } = this.#chroot;
-    const reader = cacheReader(this.caller, {
-      watch: (watched, { watchAt = watched, ...how }) => {
+    const reader = cacheReader(this.executor, {
+      watch: (watched, { watchAt = watched, ...rest }) => {
         validatePath(watchAt, "cache");
-        return this.#watches.watch(toServer(watched), { ...how, watchAt: toServer(watchAt), toClient });
+        return this.#watches.watch(toServer(watched), { ...rest, watchAt: toServer(watchAt), toClient });
       },
       aclPoller: this.#aclPoller,
       logger: this.logger,
@@ -221,60 +261,67 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   }
 
   /**
-   * Presents one more identity, now and at every later connect. Resolves once a server has accepted it.
+   * Authenticates with an additional identity, now and on every reconnect. Resolves when a server has accepted it.
    *
-   * @throws InvalidArgumentError; AuthFailedError if it is refused, which closes the client; TimeoutError, AbortedError; ClosedError
+   * @throws AuthFailedError if the server rejects the identity, which closes the client
+   * @throws InvalidArgumentError, TimeoutError, AbortedError, ClosedError
    */
-  async addAuth(auth: Auth, callOptions: CallOptions = {}): Promise<void> {
+  async addAuth(auth: Auth, options: CallOptions = {}): Promise<void> {
     const credential = credentialOf(auth, "addAuth");
-    return withDeadline(callOptions, { op: "addAuth", options: callOptionNames }, async ({ signal }) => {
+    return withDeadline(options, { op: "addAuth", options: callOptionNames }, async ({ signal }) => {
       this.#credentials = [...this.#credentials, credential];
       try {
         await this.#core.addCredential(credential);
       } catch (error) {
         if (!(error instanceof SessionExpiredError)) throw error;
-        // The next session presents it before it counts as connected.
+        // The next session sends the credential before it counts as connected.
         await this.#gate.wait({ signal });
       }
     });
   }
 
   /**
-   * Replaces the server list. If the server in use is no longer listed, the session moves to one that is.
+   * Replaces the server list. If the connected server is no longer listed, the session moves to a listed one.
    *
-   * @param text as for `connect()`, without a chroot
+   * @param connectString as for `connect()`, but without a chroot
    * @throws InvalidArgumentError
    */
-  setServers(text: string): void {
-    const { servers, service, chroot: path } = parseConnectString(text, "setServers");
-    if (path !== "") throw new InvalidArgumentError(`the chroot cannot be changed to ${path}`, { op: "setServers" });
-    if (service !== undefined)
-      throw new InvalidArgumentError("a service's name is for connect()", { op: "setServers" });
+  setServers(connectString: string): void {
+    const op = "setServers";
+    const { servers, service, chroot: path } = parseConnectString(connectString, op);
+    if (path !== "") throw new InvalidArgumentError(`setServers() cannot change the chroot, got ${path}`, { op });
+    if (service !== undefined) {
+      throw new InvalidArgumentError("setServers() does not accept dns-srv:// addresses; pass them to connect()", {
+        op,
+      });
+    }
     this.#servers.service = undefined;
     this.#servers.given = servers;
     this.#core.setServers(this.#servers.all);
   }
 
-  /** The ensemble's configuration as the servers know it. */
-  ensembleConfig(callOptions?: CallOptions): Promise<EnsembleConfig> {
-    return ensembleConfig(this.caller, callOptions);
+  /** Reads the ensemble's dynamic configuration. */
+  ensembleConfig(options?: CallOptions): Promise<EnsembleConfig> {
+    return ensembleConfig(this.executor, options);
   }
 
   /**
-   * Changes the ensemble's membership. The servers need `reconfigEnabled=true` and let only a super user do it. The client's own server list stays
-   * the same: see `setServers`.
+   * Changes the ensemble's membership. The servers require `reconfigEnabled=true` and a super user. The client's own
+   * server list does not change: see `setServers()`.
    */
   reconfig(options: ReconfigOptions): Promise<EnsembleConfig> {
-    return reconfigure(this.caller, options);
+    return reconfigure(this.executor, options);
   }
 
   /**
-   * Ends the session at the server and releases everything. Waiting calls reject with ClosedError at once; sent requests get their answers, or reject
-   * in the same way if no answer can come any more. While no server is connected, the client looks for one as long as the session lives: otherwise
-   * the session's ephemeral znodes stay until its timeout. Idempotent; always resolves within `timeoutMs`.
+   * Closes the session on the server and releases all resources. Idempotent, and always resolves within `timeoutMs`.
    *
-   * @param options `timeoutMs`: how long to wait for a server, milliseconds; default 2 000
-   * @throws InvalidArgumentError, and nothing else
+   * Calls that are waiting reject immediately with ClosedError. Requests in flight still get their responses, or reject
+   * with ClosedError if the connection breaks. A disconnected client tries to reconnect while the session is alive,
+   * because the session's ephemeral znodes would otherwise remain until it expires.
+   *
+   * @param options `timeoutMs` is how long to wait for a server, in milliseconds. Default 2 000.
+   * @throws InvalidArgumentError, and no other error
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     checkCallOptions(options, { op: "close", options: closeOptions });
@@ -290,8 +337,8 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
 
   #shutDown(forced: Error | undefined, timeoutMs: number): void {
     if (this.state === "closed") return;
-    // This comes first: the next steps wake the application, which may close the client once more.
-    this.#move("closed");
+    // Change the state first: the next steps run application code, which may call close() again.
+    this.#transition("closed");
     this.#state.end();
     this.#stop.abort();
     const reason = forced ?? new ClosedError("the client was closed");
@@ -311,41 +358,41 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       {
         connected: (info) => this.#connected(core, info),
         suspended: () => {
-          this.#gate.shut();
-          this.#move("disconnected");
+          this.#gate.close();
+          this.#transition("disconnected");
         },
-        attemptFailed: (address, cause) => this.#failed(formatServer(address), cause),
+        attemptFailed: (address, cause) => this.#recordFailedAttempt(formatServer(address), cause),
         ended: (reason, fatal) => this.#ended(reason, fatal),
       },
     );
     return core;
   }
 
-  #failed(server: string, cause: Error): void {
+  #recordFailedAttempt(server: string, cause: Error): void {
     this.#attempts.set(server, { server, cause });
-    this.#options.logger.warn(`cannot use server ${server}`, { cause });
+    this.#options.logger.warn(`failed to connect to ${server}`, { cause });
   }
 
   #connected(core: SessionCore, info: Connected): void {
     this.#attempts.clear();
     if (core.sessionId !== this.#session?.id) {
-      this.#session = new Session(core, info, { ...this.#callerOptions(), acl: this.#options.acl });
+      this.#session = new Session(core, info, { ...this.#executorOptions(), acl: this.#options.acl });
     }
     this.#watches.connected(core);
     this.#gate.open();
-    this.#move("connected");
+    this.#transition("connected");
   }
 
   #ended(reason: Error, fatal: boolean): void {
     if (fatal) return this.#shutDown(reason, 0);
     this.#options.logger.warn("the session was lost", { reason });
-    this.#gate.shut();
+    this.#gate.close();
     this.#watches.sessionEnded();
-    this.#move("session-ended");
+    this.#transition("session-ended");
     this.#core = this.#openSession();
   }
 
-  #move(event: ConnectionEvent): void {
+  #transition(event: ConnectionEvent): void {
     const before = this.#state.value;
     const after = nextState(before, event);
     if (after === before) return;
@@ -354,16 +401,16 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     this.#options.logger.debug(`connection ${before} -> ${after}`);
   }
 
-  #callerOptions(): Omit<CallerOptions, "outlivesSession"> {
+  #executorOptions(): Omit<ExecutorOptions, "outlivesSession"> {
     const { retry, random, operationTimeoutMs } = this.#options;
     return { retry, random, operationTimeoutMs, chroot: this.#chroot };
   }
 }
 
 /**
- * A route that always leads to the current session.
+ * A route that always delegates to the current session.
  *
- * @param whenConnected waits through the end of a session
+ * @param whenConnected keeps waiting when a session ends
  */
 function currentRoute(session: () => Route, whenConnected: Route["whenConnected"]): Route {
   return {
@@ -376,7 +423,7 @@ function currentRoute(session: () => Route, whenConnected: Route["whenConnected"
     get capabilities() {
       return session().capabilities;
     },
-    cannot: (operation) => session().cannot(operation),
+    checkSupport: (operation) => session().checkSupport(operation),
     get seenZxid() {
       return session().seenZxid;
     },

@@ -1,13 +1,14 @@
-// oxlint-disable-next-line no-restricted-imports -- looks at text, opens nothing
+// oxlint-disable-next-line no-restricted-imports -- only parses addresses, opens no socket
 import { isIPv6 } from "node:net";
-import { describeValue, validatePath } from "../arguments/arguments.ts";
+import { validatePath } from "../arguments/arguments.ts";
+import { describeValue } from "../arguments/describe-value.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
 export interface ConnectString {
-  /** Empty if a service names the servers. */
+  /** Empty for a `dns-srv://` address. */
   readonly servers: readonly ServerAddress[];
-  /** The name whose SRV records in DNS name the servers. */
+  /** The DNS name whose SRV records list the servers. */
   readonly service?: string | undefined;
   /** `""` for none. */
   readonly chroot: string;
@@ -17,18 +18,18 @@ export interface ConnectString {
 const defaultPort = 2181;
 
 /**
- * Reads `host[:port],host[:port].../chroot`. An IPv6 address with a port needs brackets. Empty parts are ignored, as in Java's client. The same
- * chroot may follow every server; any other comma behind a slash is ambiguous and refused. `dns-srv://name/chroot` names a service, whose SRV records
- * name the servers, as in ZooKeeper 3.10.
+ * Parses `host[:port],host[:port].../chroot`. An IPv6 address with a port needs brackets. Empty entries are ignored, as
+ * in the Java client. The same chroot may follow every server; any other comma after a slash is ambiguous and is
+ * rejected. `dns-srv://name/chroot` takes the servers from DNS SRV records, as in ZooKeeper 3.10.
  *
- * @throws InvalidArgumentError that names the offending part
+ * @throws InvalidArgumentError that names the invalid part
  */
 export function parseConnectString(text: string, op: "connect" | "setServers" = "connect"): ConnectString {
   if (typeof text !== "string" || text.trim() === "") throw noServer(text, op);
   const [scheme] = /^\s*[a-z][a-z\d+.-]*:\/\//i.exec(text) ?? [];
   if (scheme !== undefined) {
     if (serviceScheme.test(text)) return parseService(text.trim().replace(serviceScheme, ""), op);
-    const message = `the connect string begins with ${describeValue(scheme.trim())}: write host1:2181,host2:2181/chroot without it`;
+    const message = `the connect string must not start with ${describeValue(scheme.trim())}; use host1:2181,host2:2181/chroot`;
     throw new InvalidArgumentError(message, { op });
   }
   const parts = text.split(",").flatMap((part) => part.trim() || []);
@@ -46,8 +47,8 @@ function parseService(text: string, op: string): ConnectString {
   const path = pathPart.exec(text)?.[0] ?? "";
   const service = text.replace(pathPart, "");
   if (!/^[^\s:,[\]@]+$/.test(service)) {
-    const part = service.includes("@") ? hidden : describeValue(service);
-    const message = `${part} in the connect string is not the one name of a service: write dns-srv://_zookeeper._tcp.example.com/chroot`;
+    const part = service.includes("@") ? redacted : describeValue(service);
+    const message = `dns-srv:// must be followed by one DNS name, as in dns-srv://_zookeeper._tcp.example.com/chroot, got ${part}`;
     throw new InvalidArgumentError(message, { op });
   }
   return { servers: [], service, chroot: path === "" ? "" : parseChroot(path, op) };
@@ -55,18 +56,20 @@ function parseService(text: string, op: string): ConnectString {
 
 const pathPart = /\/.*$/s;
 
-/** The one path of all parts: it follows the last server, or each of them. */
+/** The chroot, which must follow either the last server or every server. */
 function pathOf(parts: readonly string[], op: string): string {
   const paths = parts.map((part) => pathPart.exec(part)?.[0] ?? "");
   const last = paths.at(-1) as string;
   const before = new Set(paths.slice(0, -1));
   if (before.size === 0 || (before.size === 1 && (before.has("") || before.has(last)))) return last;
-  const message = "the connect string has a comma behind a slash: write the chroot once, behind the last server";
+  const message = "the connect string has a comma after a slash; write the chroot once, after the last server";
   throw new InvalidArgumentError(message, { op });
 }
 
 function noServer(text: unknown, op: string): InvalidArgumentError {
-  return new InvalidArgumentError(`connect string ${describeValue(text)} names no server`, { op });
+  return new InvalidArgumentError(`the connect string must list at least one server, got ${describeValue(text)}`, {
+    op,
+  });
 }
 
 function parseChroot(text: string, op: string): string {
@@ -74,13 +77,15 @@ function parseChroot(text: string, op: string): string {
   try {
     validatePath(text, op);
   } catch (error) {
-    throw text.includes("@") ? new InvalidArgumentError(`the chroot ${hidden} is not a path`, { op }) : error;
+    throw text.includes("@")
+      ? new InvalidArgumentError(`the chroot must be a valid path, got ${redacted}`, { op })
+      : error;
   }
   return text;
 }
 
-/** The text before an @ may be a password typed by mistake. */
-const hidden = "(with an @ in it)";
+/** Replaces text with an @ in error messages, because it may contain a password that was included by mistake. */
+const redacted = "a string with an @ (redacted)";
 
 const form = /^(?:\[(?<bracketed>.*)\]|(?<name>[^\s:[\]@]+))(?::(?<port>\d+))?$/;
 
@@ -93,22 +98,26 @@ function parseServer(text: string, op: string): ServerAddress {
   const host = name ?? (isIPv6(address) ? address : undefined);
   const port = portText === undefined ? defaultPort : Number(portText);
   if (host === undefined) {
-    const part = text.includes("@") ? hidden : describeValue(text);
-    throw new InvalidArgumentError(`server ${part} in the connect string is not host[:port]`, { op });
+    const part = text.includes("@") ? redacted : describeValue(text);
+    throw new InvalidArgumentError(`each server in the connect string must be host[:port], got ${part}`, { op });
   }
   const { before = "", last } = portLike.exec(text)?.groups ?? {};
   if (bracketed === undefined && name === undefined && isIPv6(before)) {
-    const message = `server ${describeValue(text)} in the connect string can be meant in two ways: write [${before}]:${last} or [${text}]`;
+    const message = `server ${describeValue(text)} in the connect string is ambiguous; write [${before}]:${last} or [${text}]`;
     throw new InvalidArgumentError(message, { op });
   }
   if (port < 1 || port > 65_535) {
-    throw new InvalidArgumentError(`port ${portText} of server ${describeValue(text)} is not within 1..65535`, {
-      op,
-    });
+    throw new InvalidArgumentError(
+      `the port of server ${describeValue(text)} must be from 1 to 65535, got ${portText}`,
+      {
+        op,
+      },
+    );
   }
   return { host, port };
 }
 
+/** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export function formatServer({ host, port }: ServerAddress): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -7,12 +7,23 @@ import { parseConnectString } from "./connect-string.ts";
 import { type ConnectOptions, resolveOptions } from "./options.ts";
 
 /**
- * Opens a session. With `waitForSession: false` the client comes at once, still without a session: its calls wait for a server.
+ * Connects to a ZooKeeper ensemble and resolves when a session is open. With `waitForSession: false` it resolves
+ * immediately, and the client's calls wait for a connection.
  *
- * @param servers `host:port,host:port/chroot`; the port defaults to 2181. The client tries the servers in shuffled order.
- * @throws InvalidArgumentError before anything is sent; UnsupportedError for an option that the driver cannot serve
- * @throws ConnectError when no server gave a session within `connectTimeoutMs`, a credential was refused or `signal` aborted; lists every server
- *   tried. Nothing is left behind.
+ * @example
+ * ```ts
+ * const client = await connect("zk1:2181,zk2:2181,zk3:2181/myapp", { sessionTimeoutMs: 10_000 });
+ * try {
+ *   console.log(await client.children("/"));
+ * } finally {
+ *   await client.close();
+ * }
+ * ```
+ * @param servers `host:port,host:port/chroot`. The port defaults to 2181. The client tries the servers in random order.
+ * @throws InvalidArgumentError, before anything is sent
+ * @throws UnsupportedError if the driver does not support an option
+ * @throws ConnectError if no session was opened within `connectTimeoutMs`, authentication failed, or `signal` aborted.
+ *   The error lists every server that was tried. No socket or timer stays open.
  */
 export async function connect(servers: string, options: ConnectOptions = {}): Promise<Client> {
   const target = parseConnectString(servers);
@@ -30,13 +41,13 @@ export async function connect(servers: string, options: ConnectOptions = {}): Pr
     });
   } catch (error) {
     if (opened.client === undefined) releaseRealTime();
-    // The driver cannot work with an option: there was no attempt.
+    // The driver rejected an option before it made any attempt.
     if (error instanceof InvalidArgumentError) throw error;
     const attempts = attemptsOf(opened.client, error as Error);
     await opened.client?.close();
     const tried = attempts.map(({ server, cause }) => `${server} (${cause.message})`).join(", ");
     const reason = messageOf(error);
-    throw new ConnectError(`no session: ${reason}${tried === "" ? "" : `; tried ${tried}`}`, {
+    throw new ConnectError(`failed to connect: ${reason}${tried === "" ? "" : `; tried ${tried}`}`, {
       op: "connect",
       attempts,
       cause: error,
@@ -44,7 +55,7 @@ export async function connect(servers: string, options: ConnectOptions = {}): Pr
   }
 }
 
-/** Adds the attempts that were cut short, for servers without a known failure. */
+/** The failed attempts, plus those still in progress for servers that have not failed yet. */
 function attemptsOf(client: Client | undefined, cause: Error): readonly ConnectAttempt[] {
   if (client === undefined) return [];
   const { failedAttempts, allTrying } = client;

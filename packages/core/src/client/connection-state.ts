@@ -1,11 +1,11 @@
 /**
  * The state of the connection, as far as the client knows.
  *
- * - `connecting`: no session yet.
- * - `connected`: a server answers.
- * - `suspended`: no server has answered lately, but the session may live.
- * - `lost`: the session is gone: the server said so, or the local deadline passed. The client is opening a new one.
- * - `closed`: final.
+ * - `connecting`: the first session is not open yet.
+ * - `connected`: a server is responding.
+ * - `suspended`: the connection is lost, but the session may still be alive.
+ * - `lost`: the session has expired, according to the server or the local deadline. The client is opening a new one.
+ * - `closed`: the client is closed. This state is final.
  */
 export type ConnectionState = "connecting" | "connected" | "suspended" | "lost" | "closed";
 

@@ -5,6 +5,7 @@ import { silentLogger } from "../diagnostics/logger.ts";
 import type { ServerAddress } from "../driver/driver.ts";
 import { configPath, ensembleConfig } from "../operations/reconfig.ts";
 import type { RequestExecutor } from "../operations/request-executor.ts";
+import { backoffMs } from "../retry/backoff.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../time/timers.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
@@ -14,103 +15,102 @@ import type { ResolvedOptions } from "./options.ts";
 import type { Servers } from "./servers.ts";
 
 /** The parts of a client that the follower needs. */
-export interface Following<One extends OneServer = OneServer> {
+export interface EnsembleFollowerHost<Probe extends ProbeClient = ProbeClient> {
   readonly options: ResolvedOptions;
-  readonly caller: RequestExecutor;
+  readonly executor: RequestExecutor;
   readonly watches: Pick<WatchHub, "watch">;
   readonly servers: Servers;
   /** The current session. */
   core(): Pick<SessionCore, "info" | "setServers" | "inLull" | "whenConnected">;
-  /** A client of one server alone. */
-  alone(server: ServerAddress, options: ResolvedOptions): One;
-  callerOf(client: One): RequestExecutor;
+  /** Creates a client that connects only to this server. */
+  createProbe(server: ServerAddress, options: ResolvedOptions): Probe;
+  executorOf(client: Probe): RequestExecutor;
 }
 
-export interface OneServer {
+export interface ProbeClient {
   whenConnected(callOptions: CallOptions): Promise<unknown>;
   close(): Promise<void>;
 }
 
-/** The time before the follower tries unreachable members again: it doubles from the shorter to the longer. Milliseconds. */
-const minRetryMs = 5_000;
-const maxRetryMs = 1_800_000;
+/** The backoff before unreachable members are probed again. */
+const probeBackoff = { initialMs: 5_000, maxMs: 1_800_000, jitter: 0 };
 
-/** The time after each attempt to move to a server that has joined. Milliseconds. */
+/** The delay after each attempt to move to a new member, in milliseconds. */
 const movePausesMs = [50, 100, 200, 400, 800, 1_600];
 
 /**
- * Follows the ensemble's configuration, so that the client learns of servers that join. The servers that the application named always stay. The
- * client uses a member only after it has proved to be reachable and part of this ensemble: from the client's place, its address may lead to another
- * server.
+ * Watches the ensemble's configuration, so that the client discovers servers that join. The configured servers always
+ * stay in the list. A discovered member is used only after a probe has shown that it is reachable and belongs to this
+ * ensemble: from the client's network, its address may lead to a different server.
  */
-export class EnsembleFollower<One extends OneServer> {
-  readonly #client: Following<One>;
-  readonly #bell = new Notifier();
-  /** Names of the members that already have their share of the clients. */
+export class EnsembleFollower<Probe extends ProbeClient> {
+  readonly #client: EnsembleFollowerHost<Probe>;
+  readonly #notifier = new Notifier();
+  /** The members that already have their share of the clients, by name. */
   #settled: ReadonlySet<string> | undefined;
 
-  constructor(client: Following<One>) {
+  constructor(client: EnsembleFollowerHost<Probe>) {
     this.#client = client;
   }
 
   /** Resolves when the signal aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { random, logger, sessionTimeoutMs } = this.#client.options;
-    const ring = (): void => this.#bell.notify();
-    const unfollow = onAbort(signal, ring);
+    const notify = (): void => this.#notifier.notify();
+    const unsubscribe = onAbort(signal, notify);
     void this.#listen(signal);
-    let retryMs = minRetryMs;
+    let retries = 0;
     while (!signal.aborted) {
-      // Keeps the clients from looking all at once.
+      // A random delay keeps all clients from checking at the same time.
       await pause(random.float() * sessionTimeoutMs, signal);
-      const isComplete = await this.#look(signal).catch((error: unknown) => {
-        if (!signal.aborted) logger.warn("the ensemble's configuration cannot be followed now", { error });
+      const isComplete = await this.#refresh(signal).catch((error: unknown) => {
+        if (!signal.aborted) logger.warn("failed to check the ensemble's configuration", { error });
         return signal.aborted;
       });
-      const timer = isComplete ? undefined : timers.setTimeout(ring, retryMs);
-      retryMs = isComplete ? minRetryMs : Math.min(2 * retryMs, maxRetryMs);
-      await this.#bell.wait();
+      const timer = isComplete ? undefined : timers.setTimeout(notify, backoffMs(retries, probeBackoff));
+      retries = isComplete ? 0 : retries + 1;
+      await this.#notifier.wait();
       timers.clearTimeout(timer);
     }
-    unfollow();
+    unsubscribe();
   }
 
   async #listen(signal: AbortSignal): Promise<void> {
     const { watches, options } = this.#client;
     try {
-      for await (const _ of watches.watch(configPath, { signal })) this.#bell.notify();
+      for await (const _ of watches.watch(configPath, { signal })) this.#notifier.notify();
     } catch (error) {
-      options.logger.warn("the servers do not tell when the ensemble's configuration changes", { error });
+      options.logger.warn("failed to watch the ensemble's configuration", { error });
     }
   }
 
-  /** @returns whether every member that has an address for clients can be used */
-  async #look(signal: AbortSignal): Promise<boolean> {
-    const { caller, servers, core } = this.#client;
-    const mark = await markOf(caller);
-    const members = membersIn(mark.config, isLoopback(core().info?.localAddress));
-    const isUsable = await Promise.all(members.map(({ address }) => this.#isUsable(address, mark, signal)));
+  /** Updates the server list. @returns whether every member with a client address is usable */
+  async #refresh(signal: AbortSignal): Promise<boolean> {
+    const { executor, servers, core } = this.#client;
+    const fingerprint = await readFingerprint(executor);
+    const members = membersIn(fingerprint.config, isLoopback(core().info?.localAddress));
+    const isUsable = await Promise.all(members.map(({ address }) => this.#isUsable(address, fingerprint, signal)));
     if (signal.aborted) return true;
     const usable = members.filter((_, index) => isUsable[index]);
     const before = servers.all.map(formatServer).join();
     servers.learned = addressesOf(usable);
     if (servers.all.map(formatServer).join() !== before) core().setServers(servers.all);
-    await this.#spread(members, usable, signal);
+    await this.#rebalance(members, usable, signal);
     return members.every((member) => member.address === undefined || usable.includes(member));
   }
 
-  async #isUsable(address: ServerAddress | undefined, mark: Mark, signal: AbortSignal): Promise<boolean> {
-    const { servers, options, alone, callerOf } = this.#client;
+  async #isUsable(address: ServerAddress | undefined, fingerprint: Fingerprint, signal: AbortSignal): Promise<boolean> {
+    const { servers, options, createProbe, executorOf } = this.#client;
     if (address === undefined) return false;
     if (servers.has(address)) return true;
-    // Sends no credentials: it may be anybody's server.
-    const client = alone(address, { ...options, credentials: [], followEnsemble: false, logger: silentLogger });
+    // Sends no credentials, because the server is not verified yet.
+    const client = createProbe(address, { ...options, credentials: [], followEnsemble: false, logger: silentLogger });
     try {
       await client.whenConnected({ signal, timeoutMs: options.connectTimeoutMs });
-      const theirs = await markOf(callerOf(client));
-      return theirs.config === mark.config && theirs.root === mark.root;
+      const theirs = await readFingerprint(executorOf(client));
+      return theirs.config === fingerprint.config && theirs.root === fingerprint.root;
     } catch (error) {
-      options.logger.debug(`the member ${formatServer(address)} cannot be used from here`, { error });
+      options.logger.debug(`ensemble member ${formatServer(address)} is not reachable from this client`, { error });
       return false;
     } finally {
       await client.close();
@@ -118,10 +118,11 @@ export class EnsembleFollower<One extends OneServer> {
   }
 
   /**
-   * When three servers become four, a quarter of the clients moves to the fourth, as with the Java client (ZOOKEEPER-1355). The members of the first
-   * configuration have their clients already.
+   * Rebalances clients as the Java client does (ZOOKEEPER-1355): when three servers become four, each client moves to
+   * the fourth with a probability of one quarter. The members of the first configuration that the client sees cause no
+   * move.
    */
-  async #spread(members: readonly Member[], usable: readonly Member[], signal: AbortSignal): Promise<void> {
+  async #rebalance(members: readonly Member[], usable: readonly Member[], signal: AbortSignal): Promise<void> {
     const { options } = this.#client;
     const before = this.#settled;
     const isSettled = (member: Member): boolean =>
@@ -131,19 +132,19 @@ export class EnsembleFollower<One extends OneServer> {
     if (before === undefined || now.length <= before.size) return;
     const joined = addressesOf(usable.filter(({ name }) => !before.has(name)));
     if (joined.length === 0 || options.random.float() >= 1 - before.size / now.length) return;
-    options.logger.info("goes to a server that has joined the ensemble", { servers: joined.map(formatServer) });
+    options.logger.info("moving to a server that has joined the ensemble", { servers: joined.map(formatServer) });
     await this.#moveTo(joined, signal);
   }
 
-  /** A server that lags behind this client refuses it, as one that has just joined easily does. The client then goes on elsewhere, and tries again. */
+  /** A new member often lags behind this client and rejects it. The client then connects elsewhere and retries. */
   async #moveTo(joined: readonly ServerAddress[], signal: AbortSignal): Promise<void> {
     const { servers, core } = this.#client;
     const session = core();
     const names = joined.map(formatServer);
     for (const pauseMs of movePausesMs) {
-      await session.inLull(() => {
+      await session.runWhenIdle(() => {
         session.setServers(joined);
-        // The attempt that has begun goes on. If it fails, any server will do.
+        // The attempt in progress continues. If it fails, the client may use any server.
         session.setServers(servers.all);
       }, signal);
       await pause(pauseMs, signal);
@@ -157,16 +158,16 @@ function addressesOf(members: readonly Member[]): ServerAddress[] {
   return members.flatMap(({ address }) => address ?? []);
 }
 
-/** Values that all servers of one ensemble share, and two ensembles hardly ever. */
-interface Mark {
+/** Values that are equal on all servers of one ensemble, and almost never equal for two ensembles. */
+interface Fingerprint {
   readonly config: string;
   readonly root: string;
 }
 
-async function markOf(caller: RequestExecutor): Promise<Mark> {
+async function readFingerprint(executor: RequestExecutor): Promise<Fingerprint> {
   // A member that has just joined may lag behind.
-  await caller.call({ op: "sync", path: "/" }, "read");
-  const { text } = await ensembleConfig(caller);
-  const { stat } = await caller.call({ op: "exists", path: "/", watch: false }, "read");
+  await executor.call({ op: "sync", path: "/" }, "read");
+  const { text } = await ensembleConfig(executor);
+  const { stat } = await executor.call({ op: "exists", path: "/", watch: false }, "read");
   return { config: text, root: `${stat.pzxid} ${stat.cversion}` };
 }

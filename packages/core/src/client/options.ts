@@ -1,7 +1,9 @@
 import type { Acl } from "@quorate/protocol";
-import { checkedFlag, checkOptions, defineOptions, describeValue, type OptionNames } from "../arguments/arguments.ts";
-import { guardedRandom, type Logger, silentLogger, unfailing } from "../diagnostics/logger.ts";
-import { isOpen } from "../driver/capabilities.ts";
+import { checkedFlag, checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
+import { typeOf } from "../arguments/describe-value.ts";
+import { checkInteger, checkNumber, invalidArgument } from "../arguments/ranges.ts";
+import { guardedRandom, type Logger, safeLogger, silentLogger } from "../diagnostics/logger.ts";
+import { isOpenAcl } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import type { Credential, Driver, SaslCredential } from "../driver/driver.ts";
 import type { RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
@@ -15,65 +17,75 @@ import { wireDriver } from "../wire/wire-driver.ts";
 import { checkAcl, openAcl } from "../znode/acl.ts";
 import { type Auth, credentialsOf } from "./auth.ts";
 
+/** The options of `connect()`. */
 export interface ConnectOptions {
-  /** Session timeout to ask for, milliseconds; the server negotiates it into its own bounds. Default 10 000. */
+  /** The requested session timeout, in milliseconds. The server clamps it to its own limits. Default 10 000. */
   readonly sessionTimeoutMs?: number | undefined;
-  /** Time limit for `connect()` as a whole, milliseconds. Default 15 000. */
+  /** The timeout for the whole `connect()` call, in milliseconds. Default 15 000. */
   readonly connectTimeoutMs?: number | undefined;
   /**
-   * Whether `connect()` waits for the first session. With false it resolves at once with a client in state `connecting`, which looks for a server
-   * until it is closed: for processes that can start without one. Default true.
+   * Whether `connect()` waits for the first session. With false it resolves immediately with a client in state
+   * `connecting`, which keeps trying until it is closed. Use this in a process that can start without ZooKeeper.
+   * Default true.
    */
   readonly waitForSession?: boolean | undefined;
   /**
-   * The time limit for one attempt at one server (DNS, TCP, TLS, handshake), milliseconds. No attempt takes longer than the time that is left for
-   * `connect()`, or before the session is lost. The client tries other servers meanwhile, so that a slow server holds up nobody. Default
-   * `connectTimeoutMs`.
+   * The timeout for one connection attempt (DNS, TCP, TLS and handshake), in milliseconds. An attempt also ends when
+   * `connect()` times out or the session expires. The client tries other servers concurrently, so a slow server does
+   * not block it. Default `connectTimeoutMs`.
    */
   readonly attemptTimeoutMs?: number | undefined;
   /**
-   * How long an operation without a `timeoutMs` of its own waits for a server before it rejects with ConnectionLossError, milliseconds. An
-   * operation's `timeoutMs`, shorter or longer, replaces this limit. Default `sessionTimeoutMs`.
+   * How long an operation waits for a connection before it rejects with ConnectionLossError, in milliseconds. An
+   * operation's own `timeoutMs` replaces this limit, whether shorter or longer. Default `sessionTimeoutMs`.
    */
   readonly operationTimeoutMs?: number | undefined;
   /**
-   * How much earlier than the server the client gives up a session, milliseconds, less than `sessionTimeoutMs`. Default a quarter of the negotiated
-   * timeout: the session's server tells the leader of its clients only every half tick, and a timeout is at least two ticks. A member that is cut off
-   * from the leader still answers for `syncLimit` ticks: a longer margin covers that too. At most three quarters of the negotiated timeout count: a
-   * session has to outlive the time between two pings.
+   * How much earlier than the server the client treats a session as expired, in milliseconds. Must be less than
+   * `sessionTimeoutMs`.
+   *
+   * The default is a quarter of the negotiated timeout: a follower reports its clients' activity to the leader only
+   * every half tick, and a session timeout is at least two ticks. A follower that is partitioned from the leader keeps
+   * responding for `syncLimit` ticks; a larger margin covers that too. The margin is capped at three quarters of the
+   * negotiated timeout, because a session must survive the interval between two pings.
    */
   readonly sessionMarginMs?: number | undefined;
-  /** Cancels `connect()`. Once connected it has no effect: use `close()`. */
+  /** Cancels `connect()`. It has no effect after that: use `close()`. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * TLS towards the servers; `true` for the defaults. The client calls a function anew for each connection, so that certificates and authorities can
-   * be renewed while it runs. While the function throws, or gives unusable options, the last good options serve, and the log says so. Default: plain
-   * TCP.
+   * Enables TLS; `true` uses the default options. A function is called for each connection, so certificates and CAs can
+   * be rotated while the client runs. If it throws or returns invalid options, the client logs that and uses the last
+   * valid options. Default: plain TCP.
    */
   readonly tls?: TlsOptions | (() => TlsOptions) | boolean | undefined;
-  /** Identities presented at every connect. */
+  /** The identities to authenticate with on every connection. */
   readonly auth?: Auth | readonly Auth[] | undefined;
-  /** Accept a server that is cut off from the quorum, for reading. Default false. */
+  /** Whether to accept a read-only server, which has lost its quorum. Default false. */
   readonly readOnly?: boolean | undefined;
   /**
-   * Whether the client follows the ensemble's configuration, so that it learns of servers that join by a reconfig, and moves to them in its turn. The
-   * servers that it was given always stay. It uses others once they have proved to be reachable. Default false.
+   * Whether the client watches the ensemble's configuration, to discover servers that a reconfig adds and rebalance
+   * onto them. The configured servers always stay in the list. A discovered server is used only after it has proved
+   * reachable. Default false.
    */
   readonly followEnsemble?: boolean | undefined;
-  /** Retries of reads over connection loss; `false` for none. */
+  /** How reads are retried after connection loss. `false` disables retries. */
   readonly retry?: RetryOptions | false | undefined;
-  /** ACL of znodes created without one. Default open to anyone. */
+  /** The ACL of znodes that are created without one. Default `openAcl`. */
   readonly acl?: readonly Acl[] | undefined;
-  /** Largest request the servers take (their `jute.maxbuffer`), bytes. The paths of a session's ephemeral znodes may take 15/16 of it. Default 1 048 575. */
+  /**
+   * The largest request that the servers accept (their `jute.maxbuffer`), in bytes. The paths of a session's ephemeral
+   * znodes may total 15/16 of it. Default 1 048 575.
+   */
   readonly maxRequestBytes?: number | undefined;
-  /** Default: the protocol in TypeScript. */
+  /** Default `wireDriver()`, which implements the protocol in TypeScript. */
   readonly driver?: Driver | undefined;
+  /** Default: nothing is logged. */
   readonly logger?: Logger | undefined;
-  /** Source of ids, shuffles and jitter. Default the system's. */
+  /** The source of ids, shuffles and jitter. Default `systemRandom`. */
   readonly random?: RandomSource | undefined;
 }
 
-/** The order matters for misspelt names: of equally near options, the error suggests the first. */
+/** The order matters: if a misspelled name is equally close to several options, the error suggests the first. */
 const connectOptions: OptionNames<ConnectOptions> = defineOptions({
   connectTimeoutMs: true,
   sessionTimeoutMs: true,
@@ -114,19 +126,21 @@ export interface ResolvedOptions {
 }
 
 /**
- * @throws InvalidArgumentError naming the option; never shows secrets
- * @throws UnsupportedError on an option that the driver cannot serve
+ * Validates the options and fills in their defaults.
+ *
+ * @throws InvalidArgumentError that names the option and never contains a secret
+ * @throws UnsupportedError if the driver does not support an option
  */
 export function resolveOptions(options: ConnectOptions): ResolvedOptions {
   checkOptions(options, connectOptions, { op: "connect" });
-  const sessionTimeoutMs = whole("sessionTimeoutMs", options.sessionTimeoutMs ?? 10_000);
+  const sessionTimeoutMs = positiveInteger("sessionTimeoutMs", options.sessionTimeoutMs ?? 10_000);
   const connectTimeoutMs = positive("connectTimeoutMs", options.connectTimeoutMs ?? 15_000);
   const acl = options.acl ?? openAcl;
   checkAcl(acl, { op: "connect" });
   const logger =
     options.logger === undefined
       ? silentLogger
-      : unfailing(withMethods("logger", options.logger, ["debug", "info", "warn", "error"]));
+      : safeLogger(withMethods("logger", options.logger, ["debug", "info", "warn", "error"]));
   const resolved: ResolvedOptions = {
     sessionTimeoutMs,
     connectTimeoutMs,
@@ -135,11 +149,11 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     sessionMarginMs: margin(options.sessionMarginMs, sessionTimeoutMs),
     tls: tlsOptions(options.tls, logger),
     ...credentialsOf(options.auth),
-    readOnly: checkedFlag("option readOnly:", options.readOnly, { op: "connect" }),
-    followEnsemble: checkedFlag("option followEnsemble:", options.followEnsemble, { op: "connect" }),
+    readOnly: checkedFlag("readOnly", options.readOnly, { op: "connect" }),
+    followEnsemble: checkedFlag("followEnsemble", options.followEnsemble, { op: "connect" }),
     retry: retryPolicy(options.retry),
     acl,
-    maxRequestBytes: whole("maxRequestBytes", options.maxRequestBytes ?? 1_048_575),
+    maxRequestBytes: positiveInteger("maxRequestBytes", options.maxRequestBytes ?? 1_048_575),
     driver: withMethods("driver", options.driver ?? wireDriver(), ["open"]),
     logger,
     random:
@@ -156,18 +170,18 @@ function checkDriver({ driver, tls, sasl, readOnly, acl }: ResolvedOptions): voi
     ["tls", tls !== undefined],
     ["sasl", sasl !== undefined],
     ["read-only", readOnly],
-    ["create-acl", !isOpen(acl)],
+    ["create-acl", !isOpenAcl(acl)],
   ];
   for (const [capability, isWanted] of wanted) {
     if (isWanted && !driver.capabilities.has(capability)) throw unsupported(driver, capability, { op: "connect" });
   }
 }
 
-/** Checks methods now because the client calls them later, where it could report a missing one to nobody. */
+/** Checks the methods now, because the client calls them in the background, where an error would reach no caller. */
 function withMethods<T extends object>(name: string, value: T, methods: readonly (keyof T & string)[]): T {
   const missing = methods.find((method) => typeof value[method] !== "function");
   if (missing === undefined) return value;
-  throw new InvalidArgumentError(`option ${name}: ${describeValue(value)} has no method ${missing}`, { op: "connect" });
+  throw invalidArgument(name, `an object with the method ${missing}()`, value, { op: "connect" });
 }
 
 function tlsOptions(tls: ConnectOptions["tls"], logger: Logger): RenewableTlsOptions | undefined {
@@ -175,33 +189,33 @@ function tlsOptions(tls: ConnectOptions["tls"], logger: Logger): RenewableTlsOpt
   if (tls === true) return {};
   if (typeof tls === "object" && tls !== null) return tls;
   if (typeof tls !== "function") {
-    throw new InvalidArgumentError("option tls is neither a boolean nor an object nor a function", { op: "connect" });
+    throw new InvalidArgumentError(`tls must be a boolean, an object or a function, got ${typeOf(tls)}`, {
+      op: "connect",
+    });
   }
   try {
     return renewedTls(tls, logger);
   } catch (cause) {
     const reason = messageOf(cause);
-    throw new InvalidArgumentError(`option tls: ${reason}`, { op: "connect", cause });
+    throw new InvalidArgumentError(`invalid tls options: ${reason}`, { op: "connect", cause });
   }
 }
 
 function margin(value: number | undefined, sessionTimeoutMs: number): number | undefined {
   if (value === undefined) return undefined;
   if (positive("sessionMarginMs", value) < sessionTimeoutMs) return value;
-  throw invalid("sessionMarginMs", value, `less than sessionTimeoutMs, ${sessionTimeoutMs}`);
+  throw invalidArgument("sessionMarginMs", `less than sessionTimeoutMs (${sessionTimeoutMs})`, value, {
+    op: "connect",
+  });
 }
 
-/** The range of timers, and of 32 bits on the wire. */
+/** The range that both Node.js timers and the protocol's 32-bit integers support. */
+const positiveRange = { min: 1, max: 2 ** 31 - 1 };
+
 function positive(name: string, value: number): number {
-  if (typeof value === "number" && value >= 1 && value <= 2 ** 31 - 1) return value;
-  throw invalid(name, value, "a number within 1..2^31-1");
+  return checkNumber(name, value, positiveRange, { op: "connect" });
 }
 
-function whole(name: string, value: number): number {
-  if (Number.isInteger(positive(name, value))) return value;
-  throw invalid(name, value, "a whole number");
-}
-
-function invalid(name: string, value: unknown, wanted: string): InvalidArgumentError {
-  return new InvalidArgumentError(`option ${name}: ${describeValue(value)} is not ${wanted}`, { op: "connect" });
+function positiveInteger(name: string, value: number): number {
+  return checkInteger(name, value, positiveRange, { op: "connect" });
 }

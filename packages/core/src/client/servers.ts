@@ -3,11 +3,11 @@ import { type ConnectString, formatServer } from "./connect-string.ts";
 
 /** The servers that a client may use. */
 export class Servers {
-  /** The servers that the application named, or that its service names. */
+  /** The servers from the connect string, `setServers()` or the SRV records. */
   given: readonly ServerAddress[];
-  /** See `ConnectString`. Undefined also once the application has named the servers itself. */
+  /** The DNS name of a `dns-srv://` address. Undefined after `setServers()`. */
   service: string | undefined;
-  /** Further members of the ensemble; see the option `followEnsemble`. */
+  /** The members that the `followEnsemble` option has discovered. */
   learned: readonly ServerAddress[] = [];
 
   constructor({ servers, service }: ConnectString) {

@@ -9,12 +9,12 @@ import { formatServer } from "./connect-string.ts";
 import type { ConnectionState } from "./connection-state.ts";
 import type { Servers } from "./servers.ts";
 
-/** How often the client asks DNS: while a server serves, as often as the Java client does, and while none does. Milliseconds. */
-const calmMs = 60_000;
-const urgentMs = 2_000;
+/** How often the client queries DNS, in milliseconds. The interval while connected is the same as the Java client's. */
+const connectedIntervalMs = 60_000;
+const disconnectedIntervalMs = 2_000;
 
 /** The parts of a client that the follower needs. */
-export interface Served {
+export interface ServiceFollowerHost {
   readonly client: {
     readonly state: ConnectionState;
     states(options: { readonly signal: AbortSignal }): AsyncIterable<ConnectionState>;
@@ -22,34 +22,45 @@ export interface Served {
   readonly servers: Servers;
   /** The current session. */
   core(): Pick<SessionCore, "info" | "setServers">;
-  /** DNS names no server: the client goes on with the known ones. */
+  /** Reports a DNS lookup that found no server. The client keeps its current list. */
   failed(service: string, cause: Error): void;
 }
 
 /**
- * Keeps a client's servers equal to those in the SRV records of its service, until the application names some itself. A server in use stays until its
- * connection ends, listed or not: DNS may leave out a healthy server for a moment.
+ * Keeps a client's server list equal to the SRV records, until the application calls `setServers()`. The connected
+ * server stays in the list until its connection ends, because DNS may briefly omit a healthy server.
  */
-export async function followService(served: Served, signal: AbortSignal): Promise<void> {
-  const { client, servers } = served;
-  const bell = new Notifier();
-  const ring = (): void => bell.notify();
-  const unfollow = onAbort(signal, ring);
-  void ringAtLosses(served, bell, signal);
+export async function followService(host: ServiceFollowerHost, signal: AbortSignal): Promise<void> {
+  const { client, servers } = host;
+  const notifier = new Notifier();
+  const notify = (): void => notifier.notify();
+  const unsubscribe = onAbort(signal, notify);
+  void notifyOnDisconnect(host, notifier, signal);
   while (!signal.aborted && servers.service !== undefined) {
-    await look(served, servers.service, signal);
-    const timer = timers.setTimeout(ring, client.state === "connected" ? calmMs : urgentMs);
-    await bell.wait();
+    await refresh(host, servers.service, signal);
+    const timer = timers.setTimeout(
+      notify,
+      client.state === "connected" ? connectedIntervalMs : disconnectedIntervalMs,
+    );
+    await notifier.wait();
     timers.clearTimeout(timer);
   }
-  unfollow();
+  unsubscribe();
 }
 
-async function ringAtLosses({ client }: Served, bell: Notifier, signal: AbortSignal): Promise<void> {
-  for await (const state of client.states({ signal })) if (state !== "connected") bell.notify();
+async function notifyOnDisconnect(
+  { client }: ServiceFollowerHost,
+  notifier: Notifier,
+  signal: AbortSignal,
+): Promise<void> {
+  for await (const state of client.states({ signal })) if (state !== "connected") notifier.notify();
 }
 
-async function look({ client, servers, core, failed }: Served, service: string, signal: AbortSignal): Promise<void> {
+async function refresh(
+  { client, servers, core, failed }: ServiceFollowerHost,
+  service: string,
+  signal: AbortSignal,
+): Promise<void> {
   const found = await serversOfService(service).catch((error: Error) => error);
   if (signal.aborted || servers.service === undefined) return;
   if (isError(found)) return failed(`dns-srv://${service}`, found);

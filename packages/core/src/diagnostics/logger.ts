@@ -1,7 +1,7 @@
 import { isPromise } from "../async/promises.ts";
 import { type RandomSource, systemRandom } from "../runtime/random.ts";
 
-/** The SDK reports its work here. Silent by default. It never gets secrets or a znode's data. */
+/** Receives the SDK's log messages. They never contain secrets or a znode's data. By default nothing is logged. */
 export interface Logger {
   debug(message: string, details?: object): void;
   info(message: string, details?: object): void;
@@ -13,22 +13,22 @@ function ignore(): void {}
 
 export const silentLogger: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-/** The same logger without its errors: a broken logger must stop nothing but its messages. */
-export function unfailing(logger: Logger): Logger {
+/** Wraps a logger and ignores its errors, so that a broken logger cannot break the client. */
+export function safeLogger(logger: Logger): Logger {
   const call =
     (level: keyof Logger): Logger["warn"] =>
     (...message) => {
       try {
-        // An asynchronous logger may fail later.
-        const answer = logger[level](...message) as unknown;
-        if (isPromise(answer)) answer.then(undefined, ignore);
+        // An asynchronous logger may reject later.
+        const result = logger[level](...message) as unknown;
+        if (isPromise(result)) result.then(undefined, ignore);
       } catch {}
     };
   return { debug: call("debug"), info: call("info"), warn: call("warn"), error: call("error") };
 }
 
-/** Calls a function of the application. If it fails, the log says so, `instead` takes its place, and nothing else stops. */
-export function guarded<T>(logger: Logger, name: string, call: () => T, instead: () => T): T {
+/** Calls an application callback and logs its failure. If it throws, returns the result of `fallback` instead. */
+export function guarded<T>(logger: Logger, name: string, call: () => T, fallback: () => T): T {
   const failed = (error: unknown): void => logger.error(`${name} failed`, { error });
   try {
     const result = call();
@@ -36,13 +36,13 @@ export function guarded<T>(logger: Logger, name: string, call: () => T, instead:
     return result;
   } catch (error) {
     failed(error);
-    return instead();
+    return fallback();
   }
 }
 
 /**
- * The same source with a fallback. If it fails, the log says so, and the system's source replaces it: a session must not be lost for want of a
- * number.
+ * Wraps a random source so that its errors are logged and `systemRandom` is used instead. A broken source must not cost
+ * a session.
  */
 export function guardedRandom(random: RandomSource, logger: Logger): RandomSource {
   return {

@@ -3,49 +3,53 @@ import type { ConnectionState } from "../client/connection-state.ts";
 import type { LeaseLostReason } from "../errors/client-errors.ts";
 
 /**
- * The message to subscribers of the `quorate:operation` tracing channel. The channel adds `error` after a failure. It holds no data and no secrets.
+ * The message of the `quorate:operation` tracing channel. The channel adds `error` after a failure. It contains no data
+ * or secrets.
  */
 export interface OperationTrace {
   /** The request's name in ZooKeeper's protocol, such as `getData`. */
   readonly op: string;
-  /** The server's path, chroot included. */
+  /** The path on the server, including the chroot. */
   readonly path: string | undefined;
 }
 
-/** The message to subscribers of the `quorate:state` channel. */
+/** The message of the `quorate:state` channel. */
 export interface StateTrace {
   readonly state: ConnectionState;
-  /** Hexadecimal, as ZooKeeper's own logs write it; undefined before the first session. */
+  /** In hexadecimal, as in ZooKeeper's logs. Undefined before the first session. */
   readonly sessionId: string | undefined;
-  /** The client itself, to tell several apart. */
+  /** The client, to distinguish several clients. */
   readonly client: object;
 }
 
-/** What a lease is for. */
+/** The resource that a lease protects. */
 export interface LeasedResource {
   /** The recipe: `lock`, `read-lock`, `write-lock`, `semaphore`, `leadership`, `shard`, `schedule` or `queue-item`. */
   readonly kind: string;
-  /** The path that the recipe was given. */
+  /** The recipe's path. */
   readonly path: string;
 }
 
-/** The message to subscribers of the `quorate:wait` tracing channel: somebody waits for a lock. The channel adds `error` after a failure. */
+/**
+ * The message of the `quorate:wait` tracing channel, which spans a wait for a lock. The channel adds `error` after a
+ * failure.
+ */
 export interface WaitTrace extends LeasedResource {
   /** The waiting client, as in `StateTrace`. */
   readonly client: object;
 }
 
-/** The message to subscribers of the `quorate:lease` channel. */
+/** The message of the `quorate:lease` channel. */
 export interface LeaseTrace extends LeasedResource {
   readonly state: "acquired" | "released" | "lost";
-  /** Undefined unless it was lost. */
+  /** Undefined unless the lease was lost. */
   readonly reason: LeaseLostReason | undefined;
   readonly fencingToken: bigint;
-  /** The lease itself, to tell several apart. */
+  /** The lease, to distinguish several leases. */
   readonly lease: object;
 }
 
-// Those who publish look at `hasSubscribers` first, so that nothing is made for a message that nobody reads.
+// Publishers check `hasSubscribers` first, so that an unused channel costs no allocation.
 export const operationChannel: TracingChannel = tracingChannel("quorate:operation");
 export const waitChannel: TracingChannel = tracingChannel("quorate:wait");
 export const leaseChannel: Channel = channel("quorate:lease");
@@ -56,7 +60,7 @@ export function traced<T>(tracing: TracingChannel, message: object, run: () => P
   let outcome: Promise<T> | undefined;
   const finished = tracing.tracePromise(() => {
     outcome = run();
-    // The value stays out: the channel would show it, and with it a znode's data, to every subscriber.
+    // Drop the result: the channel would expose it, including a znode's data, to every subscriber.
     return outcome.then(() => undefined);
   }, message);
   finished.catch(() => {});
@@ -73,7 +77,7 @@ export function traceState(client: object, state: ConnectionState, sessionId: bi
   stateChannel.publish(message);
 }
 
-/** A session's id or a zxid, as the servers' logs show it. */
+/** Formats a session id or a zxid as ZooKeeper's logs do. */
 export function hex(id: bigint): string {
   return `0x${BigInt.asUintN(64, id).toString(16)}`;
 }

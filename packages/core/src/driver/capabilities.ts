@@ -2,7 +2,7 @@ import { type Acl, CreateMode, type MultiOperation, type Operation, Permission }
 import type { Capability } from "./capability.ts";
 import type { Driver, ServerVersion } from "./driver.ts";
 
-/** The oldest servers with each capability. */
+/** The first server version with each capability. */
 export const capabilitySince: Readonly<Record<Capability, ServerVersion>> = {
   transactions: "3.4",
   "create-acl": "3.4",
@@ -23,21 +23,24 @@ export const capabilitySince: Readonly<Record<Capability, ServerVersion>> = {
   sasl: "3.4",
 };
 
-/** All capabilities that a server of 3.7 or newer offers a client. */
+/** All capabilities. Servers of version 3.7 and newer support them all. */
 export const allCapabilities: ReadonlySet<Capability> = new Set(Object.keys(capabilitySince) as Capability[]);
 
 /** A driver, and the server that it is connected to. */
-export interface Means extends Pick<Driver, "name" | "capabilities"> {
-  /** Undefined if it is unknown: the newest version is then assumed. */
+export interface DriverInfo extends Pick<Driver, "name" | "capabilities"> {
+  /** Undefined if unknown, in which case the newest version is assumed. */
   readonly serverVersion?: ServerVersion | undefined;
 }
 
-export const newest: ServerVersion = "3.7";
+export const newestServerVersion: ServerVersion = "3.7";
 const offers = new WeakMap<ReadonlySet<Capability>, Map<ServerVersion, ReadonlySet<Capability>>>();
 
-/** The capabilities that the driver and the server share. */
-export function offeredBy({ capabilities, serverVersion = newest }: Omit<Means, "name">): ReadonlySet<Capability> {
-  if (serverVersion === newest) return capabilities;
+/** The capabilities that both the driver and the server support. */
+export function sharedCapabilities({
+  capabilities,
+  serverVersion = newestServerVersion,
+}: Omit<DriverInfo, "name">): ReadonlySet<Capability> {
+  if (serverVersion === newestServerVersion) return capabilities;
   const known = offers.get(capabilities) ?? new Map<ServerVersion, ReadonlySet<Capability>>();
   offers.set(capabilities, known);
   let offer = known.get(serverVersion);
@@ -48,7 +51,7 @@ export function offeredBy({ capabilities, serverVersion = newest }: Omit<Means, 
   return offer;
 }
 
-/** The capabilities that a driver needs for this operation; empty if every driver can do it. */
+/** The capabilities that an operation requires. Empty if every driver supports it. */
 export function neededCapabilities(operation: Operation | MultiOperation): readonly Capability[] {
   switch (operation.op) {
     case "create":
@@ -92,12 +95,12 @@ function neededByCreate(
   if (operation.op === "createTtl") needed.push("ttl");
   if (operation.flags === CreateMode.container) needed.push("containers");
   if (operation.data === null) needed.push("null-data");
-  if (!isOpen(operation.acl)) needed.push("create-acl");
+  if (!isOpenAcl(operation.acl)) needed.push("create-acl");
   return needed;
 }
 
-/** Whether this is the one ACL that every driver can create with: anyone may do anything. */
-export function isOpen(acl: readonly Acl[]): boolean {
+/** Whether the ACL is `world:anyone` with all permissions, the only ACL that every driver can create znodes with. */
+export function isOpenAcl(acl: readonly Acl[]): boolean {
   const [first] = acl;
   return acl.length === 1 && first?.perms === Permission.all && first.id.scheme === "world" && first.id.id === "anyone";
 }

@@ -5,21 +5,24 @@ import type { Capability } from "./capability.ts";
 import type { RenewableTlsOptions } from "./tls-options.ts";
 
 /**
- * Opens ZooKeeper sessions. A driver owns connections, reconnecting and the server list. It never retries an operation and knows nothing of chroots.
- * The client, not the driver, keeps every deadline of the session's life.
+ * Opens ZooKeeper sessions. A driver manages connections, reconnects and the server list. It never retries an operation
+ * and does not handle chroots. The client, not the driver, enforces the session's deadline.
  */
 export interface Driver {
   /** Shown in errors and diagnostics. */
   readonly name: string;
-  /** The client refuses an operation that needs another capability before it asks the driver. */
+  /** The client rejects an operation that needs any other capability, without calling the driver. */
   readonly capabilities: ReadonlySet<Capability>;
-  /** Whether the servers live in real time, as every peer of a socket does. Clients then ignore fake timers. Default false. */
+  /**
+   * Whether the servers run in real time, as any server behind a socket does. The client then ignores fake timers.
+   * Default false.
+   */
   readonly isRealTime?: boolean | undefined;
   /**
-   * Starts to open one new session and keeps it connected until `close()`, expiry or failed authentication. Returns at once and reports through
-   * `events`, never before `open` has returned.
+   * Starts opening a new session, and keeps it connected until `close()`, expiry or failed authentication. Returns
+   * immediately. No event is emitted before `open()` has returned.
    *
-   * @throws InvalidArgumentError on options that can never work, such as a broken certificate
+   * @throws InvalidArgumentError if an option is invalid, such as a malformed certificate
    */
   open(options: DriverOptions, events: DriverEvents): DriverSession;
 }
@@ -32,22 +35,25 @@ export interface ServerAddress {
 
 export interface DriverOptions {
   readonly servers: readonly ServerAddress[];
-  /** The timeout to ask for; the server negotiates. Milliseconds. */
+  /** The requested session timeout, in milliseconds. The server negotiates the actual one. */
   readonly sessionTimeoutMs: number;
   /**
-   * The time limit for one attempt at one server: DNS, TCP, TLS and handshake together. No attempt needs more than the time that is left for the
-   * session, or for opening one. Milliseconds.
+   * The timeout for one connection attempt (DNS, TCP, TLS and handshake), in milliseconds. An attempt need not outlast
+   * the session, or the timeout for opening one.
    */
   readonly attemptTimeoutMs: number;
-  /** The time limit for a new session. Milliseconds; default 15 000. */
+  /** The timeout for opening a session, in milliseconds. Default 15 000. */
   readonly connectTimeoutMs?: number | undefined;
-  /** How much earlier than the servers the client gives up the session. Milliseconds; default a quarter of the negotiated timeout. */
+  /**
+   * How much earlier than the server the client treats the session as expired, in milliseconds. Default a quarter of
+   * the negotiated timeout.
+   */
   readonly sessionMarginMs?: number | undefined;
-  /** Whether a server cut off from the quorum may serve the session for reading. */
+  /** Whether to accept a read-only server, which has lost its quorum. */
   readonly readOnly: boolean;
-  /** Largest request the servers accept (`jute.maxbuffer`), bytes. */
+  /** The largest request that the servers accept (`jute.maxbuffer`), in bytes. */
   readonly maxRequestBytes: number;
-  /** The driver presents them at every connect, in this order, before anything else. */
+  /** The driver sends these on every connection, in order, before any request. */
   readonly credentials: readonly Credential[];
   readonly sasl: SaslCredential | undefined;
   readonly tls: RenewableTlsOptions | undefined;
@@ -57,40 +63,44 @@ export interface DriverOptions {
 
 export interface Connected {
   /**
-   * It stays the same for the session's life, with one exception. Only the read-only server knows a session that it opened, so the quorum gives the
-   * session a new id when it moves there. The session has no ephemeral znodes to lose by then.
+   * Constant for the life of the session, with one exception: a session that a read-only server opened is unknown to
+   * the quorum, and gets a new id when it moves there. Such a session has no ephemeral znodes to lose.
    */
   readonly sessionId: bigint;
   /** Milliseconds. */
   readonly negotiatedTimeoutMs: number;
   readonly server: ServerAddress;
-  /** The IP address of this end of the connection; undefined if the driver does not know. */
+  /** The local IP address of the connection. Undefined if the driver does not know it. */
   readonly localAddress?: string | undefined;
   readonly readOnly: boolean;
-  /** Undefined if the driver does not know. A driver that tells it accepts `create2`, alone and in transactions, even for servers without it. */
+  /**
+   * Undefined if the driver does not detect it. A driver that reports it must accept `create2`, also in transactions,
+   * even if the server lacks it.
+   */
   readonly serverVersion?: ServerVersion | undefined;
 }
 
 export interface WatchEvent {
   readonly type: WatchEventType;
   readonly path: string;
-  /** The zxid of the change if the server tells it (3.9 and newer), else -1. */
+  /** The zxid of the change, or -1 from servers older than 3.9. */
   readonly zxid: bigint;
 }
 
 export interface DriverEvents {
   /**
-   * The session exists and a server serves it. Called again after every reconnect, once watches are being re-armed. One-shot watches then report the
-   * changes that they missed. Persistent ones do not: their users have to read again.
+   * The session is connected. Called again after every reconnect, once the driver has started to restore the watches.
+   * One-shot watches then report the changes that they missed. Persistent watches do not, so their users must read
+   * again.
    */
   connected(info: Connected): void;
-  /** The connection is lost, and the driver has rejected every request in flight. It goes on looking for a server. */
+  /** The connection is lost, and the driver has rejected every request in flight. It keeps trying to reconnect. */
   disconnected(info: { readonly cause: Error }): void;
-  /** An attempt at one server failed. */
+  /** A connection attempt failed. */
   attemptFailed(info: { readonly server: ServerAddress; readonly cause: Error }): void;
-  /** The server says that the session is gone. Final. */
+  /** The server reported that the session has expired. No event follows. */
   expired(): void;
-  /** A credential was refused. Final. */
+  /** The server rejected a credential. No event follows. */
   authFailed(info: { readonly cause: QuorateError }): void;
   watch(event: WatchEvent): void;
 }
@@ -99,49 +109,63 @@ export interface CloseOptions {
   /** Milliseconds. Default 2 000. */
   readonly timeoutMs?: number;
   readonly reason?: Error;
-  /** Whether to look for a server that can end the session while none is connected. Default false: the server is then not told of the end. */
+  /**
+   * Whether a disconnected driver reconnects in order to close the session. Default false: the session then stays on
+   * the server until it expires.
+   */
   readonly seek?: boolean;
 }
 
 export interface DriverSession {
   /**
-   * `performance.now()` of the moment the last *acknowledged* request was sent; undefined before the first answer. Take the moment from `now()` of
-   * `@quorate/core/driver`: a request that leaves just after the machine woke then counts as sent after the sleep.
-   * An answer counts only if its request left before the local deadline, as servers rarely go on answering in an expired session.
+   * When the last *acknowledged* request was sent, as a `performance.now()` timestamp. Undefined before the first
+   * response.
+   *
+   * Take the timestamp from `now()` of `@quorate/core/driver`, so that a request sent just after the machine wakes
+   * counts as sent after the sleep. A response counts only if its request was sent before the local deadline, because
+   * in rare cases a server keeps responding in an expired session.
    */
   readonly acknowledgedAt: number | undefined;
-  /** The value that `acknowledgedAt` had before a silence, while the leader may not have heard of a later request. Default undefined. */
+  /**
+   * The value of `acknowledgedAt` before an idle period, for as long as the leader may not know of a later request.
+   * Default undefined.
+   */
   readonly silentFrom?: number | undefined;
   /**
-   * The newest zxid of all answers. Undefined if the driver does not see zxids: the client then does not repeat a version-checked write whose answer
-   * was lost.
+   * The highest zxid in any response. If the driver does not expose zxids, this is undefined, and the client does not
+   * retry a version-checked write after a lost response.
    */
   readonly lastZxid?: bigint | undefined;
   /**
-   * Sends one request. Requests of one tick leave in one write, in order. Never waits for a connection.
+   * Sends one request. Requests from the same tick are sent in order, in one socket write. Never waits for a
+   * connection.
    *
-   * @throws ConnectionLossError `outcome: "not-applied"` when there is no connection now, `"unknown"` when it broke before the answer
-   * @throws ServerError, SessionExpiredError, UnsupportedError the server's answer
-   * @throws TooLargeError when the request exceeds `maxRequestBytes`
+   * @throws ConnectionLossError with `outcome: "not-applied"` if there is no connection, or `"unknown"` if it broke
+   *   before the response
+   * @throws ServerError, SessionExpiredError, UnsupportedError from the server's response
+   * @throws TooLargeError if the request exceeds `maxRequestBytes`
    * @throws ClosedError after `close()`
    */
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
-  /** Presents one more credential now and at every reconnect. Rejects with AuthFailedError if it is refused. */
+  /**
+   * Sends an additional credential, now and on every reconnect. Rejects with AuthFailedError if the server rejects it.
+   */
   addCredential(credential: Credential): Promise<void>;
-  /** Replaces the server list. The driver gives up a connection to a server that is no longer listed, in favour of a listed one. */
+  /** Replaces the server list. If the connected server is no longer listed, the driver moves to a listed one. */
   setServers(servers: readonly ServerAddress[]): void;
-  /** The server that the driver is trying right now, if it knows. */
+  /** The server that the driver is connecting to, if known. */
   readonly trying?: ServerAddress | undefined;
-  /** Every server that the driver is trying right now, `trying` first, if it tries several at once. */
+  /** All servers that the driver is connecting to, starting with `trying`, if it makes concurrent attempts. */
   readonly allTrying?: readonly ServerAddress[] | undefined;
   /**
-   * Ends the session at the server, and releases every socket and timer. Requests in flight get their answer or reject with `reason`, by default a
-   * ClosedError. Always resolves within `timeoutMs`; idempotent. The driver reports no events after this call.
+   * Closes the session on the server, and releases all sockets and timers. Requests in flight get their responses or
+   * reject with `reason` (default: a ClosedError). Idempotent, and always resolves within `timeoutMs`. The driver emits
+   * no events after this call.
    */
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** A credential presented with ZooKeeper's `auth` packet. */
+/** A credential that is sent in ZooKeeper's `auth` packet. */
 export interface Credential {
   /** The scheme's name, such as `digest`. */
   readonly scheme: string;
@@ -155,7 +179,7 @@ export interface SaslCredential {
 }
 
 /**
- * The oldest release that the server in use can be, judged by the requests it knows: servers do not tell clients their version. `"3.7"` stands for
- * everything newer as well.
+ * A lower bound on a server's version, inferred from the requests that it supports: servers do not report their version
+ * to clients. `"3.7"` means 3.7 or newer.
  */
 export type ServerVersion = "3.4" | "3.5" | "3.6" | "3.7";

@@ -1,6 +1,9 @@
 import type { SecureContextOptions } from "node:tls";
 
-/** TLS towards the servers. Verification is on; certificates and keys are those of `tls.createSecureContext`. */
+/**
+ * TLS options. Certificates and keys are as for `tls.createSecureContext()`. The server's certificate is verified by
+ * default.
+ */
 export interface TlsOptions
   extends Pick<
     SecureContextOptions,
@@ -8,18 +11,18 @@ export interface TlsOptions
   > {
   /** The name to verify the certificate against, if it is not the host of the connect string. */
   readonly servername?: string;
-  /** `false` turns verification off: anyone on the network can then pose as the server. Default true. */
+  /** `false` disables verification, which lets anyone on the network impersonate the server. Default true. */
   readonly rejectUnauthorized?: boolean;
 }
 
 /** The TLS options for one connection. */
 export interface CurrentTls {
   readonly options: TlsOptions;
-  /** Why newer options were refused. */
+  /** The reason why newer options were rejected, if they were. */
   readonly refused?: Error | undefined;
 }
 
-/** The initial options, and a function for the current ones if the application renews them: the transport calls it at each connection. */
+/** The initial options. If the application rotates them, the transport calls `current` for each connection. */
 export interface RenewableTlsOptions extends TlsOptions {
   readonly current?: (() => CurrentTls) | undefined;
 }

@@ -1,14 +1,24 @@
 import { QuorateError, type QuorateErrorDetails } from "@quorate/protocol";
 import type { Capability } from "../driver/capability.ts";
 
-/** The known effect of a failed write: `"not-applied"` if it provably never took effect, `"unknown"` if it was on its way and the answer was lost. */
+/** The method and the path of a call, as they appear in its errors. */
+export interface CallTarget {
+  readonly op: string;
+  /** The path as the caller passed it, without the chroot. */
+  readonly path?: string | undefined;
+}
+
+/**
+ * What is known about a failed write. `"not-applied"`: it certainly had no effect. `"unknown"`: it was sent, but no
+ * response arrived.
+ */
 export type Outcome = "unknown" | "not-applied";
 
 interface OutcomeDetails extends QuorateErrorDetails {
   readonly outcome?: Outcome | undefined;
 }
 
-/** A call that ended before its answer came: the error has to say whether a write took effect. */
+/** The base class for calls that ended without a response. `outcome` says whether a write may have been applied. */
 abstract class OutcomeError extends QuorateError {
   /** Default `"unknown"`. */
   readonly outcome: Outcome;
@@ -19,7 +29,7 @@ abstract class OutcomeError extends QuorateError {
   }
 }
 
-/** The connection broke before the answer came, or the client got none in time. */
+/** The connection broke before the response arrived, or the client could not connect in time. */
 export class ConnectionLossError extends OutcomeError {
   static override readonly name: string = "ConnectionLossError";
   readonly code = "CONNECTION_LOSS";
@@ -29,7 +39,10 @@ export class ConnectionLossError extends OutcomeError {
   }
 }
 
-/** The ZooKeeper session ended: the server said so, or the local deadline passed without any server's answer. */
+/**
+ * The session has expired: either the server reported it, or the local deadline passed without a response from any
+ * server.
+ */
 export class SessionExpiredError extends OutcomeError {
   static override readonly name: string = "SessionExpiredError";
   readonly code = "SESSION_EXPIRED";
@@ -51,7 +64,7 @@ export class ClosedError extends OutcomeError {
   readonly code = "CLOSED";
 }
 
-/** `timeoutMs` passed. */
+/** The call did not finish within `timeoutMs`. */
 export class TimeoutError extends OutcomeError {
   static override readonly name: string = "TimeoutError";
   readonly code = "TIMEOUT";
@@ -67,7 +80,7 @@ export class AbortedError extends OutcomeError {
   readonly code = "ABORTED";
 }
 
-/** No session could be opened. `attempts` lists every server tried, newest failure of each. */
+/** `connect()` could not open a session. `attempts` has the latest failure of each server that it tried. */
 export class ConnectError extends QuorateError {
   static override readonly name: string = "ConnectError";
   readonly code = "CONNECT";
@@ -85,19 +98,25 @@ export interface ConnectAttempt {
   readonly cause: Error;
 }
 
-/** An argument or option that can never work, found before anything was sent. */
+/** An argument or option is invalid. Nothing was sent. */
 export class InvalidArgumentError extends QuorateError {
   static override readonly name: string = "InvalidArgumentError";
   readonly code = "INVALID_ARGUMENT";
 }
 
-/** The request is larger than the server accepts (`jute.maxbuffer`); it was not sent, as the server would have cut the connection. */
+/**
+ * The request exceeds the server's limit (`jute.maxbuffer`). It was not sent, because the server would have closed the
+ * connection.
+ */
 export class TooLargeError extends QuorateError {
   static override readonly name: string = "TooLargeError";
   readonly code = "TOO_LARGE";
 }
 
-/** The paths of the session's ephemeral znodes would be too long in total for the transaction that ends the session. Nothing was sent. */
+/**
+ * The paths of the session's ephemeral znodes would not fit in the transaction that closes the session. Nothing was
+ * sent.
+ */
 export class EphemeralLimitError extends QuorateError {
   static override readonly name: string = "EphemeralLimitError";
   readonly code = "EPHEMERAL_LIMIT";
@@ -107,17 +126,20 @@ export class EphemeralLimitError extends QuorateError {
   }
 }
 
-/** The directory's sequence counter is at its maximum, where the servers repeat numbers. Delete the directory, or use another one. */
+/**
+ * The parent znode's sequence counter has reached its maximum, after which the servers repeat numbers. Delete the
+ * parent or use another one.
+ */
 export class SequenceExhaustedError extends QuorateError {
   static override readonly name: string = "SequenceExhaustedError";
   readonly code = "SEQUENCE_EXHAUSTED";
 }
 
-/** The server, the driver or the runtime in use cannot do this; the message names an alternative that can. */
+/** The server, the driver or the runtime does not support this feature. The message names an alternative that does. */
 export class UnsupportedError extends QuorateError {
   static override readonly name: string = "UnsupportedError";
   readonly code = "UNSUPPORTED";
-  /** The capability that the driver or the server in use lacks; undefined if only the server's refusal says so. */
+  /** The capability that the driver or the server lacks. Undefined if the error comes from the server's response. */
   readonly capability: Capability | undefined;
 
   constructor(message: string, details: QuorateErrorDetails & { readonly capability?: Capability | undefined } = {}) {
@@ -126,7 +148,7 @@ export class UnsupportedError extends QuorateError {
   }
 }
 
-/** The lease is over: someone else may be the holder now. */
+/** The lease has ended, and another client may hold the resource now. */
 export class LeaseLostError extends QuorateError {
   static override readonly name: string = "LeaseLostError";
   readonly code = "LEASE_LOST";
@@ -139,8 +161,12 @@ export class LeaseLostError extends QuorateError {
 }
 
 /**
- * `session-ended`: the server said so, or the client was closed. `deadline-passed`: no server confirmed the session in time. `node-deleted`: someone
- * else removed the holder's znode. `suspended`: the connection is away and the recipe's policy does not wait. `released`: the holder itself gave the
- * lease back.
+ * Why a lease ended.
+ *
+ * - `session-ended`: the server expired the session, or the client was closed.
+ * - `deadline-passed`: no server confirmed the session in time.
+ * - `node-deleted`: another client deleted the holder's znode.
+ * - `suspended`: the connection was lost, and the recipe's policy is to abort immediately.
+ * - `released`: the holder released the lease.
  */
 export type LeaseLostReason = "session-ended" | "deadline-passed" | "node-deleted" | "suspended" | "released";

@@ -2,31 +2,31 @@ import { ErrorCode, errorName, QuorateError, type QuorateErrorDetails, type Serv
 import { SessionExpiredError, UnsupportedError } from "./client-errors.ts";
 
 export interface ServerErrorDetails extends QuorateErrorDetails {
-  /** Position of the failing operation in a transaction, from 0. */
+  /** The zero-based index of the failed operation in a transaction. */
   readonly index?: number | undefined;
-  /** Facts beyond the code. */
+  /** Additional detail for the message. */
   readonly reason?: string | undefined;
 }
 
-/** The server's answer was an error: the operation was not applied. `code` is the server's name for it. */
+/** The server responded with an error, and did not apply the operation. `code` is ZooKeeper's name for the error. */
 export class ServerError extends QuorateError {
   static override readonly name: string = "ServerError";
   readonly code: string;
-  /** The number on the wire. */
+  /** The numeric error code in the response. */
   readonly serverCode: number;
-  /** Position of the failing operation in its transaction, from 0; undefined outside transactions. */
+  /** The zero-based index of the failed operation in its transaction. Undefined outside transactions. */
   readonly index: number | undefined;
 
   constructor(serverCode: number, details: ServerErrorDetails = {}) {
     const name = errorName(serverCode);
     const code = name ?? "UNKNOWN_SERVER_ERROR";
-    const { says, again } = name === undefined ? unknown : meanings[name];
-    const about = [details.op, details.path].filter((part) => part !== undefined).join(" ");
-    const at = details.index === undefined ? "" : `, operation ${details.index} of the transaction`;
-    const why = details.reason === undefined ? "" : `: ${details.reason}`;
-    super(`${about || "request"}: ${says}${why} (${serverCode}${at})`, {
+    const { description, kind } = name === undefined ? unknownError : serverErrors[name];
+    const call = [details.op, details.path].filter((part) => part !== undefined).join(" ");
+    const position = details.index === undefined ? "" : `, operation ${details.index} of the transaction`;
+    const reason = details.reason === undefined ? "" : `: ${details.reason}`;
+    super(`${call || "request"}: ${description}${reason} (${serverCode}${position})`, {
       ...details,
-      retryable: again === "may-succeed",
+      retryable: kind === "transient",
     });
     this.code = code;
     this.serverCode = serverCode;
@@ -34,120 +34,146 @@ export class ServerError extends QuorateError {
   }
 }
 
+/** The znode, or the parent of a new znode, does not exist. */
 export class NoNodeError extends ServerError {
   static override readonly name: string = "NoNodeError";
 }
+
+/** A znode already exists at this path. */
 export class NodeExistsError extends ServerError {
   static override readonly name: string = "NodeExistsError";
 }
+
+/** The znode's version differs from the expected one. */
 export class BadVersionError extends ServerError {
   static override readonly name: string = "BadVersionError";
 }
+
+/** The znode cannot be deleted, because it has children. */
 export class NotEmptyError extends ServerError {
   static override readonly name: string = "NotEmptyError";
 }
+
+/** The ACL does not permit the operation. */
 export class NoAuthError extends ServerError {
   static override readonly name: string = "NoAuthError";
 }
+
+/** The server rejected a credential, or requires authentication. */
 export class AuthFailedError extends ServerError {
   static override readonly name: string = "AuthFailedError";
 }
+
+/** The server rejected the ACL. */
 export class InvalidAclError extends ServerError {
   static override readonly name: string = "InvalidAclError";
 }
+
+/** The parent is an ephemeral znode, which cannot have children. */
 export class NoChildrenForEphemeralsError extends ServerError {
   static override readonly name: string = "NoChildrenForEphemeralsError";
 }
+
+/** A write was sent to a read-only server. */
 export class NotReadOnlyError extends ServerError {
   static override readonly name: string = "NotReadOnlyError";
 }
+
+/** The watch to remove or check does not exist. */
 export class NoWatcherError extends ServerError {
   static override readonly name: string = "NoWatcherError";
 }
 
-interface Meaning {
-  readonly says: string;
+interface ServerErrorInfo {
+  readonly description: string;
   /**
-   * The prospects of the same request when it is made again: `may-succeed` unchanged, `is-refused` until a person changes the request or the servers,
-   * or `depends` on other clients' writes or on the session.
+   * What a retry of the same request can expect. `transient`: it may succeed. `permanent`: it fails until the request or
+   * the servers' configuration changes. `conditional`: it depends on other clients' writes or on the session.
    */
-  readonly again: "may-succeed" | "is-refused" | "depends";
+  readonly kind: "transient" | "permanent" | "conditional";
   /** Default {@link ServerError}. */
   readonly Class?: typeof ServerError;
 }
 
-/** The errors that servers of 3.4 to 3.9 can answer. Codes that ZooKeeper's own servers never send are here for other implementations. */
-const meanings: Readonly<Record<ServerErrorName, Meaning>> = {
-  SYSTEM_ERROR: { says: "the server failed inside", again: "may-succeed" },
-  RUNTIME_INCONSISTENCY: { says: "the server failed inside: a runtime inconsistency", again: "may-succeed" },
-  DATA_INCONSISTENCY: { says: "the server failed inside: a data inconsistency", again: "may-succeed" },
-  CONNECTION_LOSS: { says: "the server lost its own connection", again: "may-succeed" },
-  MARSHALLING_ERROR: { says: "the server cannot read or serve the request; its log says why", again: "is-refused" },
-  UNIMPLEMENTED: { says: "this server does not implement the operation", again: "is-refused" },
-  OPERATION_TIMEOUT: { says: "the servers did not agree in time", again: "may-succeed" },
-  BAD_ARGUMENTS: { says: "the server does not accept the arguments", again: "is-refused" },
-  UNKNOWN_SESSION: { says: "the server does not know the session", again: "depends" },
-  NEW_CONFIG_NO_QUORUM: { says: "the new members have no quorum", again: "may-succeed" },
-  RECONFIG_IN_PROGRESS: { says: "another reconfiguration is under way", again: "may-succeed" },
-  API_ERROR: { says: "the server refuses the request without a reason", again: "is-refused" },
-  NO_NODE: { says: "no such znode", again: "depends", Class: NoNodeError },
-  NO_AUTH: { says: "not permitted by the ACL", again: "is-refused", Class: NoAuthError },
-  BAD_VERSION: { says: "the version is not the expected one", again: "depends", Class: BadVersionError },
+/** The errors of ZooKeeper 3.4 to 3.9. Codes that its own servers never send are included for other implementations. */
+const serverErrors: Readonly<Record<ServerErrorName, ServerErrorInfo>> = {
+  SYSTEM_ERROR: { description: "internal server error", kind: "transient" },
+  RUNTIME_INCONSISTENCY: { description: "internal server error: runtime inconsistency", kind: "transient" },
+  DATA_INCONSISTENCY: { description: "internal server error: data inconsistency", kind: "transient" },
+  CONNECTION_LOSS: { description: "the server lost its own connection", kind: "transient" },
+  MARSHALLING_ERROR: {
+    description: "the server failed to decode or process the request; see its log",
+    kind: "permanent",
+  },
+  UNIMPLEMENTED: { description: "this server does not implement the operation", kind: "permanent" },
+  OPERATION_TIMEOUT: { description: "the operation timed out in the ensemble", kind: "transient" },
+  BAD_ARGUMENTS: { description: "the server rejected the arguments", kind: "permanent" },
+  UNKNOWN_SESSION: { description: "the server does not know the session", kind: "conditional" },
+  NEW_CONFIG_NO_QUORUM: { description: "the new members have no quorum", kind: "transient" },
+  RECONFIG_IN_PROGRESS: { description: "another reconfiguration is in progress", kind: "transient" },
+  API_ERROR: { description: "the server rejected the request without giving a reason", kind: "permanent" },
+  NO_NODE: { description: "no such znode", kind: "conditional", Class: NoNodeError },
+  NO_AUTH: { description: "not permitted by the ACL", kind: "permanent", Class: NoAuthError },
+  BAD_VERSION: { description: "version mismatch", kind: "conditional", Class: BadVersionError },
   NO_CHILDREN_FOR_EPHEMERALS: {
-    says: "an ephemeral znode cannot have children",
-    again: "is-refused",
+    description: "an ephemeral znode cannot have children",
+    kind: "permanent",
     Class: NoChildrenForEphemeralsError,
   },
-  NODE_EXISTS: { says: "the znode exists already", again: "depends", Class: NodeExistsError },
-  NOT_EMPTY: { says: "the znode has children", again: "depends", Class: NotEmptyError },
-  SESSION_EXPIRED: { says: "the session has expired", again: "depends" },
-  INVALID_CALLBACK: { says: "the server refuses the callback", again: "is-refused" },
-  INVALID_ACL: { says: "the ACL is not valid", again: "is-refused", Class: InvalidAclError },
-  AUTH_FAILED: { says: "authentication failed", again: "is-refused", Class: AuthFailedError },
-  CLOSING: { says: "the server is closing the session", again: "may-succeed" },
-  NOTHING: { says: "the server has nothing to answer", again: "may-succeed" },
-  SESSION_MOVED: { says: "the session has moved to another server", again: "may-succeed" },
+  NODE_EXISTS: { description: "the znode already exists", kind: "conditional", Class: NodeExistsError },
+  NOT_EMPTY: { description: "the znode has children", kind: "conditional", Class: NotEmptyError },
+  SESSION_EXPIRED: { description: "the session has expired", kind: "conditional" },
+  INVALID_CALLBACK: { description: "the server rejected the callback", kind: "permanent" },
+  INVALID_ACL: { description: "the ACL is not valid", kind: "permanent", Class: InvalidAclError },
+  AUTH_FAILED: { description: "authentication failed", kind: "permanent", Class: AuthFailedError },
+  CLOSING: { description: "the server is closing the session", kind: "transient" },
+  NOTHING: { description: "the server has no response to send", kind: "transient" },
+  SESSION_MOVED: { description: "the session has moved to another server", kind: "transient" },
   NOT_READ_ONLY: {
-    says: "the server is cut off from the quorum and serves reads only",
-    again: "may-succeed",
+    description: "the server is cut off from the quorum and serves reads only",
+    kind: "transient",
     Class: NotReadOnlyError,
   },
   EPHEMERAL_ON_LOCAL_SESSION: {
-    says: "the servers open local sessions, which cannot have ephemeral znodes (localSessionsUpgradingEnabled)",
-    again: "is-refused",
+    description: "the servers open local sessions, which cannot have ephemeral znodes (localSessionsUpgradingEnabled)",
+    kind: "permanent",
   },
-  NO_WATCHER: { says: "there is no such watch", again: "is-refused", Class: NoWatcherError },
-  REQUEST_TIMEOUT: { says: "the servers did not answer in time", again: "may-succeed" },
-  RECONFIG_DISABLED: { says: "the servers do not allow reconfiguration (reconfigEnabled)", again: "is-refused" },
+  NO_WATCHER: { description: "there is no such watch", kind: "permanent", Class: NoWatcherError },
+  REQUEST_TIMEOUT: { description: "the servers did not respond in time", kind: "transient" },
+  RECONFIG_DISABLED: { description: "the servers do not allow reconfiguration (reconfigEnabled)", kind: "permanent" },
   SESSION_CLOSED_REQUIRE_SASL_AUTH: {
-    says: "the servers want authentication, by SASL or another scheme they name (sessionRequireClientSASLAuth, enforce.auth.schemes)",
-    again: "is-refused",
+    description:
+      "the servers require authentication, by SASL or another configured scheme (sessionRequireClientSASLAuth, enforce.auth.schemes)",
+    kind: "permanent",
     Class: AuthFailedError,
   },
-  QUOTA_EXCEEDED: { says: "the quota is used up", again: "depends" },
-  THROTTLED_OP: { says: "the server is overloaded and did not look at the request", again: "may-succeed" },
+  QUOTA_EXCEEDED: { description: "quota exceeded", kind: "conditional" },
+  THROTTLED_OP: { description: "the server is overloaded and throttled the request", kind: "transient" },
 };
 
-/** Nobody can tell whether it will pass: an error is better than endless retries. */
-const unknown: Meaning = { says: "an error that this version does not know", again: "is-refused" };
+/** An unknown error counts as permanent, because failing is better than retrying forever. */
+const unknownError: ServerErrorInfo = { description: "unknown error code", kind: "permanent" };
 
-/** Codes of the errors that the same request gets every time, until a person changes it or the servers. */
-export const lastingRefusals: ReadonlySet<string> = new Set([
-  ...Object.entries(meanings)
-    .filter(([, { again }]) => again === "is-refused")
+/** The codes of errors that a retry cannot fix. */
+export const permanentErrorCodes: ReadonlySet<string> = new Set([
+  ...Object.entries(serverErrors)
+    .filter(([, { kind }]) => kind === "permanent")
     .map(([code]) => code),
   "UNKNOWN_SERVER_ERROR",
 ]);
 
-/** Whether the session is over. Two codes say so: servers from 3.5 on may have forgotten the session already. */
+/**
+ * Whether the code means that the session has ended. Since 3.5, a server that has already removed the session reports
+ * UNKNOWN_SESSION.
+ */
 export function isSessionOver(serverCode: number): boolean {
   return serverCode === ErrorCode.SESSION_EXPIRED || serverCode === ErrorCode.UNKNOWN_SESSION;
 }
 
-/** The error for a server's code; codes that this version does not know give a plain {@link ServerError}. */
+/** Creates the error for a server's error code. An unknown code gives a plain {@link ServerError}. */
 export function errorFromServer(serverCode: number, details: ServerErrorDetails = {}): QuorateError {
   if (isSessionOver(serverCode)) {
-    return new SessionExpiredError(`${details.op ?? "request"}: the server says the session has expired`, {
+    return new SessionExpiredError(`${details.op ?? "request"}: the server reported that the session has expired`, {
       ...details,
       outcome: "not-applied",
     });
@@ -156,11 +182,11 @@ export function errorFromServer(serverCode: number, details: ServerErrorDetails 
     return new UnsupportedError(`${details.op ?? "request"}: this server does not implement the operation`, details);
   }
   const name = errorName(serverCode);
-  const { Class = ServerError } = name === undefined ? unknown : meanings[name];
+  const { Class = ServerError } = name === undefined ? unknownError : serverErrors[name];
   return new Class(serverCode, details);
 }
 
-/** Resolves with undefined if the server says that the znode does not exist. */
+/** Resolves with undefined instead of rejecting with NoNodeError. */
 export async function ignoreNoNode<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;

@@ -1,49 +1,58 @@
 import type { Operation } from "@quorate/protocol";
-import { allCapabilities, capabilitySince, type Means, neededCapabilities, newest } from "../driver/capabilities.ts";
+import {
+  allCapabilities,
+  capabilitySince,
+  type DriverInfo,
+  neededCapabilities,
+  newestServerVersion,
+} from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
+import type { CallTarget } from "./client-errors.ts";
 import { UnsupportedError } from "./client-errors.ts";
 
-/** Why the driver or the server cannot perform this; undefined if they can. */
-export function cannot(means: Means, operation: Operation): UnsupportedError | undefined {
-  const { capabilities, serverVersion = newest } = means;
-  if (capabilities === allCapabilities && serverVersion === newest) return undefined;
+/** Returns an UnsupportedError if the driver or the server does not support the operation, and undefined otherwise. */
+export function checkSupport(driver: DriverInfo, operation: Operation): UnsupportedError | undefined {
+  const { capabilities, serverVersion = newestServerVersion } = driver;
+  if (capabilities === allCapabilities && serverVersion === newestServerVersion) return undefined;
   const needed = neededCapabilities(operation);
   const missing =
     needed.find((capability) => !capabilities.has(capability)) ??
-    // If the server has no create2, the driver finds out the stat in another way.
+    // If the server lacks create2, the driver obtains the stat in another way.
     needed.find((capability) => capability !== "create2" && capabilitySince[capability] > serverVersion);
   if (missing === undefined) return undefined;
-  return unsupported(means, missing, { op: operation.op, path: "path" in operation ? operation.path : undefined });
+  return unsupported(driver, missing, { op: operation.op, path: "path" in operation ? operation.path : undefined });
 }
 
-/** The error for a capability that the server or the driver lacks. It names those that have it. */
+/**
+ * The error for a capability that the server or the driver lacks. The message names a version or a driver that has it.
+ */
 export function unsupported(
-  { name, serverVersion = newest }: Omit<Means, "capabilities">,
+  { name, serverVersion = newestServerVersion }: Omit<DriverInfo, "capabilities">,
   capability: Capability,
-  context: { readonly op: string; readonly path?: string | undefined },
+  context: CallTarget,
 ): UnsupportedError {
   const since = capabilitySince[capability];
   const message =
     since > serverVersion
-      ? `the server in use has no ${descriptions[capability]}; ZooKeeper ${since} and newer can`
-      : `the ${name} driver has no ${descriptions[capability]}; the default driver (wireDriver of @quorate/core) can`;
+      ? `the server does not support ${descriptions[capability]}; use ZooKeeper ${since} or newer`
+      : `the ${name} driver does not support ${descriptions[capability]}; use the default driver (wireDriver of @quorate/core)`;
   return new UnsupportedError(`${context.op}: ${message}`, { ...context, capability });
 }
 
 const descriptions: Readonly<Record<Capability, string>> = {
   transactions: "transactions (multi)",
-  "create-acl": "creation with an ACL other than open to anyone",
-  create2: "creation that tells the znode's stat",
+  "create-acl": "creating znodes with an ACL other than openAcl",
+  create2: "returning the stat of a new znode (create2)",
   containers: "container znodes",
   ttl: "znodes with a time to live",
-  "get-acl": "reading of ACLs",
-  "null-data": "way to write null data",
+  "get-acl": "reading ACLs",
+  "null-data": "writing null data",
   "persistent-watches": "persistent watches",
-  "remove-watches": "removal of watches",
+  "remove-watches": "removing watches",
   "multi-read": "reads of several znodes in one request",
-  ephemerals: "listing of a session's ephemeral znodes",
-  "count-descendants": "counting of descendants",
-  "who-am-i": "telling of identities (whoAmI)",
+  ephemerals: "listing a session's ephemeral znodes",
+  "count-descendants": "counting descendants",
+  "who-am-i": "listing a session's identities (whoAmI)",
   reconfig: "reconfiguration",
   "read-only": "read-only mode",
   tls: "TLS",

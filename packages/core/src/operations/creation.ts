@@ -1,29 +1,29 @@
-import { type Acl, CreateMode, type Operation, type Stat } from "@quorate/protocol";
+import { type Acl, CreateMode, type Operation } from "@quorate/protocol";
 import {
   bytesOf,
   checkObject,
   type Data,
   defineCallOptions,
   defineOptions,
-  describeValue,
   type OptionNames,
   validatePath,
   validateSequentialPath,
 } from "../arguments/arguments.ts";
+import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import type { CallOptions } from "../async/deadline.ts";
-import { ConnectionLossError, InvalidArgumentError, UnsupportedError } from "../errors/client-errors.ts";
-import { ignoreNoNode, NoAuthError, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
+import { InvalidArgumentError, UnsupportedError } from "../errors/client-errors.ts";
+import { NoAuthError, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { checkAcl } from "../znode/acl.ts";
-import { joinPath, nodeName, parentPath, prefixesOf } from "../znode/path.ts";
-import { quorumRead } from "./quorum-read.ts";
-import type { Chroot, RequestExecutor } from "./request-executor.ts";
-import type { BasicOperations, Created } from "./znode-types.ts";
+import type { Chroot } from "../znode/chroot.ts";
+import type { RequestExecutor } from "./request-executor.ts";
 
 /**
- * - `persistent`: until deleted.
- * - `ephemeral`: until its session ends.
- * - `...-sequential`: the server appends ten digits that grow with every child created in the parent.
- * - `container`: until some time after its last child was deleted; the server then removes it.
+ * The lifetime and naming of a new znode.
+ *
+ * - `persistent`: exists until it is deleted.
+ * - `ephemeral`: exists until its session ends.
+ * - `...-sequential`: the server appends a ten-digit counter, which increases with every child created in the parent.
+ * - `container`: the server deletes it some time after its last child is deleted.
  */
 export type CreateModeName =
   | "persistent"
@@ -38,8 +38,8 @@ export interface CreateNodeOptions {
   /** Default the client's `acl` option. */
   readonly acl?: readonly Acl[] | undefined;
   /**
-   * The server removes the znode once it has had no children and no change for this long, milliseconds. Persistent modes only; the servers need
-   * `extendedTypesEnabled`.
+   * The server deletes the znode after it has been unchanged and without children for this many milliseconds. Requires
+   * a persistent mode, and `extendedTypesEnabled` on the servers.
    */
   readonly ttlMs?: number | undefined;
 }
@@ -48,11 +48,14 @@ const nodeOptions = { mode: true, acl: true, ttlMs: true } as const;
 export const createNodeOptions: OptionNames<CreateNodeOptions> = defineOptions(nodeOptions);
 
 export interface CreateOptions extends CreateNodeOptions, CallOptions {
-  /** Creates missing ancestors, persistent, with the same ACL. `"container"` makes them containers. Default false. */
+  /**
+   * Creates missing ancestors as persistent znodes with the same ACL, or as containers with `"container"`. Default
+   * false.
+   */
   readonly parents?: boolean | "container" | undefined;
   /**
-   * Sequential modes only. Puts `_c_<uuid>-` before the name (Curator's convention). After a lost answer the client can then find the znode by that
-   * id; otherwise nobody would know whether it was created. Default false.
+   * Prefixes the name with `_c_<uuid>-`, as Curator does. After a lost response the client searches for this id to
+   * learn whether the znode was created. Requires a sequential mode. Default false.
    */
   readonly protected?: boolean | undefined;
 }
@@ -69,7 +72,7 @@ export type Parents = NonNullable<CreateOptions["parents"]>;
 
 export type CreateOperation = Operation<"create2" | "createContainer" | "createTtl">;
 
-/** The values for arguments that the caller leaves out. */
+/** Defaults for omitted arguments. */
 export interface CreationDefaults {
   readonly acl: readonly Acl[];
   readonly noData: Uint8Array | null;
@@ -83,15 +86,18 @@ const flags: Record<CreateModeName, number> = {
   container: CreateMode.container,
 };
 
-/** The largest TTL that a server takes: it keeps the TTL in the 40 low bits of the owner field (org.apache.zookeeper.server.EphemeralType). */
+/**
+ * The largest TTL that a server accepts: it stores the TTL in the low 40 bits of the owner field
+ * (org.apache.zookeeper.server.EphemeralType).
+ */
 const maxTtlMs = 0x00_00_ff_ff_ff_ff_ff;
 
 /**
- * The operation that creates a znode, with the caller's path.
+ * Validates the arguments of `create()` and builds its request. The chroot is not applied yet.
  *
  * @throws InvalidArgumentError
  */
-export function creation(
+export function buildCreate(
   path: string,
   data: Data,
   options: CreateNodeOptions,
@@ -101,7 +107,7 @@ export function creation(
   checkObject(options, { op, path });
   const mode = options.mode ?? "persistent";
   if (!Object.hasOwn(flags, mode))
-    throw new InvalidArgumentError(`mode ${describeValue(mode)} is unknown`, { op, path });
+    throw invalidArgument("mode", `one of ${Object.keys(flags).join(", ")}`, mode, { op, path });
   if (isSequential(mode)) validateSequentialPath(path, op);
   else validatePath(path, op);
   const bytes = data === undefined ? noData : bytesOf(data, { op, path });
@@ -109,14 +115,9 @@ export function creation(
   const { ttlMs } = options;
   if (ttlMs !== undefined) {
     if (mode !== "persistent" && mode !== "persistent-sequential") {
-      throw new InvalidArgumentError(`ttlMs goes with persistent modes only, not ${mode}`, { op, path });
+      throw new InvalidArgumentError(`option "ttlMs" requires a persistent mode, got ${mode}`, { op, path });
     }
-    if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > maxTtlMs) {
-      throw new InvalidArgumentError(`ttlMs ${describeValue(ttlMs)} is not a whole number within 1..${maxTtlMs}`, {
-        op,
-        path,
-      });
-    }
+    checkInteger("ttlMs", ttlMs, { min: 1, max: maxTtlMs }, { op, path });
     const sequential = mode === "persistent-sequential";
     const ttlFlags = sequential ? CreateMode.persistentSequentialWithTtl : CreateMode.persistentWithTtl;
     return { op: "createTtl", path, data: bytes, acl: options.acl ?? acl, flags: ttlFlags, ttl: BigInt(ttlMs) };
@@ -130,11 +131,13 @@ export function creation(
  */
 export function checkedParents({ parents = false }: CreateOptions, path: string): Parents {
   if (typeof parents === "boolean" || parents === "container") return parents;
-  const message = `parents ${describeValue(parents)} is neither a boolean nor "container"`;
-  throw new InvalidArgumentError(message, { op: "create", path });
+  throw invalidArgument("parents", 'a boolean or "container"', parents, { op: "create", path });
 }
 
-/** The same operation with the server's path. For a sequential `/`, the appended number belongs below the chroot, not beside it. */
+/**
+ * Applies the chroot. A sequential create of `/` keeps its trailing slash, so that the znode becomes a child of the
+ * chroot and not a sibling.
+ */
 export function withServerPath<Create extends CreateOperation>(operation: Create, chroot: Chroot): Create {
   if (chroot.prefix === "") return operation;
   const { path } = operation;
@@ -152,125 +155,41 @@ export function isSequential(mode: CreateModeName | undefined): boolean {
   return mode === "persistent-sequential" || mode === "ephemeral-sequential";
 }
 
-/** Gives `_c_<uuid>-name` in the same parent. This is Curator's convention, so that its tools know such names too. */
-export function protectedPath(path: string, uuid: string): string {
-  return joinPath(parentPath(path), `_c_${uuid}-${nodeName(path)}`);
-}
-
-export interface ProtectedCreate {
-  readonly operations: BasicOperations;
-  /** The path with the id, before the server appends the sequence number. */
-  readonly path: string;
-  readonly create: () => Promise<Created>;
-  /** The session that must own the znode; undefined for a persistent one. */
-  readonly owner: (() => bigint | undefined) | undefined;
-  /** Whether to search for as long as it takes: this is for a single session, whose end limits the search. */
-  readonly untilKnown: boolean;
-  readonly bounds: CallOptions;
-}
-
 /**
- * Creates a znode under a name that can be found again. After a lost answer, it lists the parent and looks for the znode's id. A write goes before
- * the listing: the next server may lag behind the one that took the create, and the leader may still have the create under way. A found znode of an
- * earlier session is dying, so it is deleted and created anew.
- */
-export async function createProtected(attempt: ProtectedCreate): Promise<Created> {
-  const { operations, path, create, owner, untilKnown, bounds } = attempt;
-  let lost: ConnectionLossError | undefined;
-  for (;;) {
-    try {
-      const found = lost === undefined ? undefined : await find(operations, path, bounds);
-      lost = undefined;
-      if (found === undefined) return await create();
-      if (owner === undefined || found.stat.ephemeralOwner === owner()) return found;
-      await ignoreNoNode(operations.delete(found.path, bounds));
-    } catch (error) {
-      if (!(error instanceof ConnectionLossError)) throw error;
-      const unknown = lost !== undefined || error.outcome === "unknown";
-      if (!untilKnown && (lost !== undefined || !unknown)) throw lost ?? error;
-      if (unknown) lost ??= error;
-    }
-  }
-}
-
-async function find(
-  operations: BasicOperations,
-  path: string,
-  callOptions: CallOptions,
-): Promise<{ readonly path: string; readonly stat: Stat } | undefined> {
-  const parent = parentPath(path);
-  const isBounded = callOptions.signal !== undefined || callOptions.timeoutMs !== undefined;
-  const names = await (isBounded ? listByPrefix(operations, parent, callOptions) : sharedListing(operations, parent));
-  const name = names.get(nodeName(path));
-  if (name === undefined) return undefined;
-  const found = joinPath(parent, name);
-  const stat = await operations.exists(found, callOptions);
-  return stat === undefined ? undefined : { path: found, stat };
-}
-
-/** The sequential children of `parent` by their requested names, after all earlier writes. */
-async function listByPrefix(
-  operations: BasicOperations,
-  parent: string,
-  callOptions: CallOptions,
-): Promise<ReadonlyMap<string, string>> {
-  const children = await quorumRead(operations, parent, callOptions, () =>
-    ignoreNoNode(operations.children(parent, callOptions)),
-  );
-  const names = new Map<string, string>();
-  for (const name of children ?? []) {
-    for (const prefix of prefixesOf(name)) names.set(prefix, name);
-  }
-  return names;
-}
-
-/** The listings that have not started yet, by parent. */
-const dueListings = new WeakMap<BasicOperations, Map<string, ReturnType<typeof listByPrefix>>>();
-
-/** One lost connection fails all creates in flight together. A listing for each of them would cost quadratic time. */
-function sharedListing(operations: BasicOperations, parent: string): ReturnType<typeof listByPrefix> {
-  const due = dueListings.get(operations) ?? new Map<string, ReturnType<typeof listByPrefix>>();
-  const listing =
-    due.get(parent) ??
-    Promise.resolve().then(() => {
-      due.delete(parent);
-      return listByPrefix(operations, parent, {});
-    });
-  dueListings.set(operations, due.set(parent, listing));
-  return listing;
-}
-
-/**
- * Creates the missing ancestors of a path, all in one write: the server takes them in order. Ancestors that exist already, or that another client
- * creates meanwhile, are fine.
+ * Creates the missing ancestors of a path. The requests are pipelined, and the server applies them in order. Ancestors
+ * that already exist, or that another client creates concurrently, are not an error.
  *
- * @returns a refusal, which may mean nothing: without write permission in the parent, a server refuses to create even an existing znode
+ * @returns a NoAuthError, which may be harmless: without permission on the parent, a server rejects the create even if
+ *   the znode exists
  */
 export async function createParents(
   serverPaths: readonly string[],
   create: (serverPath: string) => Promise<unknown>,
 ): Promise<NoAuthError | undefined> {
-  let refused: NoAuthError | undefined;
+  let denied: NoAuthError | undefined;
   for (const result of await Promise.allSettled(serverPaths.map(create))) {
     if (result.status === "fulfilled" || result.reason instanceof NodeExistsError) continue;
-    if (result.reason instanceof NoAuthError) refused = result.reason;
+    if (result.reason instanceof NoAuthError) denied = result.reason;
     else if (!(result.reason instanceof NoNodeError)) throw result.reason;
   }
-  return refused;
+  return denied;
 }
 
-/** Creates a container, so that the server removes it once it is empty; on servers before 3.5.3, creates a persistent znode. */
+/**
+ * Creates a container, which the server deletes when it is empty. Falls back to a persistent znode on servers older
+ * than 3.5.3.
+ */
 export async function createContainerOrPersistent(
-  caller: RequestExecutor,
+  executor: RequestExecutor,
   serverPath: string,
   acl: readonly Acl[],
-  callOptions: CallOptions,
+  options: CallOptions,
 ): Promise<void> {
-  const request = { path: serverPath, data: caller.noData, acl };
+  const request = { path: serverPath, data: executor.noData, acl };
   try {
-    await caller.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", callOptions);
+    await executor.call({ ...request, op: "createContainer", flags: CreateMode.container }, "write", options);
   } catch (error) {
     if (!(error instanceof UnsupportedError)) throw error;
-    await caller.call({ ...request, op: "create2", flags: CreateMode.persistent }, "write", callOptions);
+    await executor.call({ ...request, op: "create2", flags: CreateMode.persistent }, "write", options);
   }
 }

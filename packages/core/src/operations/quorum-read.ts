@@ -1,4 +1,8 @@
+import type { Operation } from "@quorate/protocol";
 import type { CallOptions } from "../async/deadline.ts";
+import type { Capability } from "../driver/capability.ts";
+import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
+import { joinPath } from "../znode/path.ts";
 import type { SyncOptions } from "./znode-types.ts";
 
 /**
@@ -16,4 +20,30 @@ export async function quorumRead<T>(
 ): Promise<T> {
   await client.sync(path, { ...options, quorum: true });
   return await read();
+}
+
+/**
+ * Ensures that later reads see every write that is committed or in flight. A `sync` does not ensure this on the leader,
+ * which responds immediately even while proposals are pending (ZOOKEEPER-1675). But the leader orders every write after
+ * those proposals, even a write that it rejects. So this function deletes a znode that does not exist.
+ *
+ * With `enableEagerACLCheck`, a server rejects a forbidden write locally, out of order and without the quorum. It does
+ * not check the operations of a transaction early. For drivers without transactions, the znode's parent does not exist
+ * either, so there is no ACL to check.
+ *
+ * @param uuid a fresh UUID, so that the znode cannot exist
+ */
+export async function quorumSync(
+  send: (operation: Operation<"delete" | "multi">) => Promise<unknown>,
+  capabilities: ReadonlySet<Capability>,
+  path: string,
+  uuid: string,
+): Promise<void> {
+  const deletion = { op: "delete", path: joinPath(path, `_sync_${uuid}/x`), version: -1 } as const;
+  try {
+    await send(capabilities.has("transactions") ? { op: "multi", operations: [deletion] } : deletion);
+  } catch (error) {
+    // The leader rejected it in order with all other writes.
+    if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error;
+  }
 }

@@ -1,11 +1,11 @@
 import { ErrorCode, type MultiReadOperation, type MultiResult, type Operation, type Reply } from "@quorate/protocol";
+import type { CallTarget } from "../errors/client-errors.ts";
 import { UnsupportedError } from "../errors/client-errors.ts";
 import { errorFromServer } from "../errors/server-errors.ts";
-import type { CallSubject } from "./request-executor.ts";
 
 /**
- * Reads in one request. The server gets far fewer requests, and the answer is not too long even if every znode is as large as the servers allow
- * (1 MB).
+ * Large enough to save most requests, and small enough that the response is acceptable even if every znode has the
+ * maximum size (1 MB).
  */
 const readsPerRequest = 32;
 
@@ -13,43 +13,43 @@ type Request = <Name extends MultiReadOperation["op"] | "multiRead">(
   operation: Operation<Name>,
 ) => Promise<Reply<Name>>;
 
-interface Asked {
+interface PendingRead {
   readonly operation: MultiReadOperation;
   resolve(reply: object | Promise<object>): void;
   reject(error: unknown): void;
 }
 
-/** Sends many reads in few requests. Each read settles as if it had been sent by itself. */
+/** Combines reads into `multiRead` requests. Each read settles as if it had been sent individually. */
 export class ReadBatch {
   readonly #request: Request;
-  readonly #subjectOf: (operation: MultiReadOperation) => CallSubject;
-  #asked: Asked[] = [];
-  /** Servers before 3.6 do not know this request. */
+  readonly #targetOf: (operation: MultiReadOperation) => CallTarget;
+  #pending: PendingRead[] = [];
+  /** Servers older than 3.6 do not support `multiRead`. */
   #isSupported = true;
 
-  /** @param subjectOf the names in the errors; default those of the request */
-  constructor(request: Request, subjectOf: (operation: MultiReadOperation) => CallSubject = (operation) => operation) {
+  /** @param targetOf returns the method and path for a read's error. Default: those of the request. */
+  constructor(request: Request, targetOf: (operation: MultiReadOperation) => CallTarget = (operation) => operation) {
     this.#request = request;
-    this.#subjectOf = subjectOf;
+    this.#targetOf = targetOf;
   }
 
-  /** How many reads wait for `send()`. */
+  /** The number of queued reads. */
   get size(): number {
-    return this.#asked.length;
+    return this.#pending.length;
   }
 
-  /** The read leaves by `send()`. */
+  /** Queues a read until `send()`. */
   add<Name extends MultiReadOperation["op"]>(operation: Operation<Name>): Promise<Reply<Name>>;
   add(operation: MultiReadOperation): Promise<object> {
     return new Promise((resolve, reject) => {
-      this.#asked.push({ operation, resolve, reject });
+      this.#pending.push({ operation, resolve, reject });
     });
   }
 
-  /** The requests leave before this returns. */
+  /** Sends the queued reads synchronously. */
   send(): void {
-    const all = this.#asked;
-    this.#asked = [];
+    const all = this.#pending;
+    this.#pending = [];
     for (let start = 0; start < all.length; start += readsPerRequest) {
       const part = all.slice(start, start + readsPerRequest);
       if (part.length === 1 || !this.#isSupported) this.#readEach(part);
@@ -57,18 +57,18 @@ export class ReadBatch {
     }
   }
 
-  #readEach(part: readonly Asked[]): void {
+  #readEach(part: readonly PendingRead[]): void {
     for (const { operation, resolve } of part) resolve(this.#request(operation));
   }
 
-  #readTogether(part: readonly Asked[]): void {
+  #readTogether(part: readonly PendingRead[]): void {
     this.#request({ op: "multiRead", operations: part.map(({ operation }) => operation) }).then(
       ({ results }) => {
         for (const [index, { operation, resolve, reject }] of part.entries()) {
           const result = results[index];
-          // Each read of a request fails on its own.
+          // The reads in a multiRead fail independently.
           if (result?.op === operation.op) resolve(result);
-          else reject(errorFromServer(codeOf(result), this.#subjectOf(operation)));
+          else reject(errorFromServer(codeOf(result), this.#targetOf(operation)));
         }
       },
       (error: unknown) => {

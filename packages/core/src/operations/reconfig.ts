@@ -1,11 +1,6 @@
 import type { Stat } from "@quorate/protocol";
-import {
-  callOptionNames,
-  checkOptions,
-  defineCallOptions,
-  describeValue,
-  type OptionNames,
-} from "../arguments/arguments.ts";
+import { callOptionNames, checkOptions, defineCallOptions, type OptionNames } from "../arguments/arguments.ts";
+import { invalidArgument } from "../arguments/ranges.ts";
 import type { CallOptions } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { NoNodeError } from "../errors/server-errors.ts";
@@ -13,14 +8,14 @@ import { unsupported } from "../errors/unsupported.ts";
 import type { RequestExecutor } from "./request-executor.ts";
 
 /**
- * A change of the ensemble's membership: either `joining` and `leaving`, or all the `members`. Write servers as in zoo.cfg,
- * `server.4=host:2888:3888:participant;2181`; name leaving ones by their number.
+ * A membership change: either `joining` and `leaving` (incremental), or the full list of `members`. Specify servers as
+ * in zoo.cfg, such as `server.4=host:2888:3888:participant;2181`, and leaving servers by their ids.
  */
 export interface ReconfigOptions extends CallOptions {
   readonly joining?: readonly string[] | undefined;
   readonly leaving?: readonly (string | number)[] | undefined;
   readonly members?: readonly string[] | undefined;
-  /** The change applies only if this configuration is still in force. Default: any. */
+  /** Applies the change only if this is still the current configuration version. Default: any version. */
   readonly fromConfig?: bigint | undefined;
 }
 
@@ -34,7 +29,7 @@ const reconfigOptions: OptionNames<ReconfigOptions> = defineCallOptions({
 });
 
 export interface EnsembleConfig {
-  /** The configuration as the servers keep it: a line for each server, and `version` in hexadecimal. */
+  /** The configuration in the servers' format: one line for each server, and `version` in hexadecimal. */
   readonly text: string;
   readonly stat: Stat;
 }
@@ -42,14 +37,15 @@ export interface EnsembleConfig {
 /** This path is outside every chroot. */
 export const configPath = "/zookeeper/config";
 
-export async function reconfigure(caller: RequestExecutor, options: ReconfigOptions): Promise<EnsembleConfig> {
+export async function reconfigure(executor: RequestExecutor, options: ReconfigOptions): Promise<EnsembleConfig> {
   checkOptions(options, reconfigOptions, { op: "reconfig" });
   const { joining = [], leaving = [], members = [], fromConfig = -1n } = options;
   for (const [name, list] of Object.entries({ joining, leaving, members })) checkServers(name, list);
-  if (typeof fromConfig !== "bigint") throw invalid(`fromConfig ${describeValue(fromConfig)} is not a bigint`);
+  if (typeof fromConfig !== "bigint") throw invalidArgument("fromConfig", "a bigint", fromConfig, { op: "reconfig" });
   const incremental = joining.length + leaving.length > 0;
   if (incremental === members.length > 0) {
-    throw invalid("reconfig takes either joining and leaving servers or all the members");
+    const message = 'reconfig requires either "joining" and "leaving", or "members", but not both';
+    throw new InvalidArgumentError(message, { op: "reconfig" });
   }
   const request = {
     joiningServers: listed(joining),
@@ -57,32 +53,28 @@ export async function reconfigure(caller: RequestExecutor, options: ReconfigOpti
     newMembers: listed(members),
     curConfigId: fromConfig,
   };
-  return configOf(await caller.call({ op: "reconfig", ...request }, "write", options));
+  return configOf(await executor.call({ op: "reconfig", ...request }, "write", options));
 }
 
-export async function ensembleConfig(caller: RequestExecutor, callOptions: CallOptions = {}): Promise<EnsembleConfig> {
-  checkOptions(callOptions, callOptionNames, { op: "get" });
+export async function ensembleConfig(executor: RequestExecutor, options: CallOptions = {}): Promise<EnsembleConfig> {
+  checkOptions(options, callOptionNames, { op: "get" });
   try {
-    return configOf(await caller.call({ op: "getData", path: configPath, watch: false }, "read", callOptions));
+    return configOf(await executor.call({ op: "getData", path: configPath, watch: false }, "read", options));
   } catch (error) {
     if (!(error instanceof NoNodeError)) throw error;
-    // Only servers that keep the configuration in a file alone have no such znode.
+    // The znode is missing only on servers without dynamic configuration.
     throw unsupported({ name: "", serverVersion: "3.4" }, "reconfig", { op: "ensembleConfig", path: configPath });
   }
 }
 
-/** A comma would split one server into two. */
+/** Rejects commas, which would split one entry into two. */
 function checkServers(name: string, servers: unknown): void {
-  if (!Array.isArray(servers)) throw invalid(`${name} is not a list of servers`);
+  if (!Array.isArray(servers)) throw invalidArgument(name, "an array of servers", servers, { op: "reconfig" });
   for (const server of servers) {
     const isNumber = name === "leaving" && Number.isInteger(server);
     if (isNumber || (typeof server === "string" && /^[^,\n]+$/.test(server))) continue;
-    throw invalid(`${name}: ${describeValue(server)} is not a server`);
+    throw invalidArgument(`each entry of ${name}`, "a single server", server, { op: "reconfig" });
   }
-}
-
-function invalid(message: string): InvalidArgumentError {
-  return new InvalidArgumentError(message, { op: "reconfig" });
 }
 
 function listed(servers: readonly (string | number)[]): string | null {

@@ -1,81 +1,79 @@
-import {
-  EncodingError,
-  ErrorCode,
-  type MultiReadOperation,
-  type Operation,
-  type OperationName,
-  QuorateError,
-  type QuorateErrorDetails,
-  type Reply,
-  type Stat,
-} from "@quorate/protocol";
+import { ErrorCode, type Operation, type OperationName, type Reply, type Stat } from "@quorate/protocol";
 import { onAbort } from "../async/abort.ts";
 import { aborted, type CallOptions, withDeadline, withDeadlineSignal } from "../async/deadline.ts";
-import { type WaitLimit, type WaitOptions } from "../async/gate.ts";
+import { type WaitLimit } from "../async/gate.ts";
 import { type OperationTrace, operationChannel, traced } from "../diagnostics/tracing.ts";
 import type { Capability } from "../driver/capability.ts";
-import {
-  ClosedError,
-  ConnectionLossError,
-  EphemeralLimitError,
-  type Outcome,
-  SessionExpiredError,
-  TooLargeError,
-  UnsupportedError,
-} from "../errors/client-errors.ts";
-import { errorFromServer, ignoreNoNode, NoAuthError, NoNodeError, ServerError } from "../errors/server-errors.ts";
+import type { CallTarget } from "../errors/client-errors.ts";
+import { ConnectionLossError, type Outcome, SessionExpiredError } from "../errors/client-errors.ts";
+import { ignoreNoNode, ServerError } from "../errors/server-errors.ts";
 import type { RetryPolicy } from "../retry/retry-policy.ts";
-import { retrying } from "../retry/retry-policy.ts";
+import { retryWithPolicy } from "../retry/retry-policy.ts";
 import type { RandomSource } from "../runtime/random.ts";
 import { timers } from "../time/timers.ts";
-import { joinPath } from "../znode/path.ts";
+import type { Chroot } from "../znode/chroot.ts";
+import { targetOf, withCallerNames } from "./error-names.ts";
+import { quorumSync } from "./quorum-read.ts";
+import type { Route } from "./route.ts";
 
 /**
- * How to handle a lost answer. Every intent repeats a request that provably was not applied.
+ * What to do after a lost response. A request that certainly was not applied is always retried.
  *
- * - `read`: repeat it, in the next session too.
- * - `write`: do not repeat it.
- * - `checked-write`: guarded by a version: repeat it within the same session if it provably was not applied.
+ * - `read`: retry, in the next session if necessary.
+ * - `write`: do not retry.
+ * - `checked-write`: a write with an expected version. Retry in the same session, if a check proves that it was not
+ *   applied.
  */
-export type Intent = "read" | "write" | "checked-write";
+export type RetryMode = "read" | "write" | "checked-write";
 
-export interface CallerOptions {
+export interface ExecutorOptions {
   readonly retry: RetryPolicy;
   readonly random: RandomSource;
   readonly operationTimeoutMs: number;
   readonly chroot: Chroot;
-  /** Whether operations go on in the next session when this one ends. */
+  /** Whether operations continue in the next session when this one ends. */
   readonly outlivesSession: boolean;
-  /** The sender of the requests. Default the route itself. */
-  readonly pool?: Pick<Route, "request"> | undefined;
+  /** Sends the requests. Default: the route. */
+  readonly batcher?: Pick<Route, "request"> | undefined;
 }
 
 const sent: unique symbol = Symbol.for("@quorate/sent");
-export const subject: unique symbol = Symbol.for("@quorate/subject");
+export const errorTarget: unique symbol = Symbol.for("@quorate/subject");
 export const beforeLateWrite: unique symbol = Symbol.for("@quorate/beforeLateWrite");
 export const storedVersion: unique symbol = Symbol.for("@quorate/storedVersion");
 
-/** Messages from a composed operation to the calls that it makes. The keys are symbols, so that no option of the caller's has these names. */
-export interface CallBounds extends CallOptions {
-  /** Called before a request is sent. A call without signal and time limit may skip it. */
+/**
+ * Internal options that a compound operation passes to its requests. The keys are symbols, so they cannot collide with
+ * the caller's options.
+ */
+export interface InternalCallOptions extends CallOptions {
+  /** Called before a request is sent. A call without a signal or a timeout may skip it. */
   readonly [sent]?: () => void;
-  /** For errors: the method and path that the application called, if the request is another. */
-  readonly [subject]?: CallSubject;
-  /** Awaited before a write is retried, or is sent after a wait for a connection. It throws if the write is out of date by then. */
+  /** The method and path to name in errors, if they differ from the request's. */
+  readonly [errorTarget]?: CallTarget;
+  /**
+   * Awaited before a write is retried, or is sent after waiting for a connection. Throws if the write has become stale.
+   */
   readonly [beforeLateWrite]?: (() => Promise<void>) | undefined;
-  /** For `set()`: a `version` that was read from a stat. It is negative after 2^31 writes, which the option does not allow. */
+  /**
+   * For `set()`: a version taken from a stat. It becomes negative after 2^31 writes, which the `version` option does
+   * not allow.
+   */
   readonly [storedVersion]?: number;
 }
 
-/** Sends operations by a route: waits for a connection, repeats requests where that is safe, and keeps to the caller's bounds. */
+/**
+ * Executes operations over a route. It waits for a connection, retries where that is safe, and applies the caller's
+ * timeout and signal.
+ */
 export class RequestExecutor {
   readonly #route: Route;
   readonly #sender: Pick<Route, "request">;
-  readonly #options: CallerOptions;
+  readonly #options: ExecutorOptions;
 
-  constructor(route: Route, options: CallerOptions) {
+  constructor(route: Route, options: ExecutorOptions) {
     this.#route = route;
-    this.#sender = options.pool ?? route;
+    this.#sender = options.batcher ?? route;
     this.#options = options;
   }
 
@@ -91,12 +89,12 @@ export class RequestExecutor {
     return this.#options.outlivesSession;
   }
 
-  /** The capabilities that the driver and the server in use share. */
+  /** The capabilities that both the driver and the connected server support. */
   get capabilities(): ReadonlySet<Capability> {
     return this.#route.capabilities;
   }
 
-  /** The data of a znode that is created without data: null if the driver can write it. */
+  /** The data of a znode that is created without data: null if the driver supports that, otherwise empty. */
   get noData(): Uint8Array | null {
     return this.capabilities.has("null-data") ? null : new Uint8Array(0);
   }
@@ -106,33 +104,34 @@ export class RequestExecutor {
   }
 
   /**
-   * Paths in `operation` are the server's. An unbounded request leaves before this returns if there is a connection, so that calls made in one tick
-   * leave in one write.
+   * Paths in `operation` include the chroot. While connected, a request without a timeout is sent synchronously, so
+   * that the calls of one tick share one socket write.
    */
   call<Name extends OperationName>(
     operation: Operation<Name>,
-    intent: Intent,
-    callOptions: CallBounds = {},
+    mode: RetryMode,
+    callOptions: InternalCallOptions = {},
   ): Promise<Reply<Name>> {
     const run = (): Promise<Reply<Name>> => {
       const { signal, timeoutMs } = callOptions;
       const needsTimer = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
       if (!this.#route.connected || needsTimer || (signal !== undefined && !isLive(signal))) {
-        return this.#persist(operation, intent, callOptions);
+        return this.#callWithRetries(operation, mode, callOptions);
       }
       const { sessionId, seenZxid } = this.#route;
       const recover = (error: Error): Promise<Reply<Name>> => {
         const failed = { error, sessionId, seenZxid };
-        if (!this.#mayRepeat(error, intent, lossIn(failed))) throw this.#named(error, operation, callOptions);
-        return this.#persist(operation, intent, callOptions, failed);
+        if (!this.#canRetry(error, mode, ifResponseLost(failed)))
+          throw this.#withCallerNames(error, operation, callOptions);
+        return this.#callWithRetries(operation, mode, callOptions, failed);
       };
       if (signal === undefined) return this.#sender.request(operation).catch(recover);
-      // Most requests succeed at the first attempt, which needs neither a signal of its own nor a retry loop.
+      // Most requests succeed on the first attempt, which needs neither its own AbortController nor a retry loop.
       return new Promise((resolve, reject) => {
         callOptions[sent]?.();
         const off = onAbort(signal, () => {
-          const { op, path } = callOptions[subject] ?? subjectOf(operation as Operation, this.chroot);
-          reject(aborted(signal, { op, path, outcome: () => (intent === "read" ? "not-applied" : "unknown") }));
+          const { op, path } = callOptions[errorTarget] ?? targetOf(operation as Operation, this.chroot);
+          reject(aborted(signal, { op, path, outcome: () => (mode === "read" ? "not-applied" : "unknown") }));
         });
         this.#sender.request(operation).then(
           (reply) => {
@@ -149,24 +148,28 @@ export class RequestExecutor {
     return operationChannel.hasSubscribers ? traced(operationChannel, traceOf(operation as Operation), run) : run();
   }
 
-  /** @param failed an earlier attempt */
-  async #persist<Name extends OperationName>(
+  /**
+   * The slow path, with a deadline and retries.
+   *
+   * @param failed an attempt that has already failed on the fast path
+   */
+  async #callWithRetries<Name extends OperationName>(
     operation: Operation<Name>,
-    intent: Intent,
-    callOptions: CallBounds,
+    mode: RetryMode,
+    callOptions: InternalCallOptions,
     failed?: Failure,
   ): Promise<Reply<Name>> {
-    const refusal = this.#route.cannot(operation as Operation);
-    if (refusal !== undefined) throw this.#named(refusal, operation, callOptions);
+    const unsupported = this.#route.checkSupport(operation as Operation);
+    if (unsupported !== undefined) throw this.#withCallerNames(unsupported, operation, callOptions);
     const { retry: policy, random, operationTimeoutMs } = this.#options;
-    // The caller's own time limit, longer or shorter, replaces this one.
+    // The caller's timeoutMs replaces operationTimeoutMs, whether it is longer or shorter.
     const limit: WaitLimit | undefined =
       callOptions.timeoutMs === undefined
         ? { ms: operationTimeoutMs, since: timers.performance.now(), option: "operationTimeoutMs" }
         : undefined;
     const isOver = (): boolean => limit !== undefined && timers.performance.now() >= limit.since + limit.ms;
     let first = failed;
-    let lost = failed && lossIn(failed);
+    let lost = failed && ifResponseLost(failed);
     let isSent = false;
     let isLate = failed !== undefined;
     const attempt = async (signal: AbortSignal): Promise<Reply<Name>> => {
@@ -179,14 +182,14 @@ export class RequestExecutor {
         isLate = true;
         await this.#route.whenConnected({ signal, limit });
       }
-      if (lost !== undefined && intent === "checked-write") {
-        const isNew = await wasNotApplied(this.#route, operation as Operation, lost, random);
-        // This ends the retries: the caller gets the error of the lost attempt, see below.
-        if (!isNew) throw new Error("nobody can tell whether it was applied");
+      if (lost !== undefined && mode === "checked-write") {
+        const canRetry = await wasNotApplied(this.#route, operation as Operation, lost, random);
+        // This error only stops the retries. The caller gets the error of the lost attempt, see below.
+        if (!canRetry) throw new Error("the outcome of the write is unknown");
         lost = undefined;
       }
       const recheck = callOptions[beforeLateWrite];
-      if (isLate && intent !== "read" && recheck !== undefined) {
+      if (isLate && mode !== "read" && recheck !== undefined) {
         await recheck();
         signal.throwIfAborted();
       }
@@ -198,71 +201,79 @@ export class RequestExecutor {
         return await this.#sender.request(operation);
       } catch (error) {
         isSent = false;
-        lost ??= lossIn({ error: error as Error, sessionId, seenZxid });
+        lost ??= ifResponseLost({ error: error as Error, sessionId, seenZxid });
         throw error;
       }
     };
-    const repeated = (signal: AbortSignal): Promise<Reply<Name>> =>
-      retrying(() => attempt(signal), {
+    const withRetries = (signal: AbortSignal): Promise<Reply<Name>> =>
+      retryWithPolicy(() => attempt(signal), {
         policy,
         random,
         signal,
-        shouldRetry: (error) => !isOver() && this.#mayRepeat(error, intent, lost),
+        shouldRetry: (error) => !isOver() && this.#canRetry(error, mode, lost),
       }).catch((error: unknown) => {
-        // While the fate of a write is unknown, the caller gets the error that made it so.
-        throw lost === undefined || intent === "read" ? error : lost.error;
+        // While the outcome of a write is unknown, report the error of the attempt whose response was lost.
+        throw lost === undefined || mode === "read" ? error : lost.error;
       });
-    const outcome = (): Outcome => (intent !== "read" && (isSent || lost !== undefined) ? "unknown" : "not-applied");
-    const { op, path } = callOptions[subject] ?? subjectOf(operation as Operation, this.chroot);
+    const outcome = (): Outcome => (mode !== "read" && (isSent || lost !== undefined) ? "unknown" : "not-applied");
+    const { op, path } = callOptions[errorTarget] ?? targetOf(operation as Operation, this.chroot);
     try {
-      return await withDeadlineSignal(callOptions, { op, path, outcome }, repeated);
+      return await withDeadlineSignal(callOptions, { op, path, outcome }, withRetries);
     } catch (error) {
-      throw this.#named(error, operation, callOptions);
+      throw this.#withCallerNames(error, operation, callOptions);
     }
   }
 
-  /** @param lost the attempt, if any, whose fate is unknown */
-  #mayRepeat(error: Error, intent: Intent, lost: Failure | undefined): boolean {
-    if (error instanceof ServerError) return notTaken.has(error.serverCode);
+  /** @param lost the attempt whose outcome is unknown, if any */
+  #canRetry(error: Error, mode: RetryMode, lost: Failure | undefined): boolean {
+    if (error instanceof ServerError) return retryableCodes.has(error.serverCode);
     if (error instanceof ConnectionLossError) {
-      if (intent === "read" || error.outcome === "not-applied") return true;
-      return intent === "checked-write" && lost?.sessionId === this.#route.sessionId;
+      if (mode === "read" || error.outcome === "not-applied") return true;
+      return mode === "checked-write" && lost?.sessionId === this.#route.sessionId;
     }
     if (!(error instanceof SessionExpiredError) || !this.#options.outlivesSession) return false;
-    return intent === "read" || error.outcome === "not-applied";
+    return mode === "read" || error.outcome === "not-applied";
   }
 
-  #named<Name extends OperationName>(error: unknown, operation: Operation<Name>, callOptions: CallBounds): unknown {
-    return withCallerNames(error, operation as Operation, this.chroot, callOptions[subject]);
+  #withCallerNames<Name extends OperationName>(
+    error: unknown,
+    operation: Operation<Name>,
+    callOptions: InternalCallOptions,
+  ): unknown {
+    return withCallerNames(error, operation as Operation, this.chroot, callOptions[errorTarget]);
   }
 }
 
-/** False for a value that is not a signal too: `withDeadlineSignal()` reports that. */
+/** Also false for a value that is not a signal, which `withDeadlineSignal()` then reports. */
 function isLive(signal: unknown): boolean {
   return (signal as { readonly aborted?: unknown } | null)?.aborted === false;
 }
 
-/** Temporary refusals, before anything was applied: the session has just moved to another server, or this one is overloaded. */
-const notTaken: ReadonlySet<number> = new Set([ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP]);
+/**
+ * Transient errors that guarantee that nothing was applied: the session has just moved, or the server is overloaded.
+ */
+const retryableCodes: ReadonlySet<number> = new Set([ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP]);
 
-/** A failed attempt, and the client's knowledge when it was made. */
+/** A failed attempt, with the state of the session when it was sent. */
 export interface Failure {
   readonly error: Error;
   readonly sessionId: bigint | undefined;
-  /** The newest zxid seen until then. */
+  /** The highest zxid that the client had seen. */
   readonly seenZxid: bigint | undefined;
 }
 
-/** The attempt if its answer was lost, so that its fate is unknown. */
-function lossIn(failed: Failure): Failure | undefined {
+/** Returns the attempt if its response was lost, so that its outcome is unknown. */
+function ifResponseLost(failed: Failure): Failure | undefined {
   return failed.error instanceof ConnectionLossError && failed.error.outcome === "unknown" ? failed : undefined;
 }
 
 /**
- * Whether a write guarded by a version provably was not applied when its answer was lost. The version alone does not prove it: after the write,
- * someone may have deleted the znode and created it again with the same version. So its czxid must show that it is the znode from before the write.
- * The fate of requests on the old connection is decided by then: the leader takes a session's writes in order, takes that of the `quorumSync` after
- * them, and refuses late ones that come through another server (SESSION_MOVED).
+ * Whether a version-checked write whose response was lost certainly was not applied.
+ *
+ * An unchanged version is not proof: another client may have deleted the znode after the write and recreated it with
+ * the same version. The czxid must therefore show that the znode predates the write. The outcome is final by the time
+ * of the check, because the leader orders a session's writes, including the `quorumSync`, and rejects late ones that
+ * arrive through another server (SESSION_MOVED).
  */
 async function wasNotApplied(
   route: Route,
@@ -284,165 +295,24 @@ async function statOf(route: Route, path: string): Promise<Stat | undefined> {
 }
 
 /**
- * Lets later reads see everything that was committed or is under way. A `sync` does not ensure that if the server in use is the leader: the leader
- * responds immediately, even while proposals are pending (ZOOKEEPER-1675). But it orders every write after all of them, even a write that it rejects.
- * So this function deletes a znode that does not exist.
- *
- * With `enableEagerACLCheck` a member rejects a forbidden write by itself, out of order and without the quorum. It does not check the operations of a
- * transaction early. For drivers without transactions, the znode's parent does not exist either, so the member has no ACL to check.
- *
- * @param uuid a new one, so that the znode cannot exist
+ * Applies one timeout and signal to all requests of a write. The outcome is `"not-applied"` until the first request is
+ * sent.
  */
-export async function quorumSync(
-  send: (operation: Operation<"delete" | "multi">) => Promise<unknown>,
-  capabilities: ReadonlySet<Capability>,
-  path: string,
-  uuid: string,
-): Promise<void> {
-  const deletion = { op: "delete", path: joinPath(path, `_sync_${uuid}/x`), version: -1 } as const;
-  try {
-    await send(capabilities.has("transactions") ? { op: "multi", operations: [deletion] } : deletion);
-  } catch (error) {
-    // The leader rejected it in order with all other writes.
-    if (!(error instanceof NoNodeError || error instanceof NoAuthError)) throw error;
-  }
-}
-
-/** The way that operations take: one session, or the client's current session. */
-export interface Route {
-  readonly connected: boolean;
-  /** The id of the session that would carry a request now; undefined if there is none. */
-  readonly sessionId: bigint | undefined;
-  /** The capabilities that the driver and the server in use share. */
-  readonly capabilities: ReadonlySet<Capability>;
-  /** Why the driver or the server in use cannot perform this; undefined if they can. */
-  cannot(operation: Operation): Error | undefined;
-  /** The newest zxid that a server told in that session; undefined if the driver does not know. */
-  readonly seenZxid: bigint | undefined;
-  request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
-  whenConnected(options: WaitOptions): Promise<void>;
-}
-
-function traceOf(operation: Operation): OperationTrace {
-  return { op: operation.op, path: "path" in operation ? operation.path : undefined };
-}
-
-/** Sets bounds around all the requests that one write may take: nothing was applied as long as none was sent. */
-export function withinAll<T>(
+export function withWriteDeadline<T>(
   callOptions: CallOptions,
-  { op, path }: { readonly op: string; readonly path: string },
-  run: (inner: CallBounds) => Promise<T>,
+  { op, path }: CallTarget,
+  run: (inner: InternalCallOptions) => Promise<T>,
 ): Promise<T> {
   let outcome: Outcome = "not-applied";
   const onSent = (): void => {
     outcome = "unknown";
   };
-  // This lists the fields because adding one to a copy of an object costs more than a microsecond.
+  // Lists the fields instead of spreading: adding a field to a copied object costs more than a microsecond.
   return withDeadline(callOptions, { op, path, outcome: () => outcome }, ({ signal, timeoutMs }) =>
     run({ signal, timeoutMs, [sent]: onSent }),
   );
 }
 
-/** Maps between the application's paths and the server's. */
-export interface Chroot {
-  /** The prefix, `""` for none. */
-  readonly prefix: string;
-  toServer(path: string): string;
-  toClient(path: string): string;
-}
-
-const none: Chroot = { prefix: "", toServer: (path) => path, toClient: (path) => path };
-
-/** @param path a valid absolute path; `/` or `""` stands for none */
-export function chroot(path: string): Chroot {
-  if (path === "" || path === "/") return none;
-  return {
-    prefix: path,
-    toServer: (inner) => (inner === "/" ? path : path + inner),
-    // Paths outside the prefix (such as the fixed /zookeeper/config of a reconfig) stay as they are.
-    toClient: (outer) => {
-      if (outer === path) return "/";
-      return outer.startsWith(`${path}/`) ? outer.slice(path.length) : outer;
-    },
-  };
-}
-
-/** The methods behind requests with another name. */
-const methods: Readonly<Partial<Record<string, string>>> = {
-  create2: "create",
-  createContainer: "create",
-  createTtl: "create",
-  getData: "get",
-  setData: "set",
-  getChildren: "children",
-  getChildren2: "children",
-  getEphemerals: "ephemerals",
-  getAllChildrenNumber: "countDescendants",
-  multi: "transaction",
-};
-
-/** The method that makes this request. */
-function methodOf(op: string): string {
-  return methods[op] ?? op;
-}
-
-/** A request in the caller's terms. */
-export interface CallSubject {
-  readonly op: string;
-  /** The path as the caller wrote it. */
-  readonly path?: string | undefined;
-}
-
-export function subjectOf(operation: Operation | MultiReadOperation, { toClient }: Chroot): CallSubject {
-  return { op: methodOf(operation.op), path: "path" in operation ? toClient(operation.path) : undefined };
-}
-
-/** A driver's error names its request and the server's path, and the end of a session names neither; callers know the method and their own path. */
-function withCallerNames(
-  error: unknown,
-  operation: Operation,
-  paths: Chroot,
-  called: CallSubject | undefined,
-): unknown {
-  if (!(error instanceof QuorateError)) return error;
-  const { op, path } = called ?? namesIn(error, operation, paths);
-  if (op === error.op && path === error.path) return error;
-  const { cause } = error;
-  if (error instanceof ServerError) return errorFromServer(error.serverCode, { op, path, cause, index: error.index });
-  const Named = renamable.find((candidate) => error.constructor === candidate);
-  if (Named === undefined) return error;
-  const { outcome, endedBy, capability }: Details = error;
-  return new Named(renamed(error, op, path), { op, path, cause, outcome, endedBy, capability });
-}
-
-function namesIn({ op, path }: QuorateError, operation: Operation, paths: Chroot): CallSubject {
-  const asked = subjectOf(operation, paths);
-  return {
-    // A pooled request may fail as part of a `multi`, which the caller did not call.
-    op: op === undefined || op === "multi" ? asked.op : methodOf(op),
-    path: path === undefined ? asked.path : paths.toClient(path),
-  };
-}
-
-interface Details extends QuorateErrorDetails {
-  readonly outcome?: Outcome | undefined;
-  readonly endedBy?: SessionExpiredError["endedBy"] | undefined;
-  readonly capability?: UnsupportedError["capability"];
-}
-
-/** The classes whose constructors take a message and some of these details. */
-const renamable: readonly (new (message: string, details: Details) => QuorateError)[] = [
-  ConnectionLossError,
-  SessionExpiredError,
-  ClosedError,
-  TooLargeError,
-  EphemeralLimitError,
-  UnsupportedError,
-  EncodingError,
-];
-
-function renamed(error: QuorateError, op: string, path: string | undefined): string {
-  const { message } = error;
-  const about = error.op !== undefined && message.startsWith(error.op) ? op + message.slice(error.op.length) : message;
-  return error.path === undefined || path === undefined ? about : about.replaceAll(error.path, path);
+function traceOf(operation: Operation): OperationTrace {
+  return { op: operation.op, path: "path" in operation ? operation.path : undefined };
 }

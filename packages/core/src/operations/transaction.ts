@@ -12,10 +12,10 @@ import {
 import type { CallOptions } from "../async/deadline.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import {
+  buildCreate,
   type CreateNodeOptions,
   type CreationDefaults,
   createNodeOptions,
-  creation,
   withServerPath,
 } from "./creation.ts";
 import type { RequestExecutor } from "./request-executor.ts";
@@ -23,7 +23,7 @@ import type { RequestExecutor } from "./request-executor.ts";
 /** The result of one operation of a committed transaction. */
 export type TransactionResult =
   | { readonly op: "check"; readonly path: string }
-  /** Servers before 3.7.2, 3.8.2 and 3.9.0 tell the stat of containers and TTL nodes only; it is undefined for others. */
+  /** Servers older than 3.7.2, 3.8.2 and 3.9.0 return a stat only for containers and TTL nodes. */
   | { readonly op: "create"; readonly path: string; readonly stat: Stat | undefined }
   | { readonly op: "set"; readonly path: string; readonly stat: Stat }
   | { readonly op: "delete"; readonly path: string };
@@ -35,31 +35,34 @@ export function statAt(results: readonly TransactionResult[], index: number): St
   return result.stat;
 }
 
-/** Collects writes and commits them as one: all or none. Each method checks its arguments at once. Good for one `commit()`. */
+/**
+ * Collects writes and commits them atomically. Each method validates its arguments immediately. A transaction can be
+ * committed only once.
+ */
 export interface Transaction {
-  /** Fails the transaction unless the znode exists and has this version (-1, the default: any). */
+  /** Fails the transaction unless the znode exists and has this version. The default, -1, matches any version. */
   check(path: string, version?: number): this;
   create(path: string, data?: Data, options?: CreateNodeOptions): this;
   set(path: string, data: Data, options?: { readonly version?: number | undefined }): this;
   delete(path: string, options?: { readonly version?: number | undefined }): this;
   /**
-   * Applies everything or nothing. The client never repeats it over connection loss: its fate is unknown then.
+   * Applies all operations or none. After a lost response the outcome is unknown, and the client does not retry.
    *
    * @returns one result for each operation, in order
-   * @throws UnsupportedError, before anything is sent, if the driver has no transactions; the ServerError of the first operation that failed, with
-   *   its `index`
+   * @throws ServerError of the first operation that failed, with its `index`
+   * @throws UnsupportedError, before anything is sent, if the driver does not support transactions
    */
-  commit(callOptions?: CallOptions): Promise<TransactionResult[]>;
+  commit(options?: CallOptions): Promise<TransactionResult[]>;
 }
 
-export class CallerTransaction implements Transaction {
-  readonly #caller: RequestExecutor;
+export class TransactionBuilder implements Transaction {
+  readonly #executor: RequestExecutor;
   readonly #defaults: CreationDefaults;
   readonly #operations: MultiOperation[] = [];
   #committed = false;
 
-  constructor(caller: RequestExecutor, defaults: CreationDefaults) {
-    this.#caller = caller;
+  constructor(executor: RequestExecutor, defaults: CreationDefaults) {
+    this.#executor = executor;
     this.#defaults = defaults;
   }
 
@@ -70,7 +73,7 @@ export class CallerTransaction implements Transaction {
 
   create(path: string, data?: Data, options: CreateNodeOptions = {}): this {
     checkOptions(options, createNodeOptions, { op: "create", path });
-    this.#operations.push(withServerPath(creation(path, data, options, this.#defaults), this.#caller.chroot));
+    this.#operations.push(withServerPath(buildCreate(path, data, options, this.#defaults), this.#executor.chroot));
     return this;
   }
 
@@ -85,22 +88,23 @@ export class CallerTransaction implements Transaction {
     return this.#add({ op: "delete", path, version: versionIn(options, "delete", path) });
   }
 
-  async commit(callOptions: CallOptions = {}): Promise<TransactionResult[]> {
-    checkOptions(callOptions, callOptionNames, { op: "transaction" });
-    if (this.#committed) throw new InvalidArgumentError("this transaction was committed before", { op: "transaction" });
+  async commit(options: CallOptions = {}): Promise<TransactionResult[]> {
+    checkOptions(options, callOptionNames, { op: "transaction" });
+    if (this.#committed)
+      throw new InvalidArgumentError("this transaction has already been committed", { op: "transaction" });
     this.#committed = true;
     if (this.#operations.length === 0) return [];
-    const { results } = await this.#caller.call({ op: "multi", operations: this.#operations }, "write", callOptions);
+    const { results } = await this.#executor.call({ op: "multi", operations: this.#operations }, "write", options);
     return results.map((result, index) => this.#resultOf(result, this.#operations[index] as MultiOperation));
   }
 
   #add(operation: MultiOperation): this {
-    this.#operations.push({ ...operation, path: this.#caller.chroot.toServer(operation.path) });
+    this.#operations.push({ ...operation, path: this.#executor.chroot.toServer(operation.path) });
     return this;
   }
 
   #resultOf(result: MultiResult, { path }: MultiOperation): TransactionResult {
-    const { toClient } = this.#caller.chroot;
+    const { toClient } = this.#executor.chroot;
     switch (result.op) {
       case "create":
         return { op: "create", path: toClient(result.path), stat: undefined };
@@ -112,7 +116,7 @@ export class CallerTransaction implements Transaction {
       case "check":
         return { op: result.op, path: toClient(path) };
       default:
-        throw new TypeError(`a committed transaction cannot answer with ${result.op}`);
+        throw new TypeError(`unexpected ${result.op} result in a committed transaction`);
     }
   }
 }

@@ -3,26 +3,27 @@ import { soon } from "../async/promises.ts";
 import { newStat } from "../znode/new-stat.ts";
 import { parentPath } from "../znode/path.ts";
 import { ReadBatch } from "./read-batch.ts";
-import type { Route } from "./request-executor.ts";
+import type { Route } from "./route.ts";
 
-type Poolable = Operation<"create2" | "delete">;
+type Batchable = Operation<"create2" | "delete">;
 
-interface Asked {
-  readonly operation: Poolable;
+interface PendingWrite {
+  readonly operation: Batchable;
   resolve(reply: object | Promise<object>): void;
   reject(error: unknown): void;
 }
 
-/** The most operations in one transaction. */
-const most = 128;
+/** The maximum number of operations in one transaction. */
+const maxBatchSize = 128;
 
 /**
- * Sends the creations and deletions that recipes ask for in one go as one transaction: the servers agree on one write instead of hundreds. Lists of
- * children go together too. Each request settles as if it had been sent by itself. A single request is sent by itself.
+ * Combines the creates and deletes that recipes issue in the same tick into one transaction, so that the ensemble
+ * commits one write instead of hundreds. It can combine `getChildren` requests too. Each request settles as if it had
+ * been sent individually, and a lone request is.
  */
 export class WriteBatcher {
   readonly #route: Route;
-  #asked: Asked[] = [];
+  #pending: PendingWrite[] = [];
   readonly #reads: ReadBatch;
   #isGathering = false;
 
@@ -31,67 +32,67 @@ export class WriteBatcher {
     this.#reads = new ReadBatch((operation) => route.request(operation));
   }
 
-  /** Lets the lists that `ask` asks for leave together, before this returns. */
-  gather<T>(ask: () => T): T {
-    if (!this.#route.capabilities.has("multi-read")) return ask();
+  /** Combines the `getChildren` requests that `issue` makes, and sends them before returning. */
+  gather<T>(issue: () => T): T {
+    if (!this.#route.capabilities.has("multi-read")) return issue();
     this.#isGathering = true;
     try {
-      return ask();
+      return issue();
     } finally {
       this.#isGathering = false;
       this.#reads.send();
     }
   }
 
-  /** Any other request leaves at once, after all earlier ones. */
+  /** A request that cannot be batched flushes the current batch and is sent immediately. */
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
   request(operation: Operation): Promise<object> {
-    const isPoolable = operation.op === "create2" || operation.op === "delete";
-    if (!isPoolable || !this.#route.capabilities.has("transactions")) {
+    const isBatchable = operation.op === "create2" || operation.op === "delete";
+    if (!isBatchable || !this.#route.capabilities.has("transactions")) {
       this.#send();
       const isGathered = this.#isGathering && operation.op === "getChildren";
       return isGathered ? this.#reads.add(operation) : this.#route.request(operation);
     }
     return new Promise((resolve, reject) => {
-      const count = this.#asked.push({ operation, resolve, reject });
+      const count = this.#pending.push({ operation, resolve, reject });
       if (count === 1) soon(() => this.#send());
-      else if (count === most) this.#send();
+      else if (count === maxBatchSize) this.#send();
     });
   }
 
   #send(): void {
-    const asked = this.#asked;
-    if (asked.length === 0) return;
-    this.#asked = [];
-    for (const group of siblingsApart(asked)) {
+    const pending = this.#pending;
+    if (pending.length === 0) return;
+    this.#pending = [];
+    for (const group of splitSiblings(pending)) {
       if (group.length === 1) this.#sendEach(group);
       else void this.#sendTogether(group);
     }
   }
 
-  #sendEach(asked: readonly Asked[]): void {
-    for (const { operation, resolve, reject } of asked)
+  #sendEach(pending: readonly PendingWrite[]): void {
+    for (const { operation, resolve, reject } of pending)
       this.#route.request(operation as Operation).then(resolve, reject);
   }
 
-  async #sendTogether(asked: readonly Asked[]): Promise<void> {
+  async #sendTogether(pending: readonly PendingWrite[]): Promise<void> {
     let reply: Reply<"multi"> & { readonly zxid?: bigint };
     try {
-      reply = await this.#route.request({ op: "multi", operations: asked.map(({ operation }) => operation) });
+      reply = await this.#route.request({ op: "multi", operations: pending.map(({ operation }) => operation) });
     } catch (error) {
       const isUnknown = error instanceof Error && "outcome" in error && error.outcome === "unknown";
-      if (isUnknown) for (const { reject } of asked) reject(error);
-      // The transaction applied nothing, so each request finds out its fate alone.
-      else this.#sendEach(asked);
+      if (isUnknown) for (const { reject } of pending) reject(error);
+      // The transaction applied nothing, so resend each request to get its own result.
+      else this.#sendEach(pending);
       return;
     }
-    for (const [index, { operation, resolve }] of asked.entries()) {
+    for (const [index, { operation, resolve }] of pending.entries()) {
       resolve(this.#replyTo(operation, reply.results[index] as MultiResult, reply.zxid));
     }
   }
 
-  /** Servers before 3.7.2, 3.8.2 and 3.9.0 tell no stat here. Recipes need only the transaction's number from it. */
-  #replyTo(operation: Poolable, result: MultiResult, zxid: bigint | undefined): object | Promise<object> {
+  /** Servers older than 3.7.2, 3.8.2 and 3.9.0 return no stat here. Recipes need only its zxid. */
+  #replyTo(operation: Batchable, result: MultiResult, zxid: bigint | undefined): object | Promise<object> {
     if (operation.op === "delete" || result.op !== "create") return result;
     const { path } = result;
     const { sessionId } = this.#route;
@@ -102,12 +103,15 @@ export class WriteBatcher {
   }
 }
 
-/** Cuts requests into groups, in their order, so that none creates two siblings: these would have the same czxid, which is a lock's token. */
-function siblingsApart(asked: readonly Asked[]): readonly (readonly Asked[])[] {
-  if (asked.length === 1) return [asked];
+/**
+ * Splits requests into consecutive groups so that no group creates two siblings. They would share a czxid, which is a
+ * lock's fencing token.
+ */
+function splitSiblings(pending: readonly PendingWrite[]): readonly (readonly PendingWrite[])[] {
+  if (pending.length === 1) return [pending];
   const starts = [0];
   const parents = new Set<string>();
-  for (const [index, { operation }] of asked.entries()) {
+  for (const [index, { operation }] of pending.entries()) {
     if (operation.op !== "create2") continue;
     const parent = parentPath(operation.path);
     if (parents.has(parent)) {
@@ -116,5 +120,5 @@ function siblingsApart(asked: readonly Asked[]): readonly (readonly Asked[])[] {
     }
     parents.add(parent);
   }
-  return starts.map((start, index) => asked.slice(start, starts[index + 1]));
+  return starts.map((start, index) => pending.slice(start, starts[index + 1]));
 }

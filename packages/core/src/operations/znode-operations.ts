@@ -15,6 +15,7 @@ import { ignoreNoNode, NoNodeError, NotEmptyError } from "../errors/server-error
 import { checkAcl } from "../znode/acl.ts";
 import { ancestors, isWithin, joinPath } from "../znode/path.ts";
 import {
+  buildCreate,
   type CreateOperation,
   type CreateOptions,
   type CreationDefaults,
@@ -22,22 +23,20 @@ import {
   createContainerOrPersistent,
   createOptions,
   createParents,
-  createProtected,
-  creation,
   isSequential,
   type Parents,
-  protectedPath,
   withServerPath,
 } from "./creation.ts";
+import { createProtected, protectedPath } from "./protected-create.ts";
+import { quorumSync } from "./quorum-read.ts";
 import {
-  type CallBounds,
-  quorumSync,
+  errorTarget,
+  type InternalCallOptions,
   type RequestExecutor,
   storedVersion,
-  subject,
-  withinAll,
+  withWriteDeadline,
 } from "./request-executor.ts";
-import { CallerTransaction, type Transaction } from "./transaction.ts";
+import { type Transaction, TransactionBuilder } from "./transaction.ts";
 import {
   type BasicOperations,
   type Created,
@@ -52,137 +51,187 @@ import {
 } from "./znode-types.ts";
 
 /**
- * The operations on znodes. They are the same on a client (in its current session) and on one session (never replayed into the next).
+ * The znode operations that `Client` and `Session` share. A client uses its current session. A session never retries in
+ * the next one.
  *
- * Operations that are called in one go are answered in that order, and settle in that order: each plain operation awaits its answer and nothing else.
+ * Operations that are called in the same tick get their responses, and settle, in call order: a simple operation awaits
+ * only its response.
  *
- * All reject with: InvalidArgumentError before anything is sent; the ServerError subclass of the server's answer; TimeoutError and AbortedError by
- * their bounds; ConnectionLossError when no server could be reached or, for a write, when its answer was lost (`outcome: "unknown"`);
- * SessionExpiredError; ClosedError; UnsupportedError, before anything is sent, if the driver or the server in use cannot do it.
+ * Every operation can reject with:
+ * - InvalidArgumentError or UnsupportedError, before anything is sent
+ * - a ServerError subclass, if the server responds with an error
+ * - TimeoutError or AbortedError, from its `timeoutMs` or `signal`
+ * - ConnectionLossError, if no server is reachable or a write's response is lost (`outcome: "unknown"`)
+ * - SessionExpiredError or ClosedError
  */
 export abstract class ZnodeOperations implements BasicOperations {
-  protected abstract readonly caller: RequestExecutor;
+  protected abstract readonly executor: RequestExecutor;
   protected abstract readonly defaultAcl: readonly Acl[];
 
-  /**
-   * The capabilities that the driver and the server in use share. Operations that need another one reject at once with UnsupportedError. Between two
-   * servers, these are the capabilities with the last server; before the session's first server, they are the driver's.
-   */
-  get capabilities(): ReadonlySet<Capability> {
-    return this.caller.capabilities;
+  /** @deprecated Use `executor`. */
+  protected get caller(): RequestExecutor {
+    return this.executor;
   }
 
   /**
-   * Creates a znode. Without `data` it has none: null, or no bytes if the driver cannot write null (see `capabilities`).
+   * The capabilities that both the driver and the connected server support. An operation that needs any other
+   * capability rejects immediately with UnsupportedError. While reconnecting, these are the last server's capabilities;
+   * before the session's first connection, the driver's.
+   */
+  get capabilities(): ReadonlySet<Capability> {
+    return this.executor.capabilities;
+  }
+
+  /**
+   * Creates a znode. Without `data`, its data is null, or empty if the driver cannot write null (see `capabilities`).
    *
-   * @throws NodeExistsError, NoNodeError (no parent, unless `parents`), NoChildrenForEphemeralsError
+   * @example
+   * ```ts
+   * const { path } = await client.create("/workers/worker-", "ready", { mode: "ephemeral-sequential", parents: true });
+   * ```
+   * @throws NodeExistsError, NoNodeError (the parent is missing and `parents` is not set), NoChildrenForEphemeralsError
    */
   async create(path: string, data?: Data, options: CreateOptions = {}): Promise<Created> {
     checkOptions(options, createOptions, { op: "create", path });
-    const operation = creation(path, data, options, this.#defaults);
+    const operation = buildCreate(path, data, options, this.#defaults);
     const parents = checkedParents(options, path);
     if (checkedFlag("protected", options.protected, { op: "create", path }))
       return await this.#createProtected(operation, parents, options);
-    if (parents === false) return this.#created(await this.#askToCreate(operation, options));
-    return withinAll(options, { op: "create", path }, (callOptions) =>
-      this.#createBranch(operation, parents, callOptions),
+    if (parents === false) return this.#created(await this.#sendCreate(operation, options));
+    return withWriteDeadline(options, { op: "create", path }, (callOptions) =>
+      this.#createWithParents(operation, parents, callOptions),
     );
   }
 
   get #defaults(): CreationDefaults {
-    return { acl: this.defaultAcl, noData: this.caller.noData };
+    return { acl: this.defaultAcl, noData: this.executor.noData };
   }
 
   #createProtected(operation: CreateOperation, parents: Parents, options: CreateOptions): Promise<Created> {
     const { path } = operation;
     if (!isSequential(options.mode)) {
-      throw new InvalidArgumentError("protected goes with sequential modes only", { op: "create", path });
+      throw new InvalidArgumentError(
+        `option "protected" requires a sequential mode, got ${options.mode ?? "persistent"}`,
+        { op: "create", path },
+      );
     }
-    const findable = { ...operation, path: protectedPath(path, this.caller.random.uuid()) };
-    const owner = options.mode === "ephemeral-sequential" ? () => this.caller.sessionId : undefined;
-    return withinAll(options, { op: "create", path }, (callOptions) =>
+    const findable = { ...operation, path: protectedPath(path, this.executor.random.uuid()) };
+    const owner = options.mode === "ephemeral-sequential" ? () => this.executor.sessionId : undefined;
+    return withWriteDeadline(options, { op: "create", path }, (callOptions) =>
       createProtected({
         operations: this,
         path: findable.path,
-        create: () => this.#createBranch(findable, parents, callOptions),
+        create: () => this.#createWithParents(findable, parents, callOptions),
         owner,
-        untilKnown: !this.caller.outlivesSession,
-        bounds: callOptions,
+        untilKnown: !this.executor.outlivesSession,
+        options: callOptions,
       }),
     );
   }
 
-  #askToCreate(operation: CreateOperation, callOptions: CallBounds): Promise<Created> {
-    return this.caller.call(withServerPath(operation, this.caller.chroot), "write", callOptions);
+  #sendCreate(operation: CreateOperation, callOptions: InternalCallOptions): Promise<Created> {
+    return this.executor.call(withServerPath(operation, this.executor.chroot), "write", callOptions);
   }
 
   #created({ path, stat }: Created): Created {
-    return { path: this.caller.chroot.toClient(path), stat };
+    return { path: this.executor.chroot.toClient(path), stat };
   }
 
-  async #createBranch(operation: CreateOperation, parents: Parents, callOptions: CallBounds): Promise<Created> {
-    let refused: Error | undefined;
+  async #createWithParents(
+    operation: CreateOperation,
+    parents: Parents,
+    callOptions: InternalCallOptions,
+  ): Promise<Created> {
+    let denied: Error | undefined;
     for (;;) {
       try {
-        return this.#created(await this.#askToCreate(operation, callOptions));
+        return this.#created(await this.#sendCreate(operation, callOptions));
       } catch (error) {
         if (!(error instanceof NoNodeError) || parents === false) throw error;
-        if (refused !== undefined) throw refused;
+        if (denied !== undefined) throw denied;
         const { acl } = operation;
-        const request = { op: "create2", data: this.caller.noData, flags: CreateMode.persistent } as const;
-        const missing = ancestors(withServerPath(operation, this.caller.chroot).path);
-        // This repeats because the servers may remove empty containers between the two calls.
-        refused = await createParents(missing, (path) =>
+        const request = { op: "create2", data: this.executor.noData, flags: CreateMode.persistent } as const;
+        const missing = ancestors(withServerPath(operation, this.executor.chroot).path);
+        // Loop, because the server may delete empty containers before the next attempt.
+        denied = await createParents(missing, (path) =>
           parents === "container"
-            ? createContainerOrPersistent(this.caller, path, acl, callOptions)
-            : this.caller.call({ ...request, path, acl }, "write", callOptions),
+            ? createContainerOrPersistent(this.executor, path, acl, callOptions)
+            : this.executor.call({ ...request, path, acl }, "write", callOptions),
         );
       }
     }
   }
 
-  /** @throws NoNodeError */
-  async get(path: string, callOptions?: CallOptions): Promise<Znode> {
+  /**
+   * Reads a znode's data and stat.
+   *
+   * @example
+   * ```ts
+   * const { data, stat } = await client.get("/app/greeting");
+   * console.log(new TextDecoder().decode(data ?? undefined), stat.version);
+   * ```
+   * @throws NoNodeError
+   */
+  async get(path: string, options?: CallOptions): Promise<Znode> {
     validatePath(path, "get");
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "get", path });
-    const request = { op: "getData", path: this.caller.chroot.toServer(path), watch: false } as const;
-    return await this.caller.call(request, "read", callOptions);
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "get", path });
+    const request = { op: "getData", path: this.executor.chroot.toServer(path), watch: false } as const;
+    return await this.executor.call(request, "read", options);
   }
 
-  /** @throws NoNodeError, BadVersionError */
+  /**
+   * Replaces a znode's data and returns the new stat. With `version`, the write applies only if the znode still has
+   * that version.
+   *
+   * @example
+   * ```ts
+   * const { stat } = await client.get("/app/greeting");
+   * await client.set("/app/greeting", "hi", { version: stat.version });
+   * ```
+   * @throws NoNodeError, BadVersionError
+   */
   async set(path: string, data: Data, options: VersionOptions = {}): Promise<Stat> {
     validatePath(path, "set");
     checkOptions(options, versionOptions, { op: "set", path });
-    const version = (options as CallBounds)[storedVersion] ?? checkedVersion(options.version, { op: "set", path });
-    const reply = await this.caller.call(
-      { op: "setData", path: this.caller.chroot.toServer(path), data: bytesOf(data, { op: "set", path }), version },
+    const version =
+      (options as InternalCallOptions)[storedVersion] ?? checkedVersion(options.version, { op: "set", path });
+    const reply = await this.executor.call(
+      { op: "setData", path: this.executor.chroot.toServer(path), data: bytesOf(data, { op: "set", path }), version },
       version === -1 ? "write" : "checked-write",
       options,
     );
     return reply.stat;
   }
 
-  /** @throws NoNodeError, BadVersionError, NotEmptyError */
+  /**
+   * Deletes a znode, or with `recursive` its whole subtree.
+   *
+   * @example
+   * ```ts
+   * await client.delete("/app", { recursive: true });
+   * ```
+   * @throws NoNodeError, BadVersionError, NotEmptyError
+   */
   async delete(path: string, options: DeleteOptions = {}): Promise<void> {
     validatePath(path, "delete");
     checkOptions(options, deleteOptions, { op: "delete", path });
     const version = checkedVersion(options.version, { op: "delete", path });
     if (checkedFlag("recursive", options.recursive, { op: "delete", path }))
       return deleteRecursively(this, path, options);
-    await this.caller.call(
-      { op: "delete", path: this.caller.chroot.toServer(path), version },
+    await this.executor.call(
+      { op: "delete", path: this.executor.chroot.toServer(path), version },
       version === -1 ? "write" : "checked-write",
       options,
     );
   }
 
-  /** Undefined if the znode does not exist. */
-  async exists(path: string, callOptions?: CallOptions): Promise<Stat | undefined> {
+  /** Returns a znode's stat, or undefined if the znode does not exist. */
+  async exists(path: string, options?: CallOptions): Promise<Stat | undefined> {
     validatePath(path, "exists");
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "exists", path });
-    const request = { op: "exists", path: this.caller.chroot.toServer(path), watch: false } as const;
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "exists", path });
+    const request = { op: "exists", path: this.executor.chroot.toServer(path), watch: false } as const;
     try {
-      return (await this.caller.call(request, "read", callOptions)).stat;
+      return (await this.executor.call(request, "read", options)).stat;
     } catch (error) {
       if (error instanceof NoNodeError) return undefined;
       throw error;
@@ -190,22 +239,26 @@ export abstract class ZnodeOperations implements BasicOperations {
   }
 
   /**
-   * Names of the children, in no particular order.
+   * Returns the names of a znode's children, in no particular order.
    *
    * @throws NoNodeError
    */
-  async children(path: string, callOptions?: CallOptions): Promise<string[]> {
+  async children(path: string, options?: CallOptions): Promise<string[]> {
     validatePath(path, "children");
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "children", path });
-    const request = { op: "getChildren", path: this.caller.chroot.toServer(path), watch: false } as const;
-    return [...(await this.caller.call(request, "read", callOptions)).children];
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "children", path });
+    const request = { op: "getChildren", path: this.executor.chroot.toServer(path), watch: false } as const;
+    return [...(await this.executor.call(request, "read", options)).children];
   }
 
-  /** @throws NoNodeError, NoAuthError */
-  async getAcl(path: string, callOptions?: CallOptions): Promise<NodeAcl> {
+  /**
+   * Reads a znode's ACL and stat.
+   *
+   * @throws NoNodeError, NoAuthError
+   */
+  async getAcl(path: string, options?: CallOptions): Promise<NodeAcl> {
     validatePath(path, "getAcl");
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "getAcl", path });
-    return await this.caller.call({ op: "getAcl", path: this.caller.chroot.toServer(path) }, "read", callOptions);
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "getAcl", path });
+    return await this.executor.call({ op: "getAcl", path: this.executor.chroot.toServer(path) }, "read", options);
   }
 
   /**
@@ -218,8 +271,8 @@ export abstract class ZnodeOperations implements BasicOperations {
     checkAcl(acl, { op: "setAcl", path });
     checkOptions(options, versionOptions, { op: "setAcl", path });
     const version = checkedVersion(options.version, { op: "setAcl", path });
-    const reply = await this.caller.call(
-      { op: "setAcl", path: this.caller.chroot.toServer(path), acl, version },
+    const reply = await this.executor.call(
+      { op: "setAcl", path: this.executor.chroot.toServer(path), acl, version },
       version === -1 ? "write" : "checked-write",
       options,
     );
@@ -227,73 +280,82 @@ export abstract class ZnodeOperations implements BasicOperations {
   }
 
   /**
-   * Lets the server in use catch up with the leader: later reads in this session see all earlier writes.
+   * Makes the connected server catch up with the leader, so that later reads in this session see all earlier writes.
    *
-   * By itself it is not a quorum operation (ZOOKEEPER-1675). The leader answers at once: for a moment it may not have applied a write that another
-   * member has answered already. A leader that was cut off and does not know it answers too. With `quorum` the reads miss nothing, for the price of a
-   * write.
+   * A plain sync is not a quorum operation (ZOOKEEPER-1675). The leader responds immediately, possibly before it has
+   * applied a write that another server has already acknowledged. A deposed leader responds too, until it notices. With
+   * `quorum: true` later reads miss nothing, at the cost of one write.
    */
   async sync(path: string, options: SyncOptions = {}): Promise<void> {
     validatePath(path, "sync");
     checkOptions(options, syncOptions, { op: "sync", path });
     const { quorum, signal, timeoutMs } = options;
-    const { caller } = this;
-    const onServer = caller.chroot.toServer(path);
+    const { executor } = this;
+    const onServer = executor.chroot.toServer(path);
     if (checkedFlag("quorum", quorum, { op: "sync", path })) {
-      const inner = { signal, timeoutMs, [subject]: { op: "sync", path } };
+      const inner = { signal, timeoutMs, [errorTarget]: { op: "sync", path } };
       return quorumSync(
-        (operation) => caller.call(operation, "read", inner),
-        caller.capabilities,
+        (operation) => executor.call(operation, "read", inner),
+        executor.capabilities,
         onServer,
-        caller.random.uuid(),
+        executor.random.uuid(),
       );
     }
-    await caller.call({ op: "sync", path: onServer }, "read", options);
+    await executor.call({ op: "sync", path: onServer }, "read", options);
   }
 
-  /** Collects several writes that apply as one: all or none. */
+  /**
+   * Starts a transaction, whose writes are applied atomically.
+   *
+   * @example
+   * ```ts
+   * await client.transaction().check("/jobs", 3).create("/jobs/done/42").delete("/jobs/open/42").commit();
+   * ```
+   */
   transaction(): Transaction {
-    return new CallerTransaction(this.caller, this.#defaults);
+    return new TransactionBuilder(this.executor, this.#defaults);
   }
 
-  /** Paths of the ephemeral znodes this session owns at or below `prefix`. */
-  async ephemerals(prefix: string = "/", callOptions?: CallOptions): Promise<string[]> {
+  /** Returns the paths of this session's ephemeral znodes at or below `prefix`. */
+  async ephemerals(prefix: string = "/", options?: CallOptions): Promise<string[]> {
     validatePath(prefix, "ephemerals");
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "ephemerals", path: prefix });
-    const { toServer, toClient } = this.caller.chroot;
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "ephemerals", path: prefix });
+    const { toServer, toClient } = this.executor.chroot;
     const root = toServer(prefix);
-    const { ephemerals } = await this.caller.call({ op: "getEphemerals", prefixPath: root }, "read", callOptions);
-    // The server compares strings: for /a it gives /ab too.
+    const { ephemerals } = await this.executor.call({ op: "getEphemerals", prefixPath: root }, "read", options);
+    // The server matches string prefixes, so it returns /ab for /a too.
     return ephemerals.filter((path) => isWithin(path, root)).map(toClient);
   }
 
   /**
-   * Number of znodes below `path`, at any depth.
+   * Counts the znodes below `path`, at any depth.
    *
    * @throws NoNodeError
    */
-  async countDescendants(path: string, callOptions?: CallOptions): Promise<number> {
+  async countDescendants(path: string, options?: CallOptions): Promise<number> {
     validatePath(path, "countDescendants");
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "countDescendants", path });
-    const request = { op: "getAllChildrenNumber", path: this.caller.chroot.toServer(path) } as const;
-    return (await this.caller.call(request, "read", callOptions)).totalNumber;
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "countDescendants", path });
+    const request = { op: "getAllChildrenNumber", path: this.executor.chroot.toServer(path) } as const;
+    return (await this.executor.call(request, "read", options)).totalNumber;
   }
 
-  /** The identities by which the server knows this session. */
-  async whoAmI(callOptions?: CallOptions): Promise<readonly ClientInfo[]> {
-    if (callOptions !== undefined) checkOptions(callOptions, callOptionNames, { op: "whoAmI" });
+  /** Returns the identities that the server has authenticated for this session. */
+  async whoAmI(options?: CallOptions): Promise<readonly ClientInfo[]> {
+    if (options !== undefined) checkOptions(options, callOptionNames, { op: "whoAmI" });
     const request: Operation<"whoAmI"> = { op: "whoAmI" };
-    return (await this.caller.call(request, "read", callOptions)).clientInfo;
+    return (await this.executor.call(request, "read", options)).clientInfo;
   }
 }
 
-/** Deletes a subtree, deepest first. It also deletes children that others add meanwhile, and accepts that others delete descendants meanwhile. */
+/** Deletes a subtree, deepest first. Tolerates other clients creating and deleting descendants concurrently. */
 function deleteRecursively(operations: BasicOperations, path: string, options: VersionOptions): Promise<void> {
-  return withinAll(options, { op: "delete", path }, (callOptions) => {
+  return withWriteDeadline(options, { op: "delete", path }, (callOptions) => {
     const empty = async (node: string): Promise<void> => {
       const names = await operations.children(node, callOptions);
-      for (let start = 0; start < names.length; start += width) {
-        await Promise.all(names.slice(start, start + width).map((name) => ignoreNoNode(remove(joinPath(node, name)))));
+      for (let start = 0; start < names.length; start += maxConcurrentDeletes) {
+        await Promise.all(
+          names.slice(start, start + maxConcurrentDeletes).map((name) => ignoreNoNode(remove(joinPath(node, name)))),
+        );
       }
     };
     const remove = async (node: string, version?: number): Promise<void> => {
@@ -310,5 +372,5 @@ function deleteRecursively(operations: BasicOperations, path: string, options: V
   });
 }
 
-/** The most deletes in flight for each level. */
-const width = 128;
+/** The maximum number of deletes in flight for each parent. */
+const maxConcurrentDeletes = 128;

@@ -19,7 +19,10 @@ export interface NodeAcl {
 }
 
 export interface VersionOptions extends CallOptions {
-  /** The operation applies only if the znode (for `setAcl`: its ACL) still has this version. Default -1: any. */
+  /**
+   * Applies the operation only if the znode (for `setAcl`, its ACL) has this version. The default, -1, matches any
+   * version.
+   */
   readonly version?: number | undefined;
 }
 
@@ -31,8 +34,9 @@ export const versionOptions: OptionNames<VersionOptions> = defineCallOptions({
 
 export interface SyncOptions extends CallOptions {
   /**
-   * Whether the sync waits its turn among the writes, and so for a quorum: it sends a write that the servers refuse. Later reads in this session then
-   * miss no earlier write, and no write that is under way in this session; `sync()` describes the gaps without it. Default false.
+   * Orders the sync among the writes, and so waits for a quorum, by sending a write that the servers reject. Later
+   * reads in this session then see every earlier write, including this session's writes in flight. See `sync()` for
+   * what a plain sync can miss. Default false.
    */
   readonly quorum?: boolean | undefined;
 }
@@ -51,10 +55,10 @@ export const deleteOptions: OptionNames<DeleteOptions> = defineCallOptions({
   timeoutMs: true,
 });
 
-/** The operations that composed operations use. */
+/** The operations that compound operations are built from. */
 export interface BasicOperations {
-  children(path: string, callOptions?: CallOptions): Promise<string[]>;
+  children(path: string, options?: CallOptions): Promise<string[]>;
   delete(path: string, options?: VersionOptions): Promise<void>;
-  exists(path: string, callOptions?: CallOptions): Promise<Stat | undefined>;
+  exists(path: string, options?: CallOptions): Promise<Stat | undefined>;
   sync(path: string, options?: SyncOptions): Promise<void>;
 }

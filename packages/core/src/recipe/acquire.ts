@@ -5,7 +5,7 @@ import type { LeasedResource } from "../diagnostics/tracing.ts";
 import { ignoreNoNode } from "../errors/server-errors.ts";
 import type { Created } from "../operations/znode-types.ts";
 import { ephemeralBytes } from "../session/ephemeral-ledger.ts";
-import { coreOf, pooled, type Session } from "../session/session.ts";
+import { batched, coreOf, type Session } from "../session/session.ts";
 import { joinPath, nodeName } from "../znode/path.ts";
 import { admissionOf, admissionShares, type Slot } from "./admission.ts";
 import { DeletionWatch, waitForDeletion } from "./deletion-watch.ts";
@@ -153,7 +153,7 @@ async function createContender(
   { key, slot, needsNames }: CreateContenderOptions,
 ): Promise<ListedContenderNode> {
   const { directory, marker } = line;
-  const creating = pooled(session).create(joinPath(directory, options.name ?? marker), options.data, {
+  const creating = batched(session).create(joinPath(directory, options.name ?? marker), options.data, {
     mode: "ephemeral-sequential",
     protected: true,
     parents: "container",
@@ -376,7 +376,7 @@ function shareListing(session: Session, directory: string, onSent?: () => void):
 
 function sendListings(session: Session, open: ReadonlyMap<string, readonly Lister[]>): void {
   listers.delete(session);
-  const operations = pooled(session);
+  const operations = batched(session);
   const ask = (): void => open.forEach((sharing, directory) => void share(operations.children(directory), sharing));
   // Most locks are taken one at a time, and a batch costs a promise more.
   if (open.size === 1) ask();

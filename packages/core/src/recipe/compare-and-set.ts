@@ -4,7 +4,7 @@ import type { Client } from "../client/client.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
 import { BadVersionError, ignoreNoNode, NodeExistsError, NoNodeError } from "../errors/server-errors.ts";
 import { quorumRead } from "../operations/quorum-read.ts";
-import { beforeLateWrite, type CallBounds, storedVersion } from "../operations/request-executor.ts";
+import { beforeLateWrite, type InternalCallOptions, storedVersion } from "../operations/request-executor.ts";
 import type { Znode } from "../operations/znode-types.ts";
 import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
 import { checkClient } from "./check-client.ts";
@@ -89,7 +89,7 @@ export async function compareAndSet(
     if (isOutdated) throw new BadVersionError(ErrorCode.BAD_VERSION, { op: "set", path });
   };
   const send = async (): Promise<Stat> => {
-    const writing: CallBounds = { signal, timeoutMs, [beforeLateWrite]: checkBase };
+    const writing: InternalCallOptions = { signal, timeoutMs, [beforeLateWrite]: checkBase };
     if (transaction !== undefined) return transaction.commit(data, writing);
     if (base !== undefined)
       return client.set(path, data, Object.assign(writing, { [storedVersion]: base.stat.version }));

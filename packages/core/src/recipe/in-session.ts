@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/protocol";
 import type { Client } from "../client/client.ts";
 import type { Capability } from "../driver/capability.ts";
 import { ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
-import { lastingRefusals, NoAuthError } from "../errors/server-errors.ts";
+import { NoAuthError, permanentErrorCodes } from "../errors/server-errors.ts";
 import { unsupported } from "../errors/unsupported.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../time/timers.ts";
@@ -116,7 +116,7 @@ const finalCodes: ReadonlySet<unknown> = new Set<unknown>([
 /** Whether a repeat cannot help: for recipes that go on by themselves. An error that is not the SDK's own is a mistake, and stays one. */
 export function isPermanentError(error: unknown): boolean {
   if (!QuorateError.isQuorateError(error)) return true;
-  return finalCodes.has(error.code) || lastingRefusals.has(error.code);
+  return finalCodes.has(error.code) || permanentErrorCodes.has(error.code);
 }
 
 /** Resolves with `"unreadable"` if the session may not read the znode, which exists all the same. */

@@ -1,5 +1,6 @@
 import { ErrorCode } from "@quorate/protocol";
-import { type Data, describeValue } from "../arguments/arguments.ts";
+import { type Data } from "../arguments/arguments.ts";
+import { describeValue } from "../arguments/describe-value.ts";
 import { onAbort } from "../async/abort.ts";
 import { type CallOptions } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
@@ -14,7 +15,7 @@ import {
 import { errorFromServer, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import type { CreateNodeOptions } from "../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../operations/transaction.ts";
-import { coreOf, pooled, type Session } from "../session/session.ts";
+import { batched, coreOf, type Session } from "../session/session.ts";
 import { timers } from "../time/timers.ts";
 import { DeletionWatch } from "./deletion-watch.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
@@ -501,7 +502,7 @@ class FencedTransaction implements LeaseTransaction {
  */
 export async function deleteOwnNode(session: Session, path: string): Promise<void> {
   try {
-    await retryOnConnectionLoss(() => pooled(session).delete(path));
+    await retryOnConnectionLoss(() => batched(session).delete(path));
   } catch (error) {
     const isGone = error instanceof NoNodeError || error instanceof SessionExpiredError || session.signal.aborted;
     if (!isGone) throw error;

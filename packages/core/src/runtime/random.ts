@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 
-/** The one source of randomness: ids, shuffles and jitter. Inject another one to make a run repeatable. */
+/** The source of all randomness: ids, shuffles and jitter. Inject a seeded one to make a run reproducible. */
 export interface RandomSource {
   /** A number in [0, 1). */
   float(): number;

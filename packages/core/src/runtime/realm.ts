@@ -1,6 +1,7 @@
 /**
- * Type checks that hold across realms. Jest runs modules in a `vm` context, where `instanceof Error` and comparisons with `Object.prototype` are
- * false for values from Node.js' own modules and from `structuredClone()`. For bytes, maps, sets and dates, use `types` of `node:util`.
+ * Type checks and state that work across realms and module copies. Jest runs modules in a `vm` context, where
+ * `instanceof Error` and comparisons with `Object.prototype` fail for values from Node.js' own modules and from
+ * `structuredClone()`. For bytes, maps, sets and dates, use `types` from `node:util`.
  *
  * @module
  */
@@ -25,8 +26,8 @@ export function isPlainObject(value: object): boolean {
 }
 
 /**
- * State that all copies of this package in one realm share. A hot reload or `jest.resetModules()` loads a second copy, whose recipes then get clients
- * of the first one. Change the name when the shape of the state changes.
+ * State that all copies of this package in one realm share. A hot reload or `jest.resetModules()` loads a second copy,
+ * whose recipes may receive clients from the first. Change the name when the shape of the state changes.
  */
 export function sharedState<T>(name: string, create: () => T): T {
   const key = Symbol.for(`@quorate/${name}`);

@@ -10,7 +10,7 @@ export function ephemeralBytes(serverPath: string, isSequential = false): number
   return 4 + Buffer.byteLength(serverPath) + (isSequential ? 11 : 0);
 }
 
-interface Entry {
+interface LedgerEntry {
   readonly bytes: number;
   readonly onDeleted?: (() => void) | undefined;
 }
@@ -19,20 +19,22 @@ const firstPollMs = 500;
 const lastPollMs = 30_000;
 
 /**
- * Counts the bytes of one session's ephemeral paths. The transaction that ends a session lists them all. If it exceeds `jute.maxbuffer` and its
- * allowance, followers reject it and the leader cannot read its own log (ZOOKEEPER-4306).
+ * Counts the bytes of one session's ephemeral paths. The transaction that closes a session lists them all. If it
+ * exceeds `jute.maxbuffer` and its allowance, followers reject it and the leader cannot read its own log
+ * (ZOOKEEPER-4306).
  *
- * The count errs upwards: it includes creates in flight or with an unknown outcome, and znodes that other clients deleted unnoticed. So the ledger
- * reconciles it with the server as it nears the limit. All paths are the server's.
+ * The count is an upper bound: it includes creates that are in flight or have an unknown outcome, and znodes that other
+ * clients have deleted unnoticed. The ledger therefore reconciles it with the server as it nears the limit. All paths
+ * include the chroot.
  */
 export class EphemeralLedger {
   readonly limitBytes: number;
-  /** Called after the count has fallen. */
+  /** Called after the count has decreased. */
   onFreed: () => void = () => {};
   readonly #link: EphemeralsLink;
-  readonly #owned = new Map<string, Entry>();
+  readonly #owned = new Map<string, LedgerEntry>();
   /** Sequential creates with an unknown outcome, by their requested paths. */
-  readonly #unknown = new Map<string, Entry>();
+  readonly #unknown = new Map<string, LedgerEntry>();
   #settledBytes = 0;
   #inFlightBytes = 0;
   #reconcileAtBytes: number;
@@ -108,7 +110,7 @@ export class EphemeralLedger {
     this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted });
   }
 
-  /** Reports that there is no znode of this session at `path`. */
+  /** Records that this session has no znode at `path`. */
   deleted(path: string): void {
     const entry = this.#owned.get(path);
     if (entry === undefined) return;
@@ -147,7 +149,7 @@ export class EphemeralLedger {
     this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted: this.#owned.get(path)?.onDeleted });
   }
 
-  #put(entries: Map<string, Entry>, path: string, entry: Entry | undefined): void {
+  #put(entries: Map<string, LedgerEntry>, path: string, entry: LedgerEntry | undefined): void {
     if (this.#isClosed) return;
     this.#settledBytes += (entry?.bytes ?? 0) - (entries.get(path)?.bytes ?? 0);
     if (entry === undefined) entries.delete(path);

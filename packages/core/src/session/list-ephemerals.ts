@@ -1,5 +1,5 @@
 import { ignoreNoNode, NoAuthError, NoNodeError } from "../errors/server-errors.ts";
-import type { Route } from "../operations/request-executor.ts";
+import type { Route } from "../operations/route.ts";
 import { joinPath, parentPath, prefixesOf } from "../znode/path.ts";
 
 export type EphemeralsLink = Pick<Route, "request" | "capabilities" | "sessionId">;

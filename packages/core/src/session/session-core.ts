@@ -2,7 +2,7 @@ import type { Operation, OperationName, Reply } from "@quorate/protocol";
 import { onAbort } from "../async/abort.ts";
 import { Gate, type WaitOptions } from "../async/gate.ts";
 import type { Logger } from "../diagnostics/logger.ts";
-import { allCapabilities, type Means, offeredBy } from "../driver/capabilities.ts";
+import { allCapabilities, type DriverInfo, sharedCapabilities } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import type {
   CloseOptions,
@@ -14,9 +14,9 @@ import type {
   ServerAddress,
 } from "../driver/driver.ts";
 import { ClosedError, SessionExpiredError } from "../errors/client-errors.ts";
-import { cannot } from "../errors/unsupported.ts";
-import type { Route } from "../operations/request-executor.ts";
-import { certainUntil, marginOf } from "../time/clock.ts";
+import { checkSupport } from "../errors/unsupported.ts";
+import type { Route } from "../operations/route.ts";
+import { certainUntil, marginOf } from "../time/session-deadline.ts";
 import { isSimulated, outsideSimulation } from "../time/simulation-scope.ts";
 import { clampDelay, timers } from "../time/timers.ts";
 import type { SessionLink } from "../watch/session-link.ts";
@@ -27,18 +27,19 @@ export interface SessionHooks {
   connected(info: Connected): void;
   suspended(cause: Error): void;
   attemptFailed(server: ServerAddress, cause: Error): void;
-  /** Final, and not called after `end()`. `fatal` if another session would fare no better. */
+  /** The last call, and never made after `end()`. `fatal` means that a new session would fail in the same way. */
   ended(reason: Error, fatal: boolean): void;
 }
 
 /**
- * The life of one ZooKeeper session: opening, connected and suspended by turns, ended. It ends once: because the server says so, at the local
- * deadline or by `end()`. From then on it rejects everything.
+ * The lifecycle of one ZooKeeper session: it opens, alternates between connected and suspended, and ends. It ends
+ * exactly once: when the server expires it, when the local deadline passes, or on `end()`. After that it rejects every
+ * request.
  */
 export class SessionCore implements Route, SessionLink {
-  /** The client's watches, through which recipes arm watches in this session. */
+  /** The client's watches. Recipes use them to set watches in this session. */
   readonly watches: WatchHub;
-  /** The capabilities that the driver and the session's last server share. */
+  /** The capabilities that both the driver and the session's last server support. */
   capabilities: ReadonlySet<Capability>;
   readonly logger: Logger;
   readonly ephemerals: EphemeralLedger;
@@ -51,7 +52,7 @@ export class SessionCore implements Route, SessionLink {
   readonly #suspensionListeners = new Set<(cause: Error) => void>();
   readonly #closeListeners = new Set<() => void>();
   readonly #isSimulated = isSimulated();
-  #lull: Lull | undefined;
+  #idleWaiter: IdleWaiter | undefined;
   #info: Connected | undefined;
   #ended: Error | undefined;
   #endedAt: number | undefined;
@@ -70,7 +71,8 @@ export class SessionCore implements Route, SessionLink {
     this.#marginMs = marginMs;
     this.#hooks = hooks;
     this.#driver = driver;
-    // Thousands of leases follow the signal for a moment each. With one follower that stays, its listener is made only once.
+    // Thousands of leases listen to this signal briefly. A permanent listener keeps onAbort() from recreating its
+    // shared listener each time.
     onAbort(this.signal, () => {});
     this.capabilities = driver.capabilities;
     this.#session = driver.open(options, {
@@ -113,8 +115,8 @@ export class SessionCore implements Route, SessionLink {
   }
 
   /**
-   * A moment by `performance.now()`, milliseconds. After the session's end it is the moment of that end. If the machine has slept since the last
-   * answer, the moment is earlier by that time, which the servers have counted.
+   * The session's deadline as a `performance.now()` timestamp, or the time at which it ended. If the machine has slept
+   * since the last response, the deadline is earlier by that duration, because the servers' clocks kept running.
    */
   get validUntil(): number {
     return this.#isCalledBySimulation ? outsideSimulation(() => this.#deadline()) : this.#deadline();
@@ -128,7 +130,7 @@ export class SessionCore implements Route, SessionLink {
     return certainUntil(this.#session, negotiatedTimeoutMs, marginMs);
   }
 
-  /** The current time on the clock of `validUntil`, milliseconds. */
+  /** The current time on the clock of `validUntil`, in milliseconds. */
   get nowMs(): number {
     return this.#isCalledBySimulation ? outsideSimulation(() => timers.performance.now()) : timers.performance.now();
   }
@@ -140,33 +142,33 @@ export class SessionCore implements Route, SessionLink {
 
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {
     if (this.#isCalledBySimulation) return outsideSimulation(() => this.request(operation));
-    const refusal = this.capabilities === allCapabilities ? undefined : this.cannot(operation as Operation);
-    if (refusal !== undefined) return Promise.reject(refusal);
+    const unsupported = this.capabilities === allCapabilities ? undefined : this.checkSupport(operation as Operation);
+    if (unsupported !== undefined) return Promise.reject(unsupported);
     if (this.#ended !== undefined) return Promise.reject(notSent(this.#ended, operation.op));
     const { op } = operation;
     const reply =
       op === "create2" || op === "create" || op === "delete" || op === "multi"
         ? this.ephemerals.send(operation as Operation, () => this.#session.request(operation))
         : this.#session.request(operation);
-    this.#lull?.count(reply);
+    this.#idleWaiter?.count(reply);
     return reply;
   }
 
-  get means(): Means {
+  get driverInfo(): DriverInfo {
     const { name, capabilities } = this.#driver;
     return { name, capabilities, serverVersion: this.#info?.serverVersion };
   }
 
-  /** While there is no connection, the next server may do better than the last. */
-  cannot(operation: Operation): Error | undefined {
-    return cannot(this.connected ? this.means : this.#driver, operation);
+  /** While disconnected, only the driver's capabilities count, because the next server may be newer than the last. */
+  checkSupport(operation: Operation): Error | undefined {
+    return checkSupport(this.connected ? this.driverInfo : this.#driver, operation);
   }
 
   whenConnected(options: WaitOptions = {}): Promise<void> {
     return this.#gate.wait(options);
   }
 
-  /** Calls `listener` whenever the connection goes away while the session may live. */
+  /** Calls `listener` whenever the connection is lost while the session may still be alive. */
   onSuspended(listener: (cause: Error) => void): () => void {
     this.#suspensionListeners.add(listener);
     return () => this.#suspensionListeners.delete(listener);
@@ -194,23 +196,26 @@ export class SessionCore implements Route, SessionLink {
     this.#session.setServers(servers);
   }
 
-  /** Calls `action` at a moment when no request is under way that could lose its answer by it. Resolves after that, or when `signal` aborts. */
-  inLull(action: () => void, signal: AbortSignal): Promise<void> {
+  /**
+   * Calls `action` when no request is in flight, so that it can drop the connection without losing a response. Resolves
+   * after that, or when `signal` aborts.
+   */
+  runWhenIdle(action: () => void, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
-        this.#lull = undefined;
-        unfollow();
+        this.#idleWaiter = undefined;
+        unsubscribe();
         resolve();
       };
-      const lull = new Lull(() => {
-        if (this.#lull !== lull) return;
+      const waiter = new IdleWaiter(() => {
+        if (this.#idleWaiter !== waiter) return;
         action();
         finish();
       });
-      const unfollow = onAbort(signal, finish);
-      this.#lull = lull;
-      // Answers come in order: this one comes after those to all earlier requests.
-      lull.count(this.#session.request({ op: "exists", path: "/", watch: false }));
+      const unsubscribe = onAbort(signal, finish);
+      this.#idleWaiter = waiter;
+      // Responses arrive in order, so this one follows those of all earlier requests.
+      waiter.count(this.#session.request({ op: "exists", path: "/", watch: false }));
     });
   }
 
@@ -219,27 +224,27 @@ export class SessionCore implements Route, SessionLink {
   }
 
   /**
-   * Ends the session. Tells a server too if that is possible within `timeoutMs` milliseconds and, while none is connected, before the session's
-   * deadline. Resolves once the driver has released everything.
+   * Ends the session. Also closes it on the server, if that is possible within `timeoutMs` milliseconds and, while
+   * disconnected, before the session's deadline. Resolves when the driver has released its resources.
    */
   end(reason: Error, timeoutMs: number): Promise<void> {
     if (this.#isCalledBySimulation) return outsideSimulation(() => this.end(reason, timeoutMs));
-    const boundMs = Math.min(timeoutMs, this.#tellableMs());
-    this.#finish(reason, () => {}, { timeoutMs: boundMs, seek: true });
+    const limitMs = Math.min(timeoutMs, this.#closeTimeLeftMs());
+    this.#finish(reason, () => {}, { timeoutMs: limitMs, seek: true });
     return this.#session.close({ reason });
   }
 
-  /** How long it makes sense to try to tell a server of the session's end. */
-  #tellableMs(): number {
+  /** How long it is worth trying to close the session on a server. */
+  #closeTimeLeftMs(): number {
     if (this.connected) return Number.POSITIVE_INFINITY;
-    if (this.#info === undefined) return openingMs;
+    if (this.#info === undefined) return handshakeWaitMs;
     return Math.max(0, this.validUntil - timers.performance.now());
   }
 
   #connected(info: Connected): void {
     if (this.#ended !== undefined) return;
     this.#info = info;
-    this.capabilities = offeredBy(this.means);
+    this.capabilities = sharedCapabilities(this.driverInfo);
     this.#gate.open();
     this.#hooks.connected(info);
     this.#watchDeadline();
@@ -247,30 +252,30 @@ export class SessionCore implements Route, SessionLink {
 
   #disconnected(cause: Error): void {
     if (this.#ended !== undefined) return;
-    this.#gate.shut();
+    this.#gate.close();
     this.#hooks.suspended(cause);
     for (const listener of [...this.#suspensionListeners]) listener(cause);
   }
 
   /**
-   * Sets one timer. When it fires, it checks how far answers have moved the deadline meanwhile. Timers stand still while the machine sleeps, so a
-   * timer set to the deadline itself would come late by that time.
+   * Polls the deadline, which every response extends. A single timer for the deadline is not enough: timers stop while
+   * the machine sleeps, so it would fire late.
    */
   #watchDeadline(): void {
     timers.clearTimeout(this.#timer);
     if (this.#ended !== undefined) return;
-    this.#lookIn(this.validUntil - timers.performance.now());
+    this.#schedulePoll(this.validUntil - timers.performance.now());
   }
 
-  #lookIn(leftMs: number): void {
-    this.#timer = timers.setTimeout(this.#look, Math.min(clampDelay(leftMs), lookEveryMs));
+  #schedulePoll(leftMs: number): void {
+    this.#timer = timers.setTimeout(this.#poll, Math.min(clampDelay(leftMs), deadlinePollMs));
     this.#timer.unref();
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     const leftMs = this.validUntil - timers.performance.now();
-    if (leftMs > 0) this.#lookIn(leftMs);
-    // After a blocked event loop, unread answers may lie in the socket: they count.
+    if (leftMs > 0) this.#schedulePoll(leftMs);
+    // After a blocked event loop, the socket may hold unread responses that extend the deadline.
     else timers.setImmediate(() => this.#checkDeadline());
   };
 
@@ -284,8 +289,10 @@ export class SessionCore implements Route, SessionLink {
     this.#finish(reason, () => this.#hooks.ended(reason, fatal));
   }
 
-  /** @param tell runs before the signal aborts, so that the signal's listeners find the owner in its new state */
-  #finish(reason: Error, tell: () => void, closing: CloseOptions = {}): void {
+  /**
+   * @param notifyOwner runs before the signal aborts, so that the signal's listeners see the client in its new state
+   */
+  #finish(reason: Error, notifyOwner: () => void, closing: CloseOptions = {}): void {
     if (this.#ended !== undefined) return;
     this.#endedAt = Math.min(this.validUntil, timers.performance.now());
     this.#ended = reason;
@@ -296,26 +303,24 @@ export class SessionCore implements Route, SessionLink {
     void this.#session.close({ ...closing, reason });
     this.#gate.fail(notSent(reason));
     try {
-      tell();
+      notifyOwner();
     } finally {
       this.#controller.abort(reason);
     }
   }
 }
 
-/**
- * The longest time after waking until a session notices by itself that the machine has slept. A caller that asks for its deadline notices at once.
- */
-const lookEveryMs = 250;
+/** The longest time until a session notices that the machine has slept. Reading `validUntil` notices it immediately. */
+const deadlinePollMs = 250;
 
 /**
- * How long the end of a session may wait for the answer that opens the session, milliseconds: without that answer there is nothing to tell the
- * server, which would keep the session for its whole timeout.
+ * How long `end()` waits for a pending handshake, in milliseconds. Without its response the client cannot close the
+ * session, and the server would keep it until it expires.
  */
-const openingMs = 250;
+const handshakeWaitMs = 250;
 
 function expiredByServer(): SessionExpiredError {
-  return new SessionExpiredError("the server says that the session has expired");
+  return new SessionExpiredError("the server reported that the session has expired");
 }
 
 function deadlinePassed(): SessionExpiredError {
@@ -324,20 +329,20 @@ function deadlinePassed(): SessionExpiredError {
   });
 }
 
-/** Waits for a moment in which none of the counted requests is under way. */
-export class Lull {
-  readonly #found: () => void;
-  #underWay = 0;
+/** Waits until none of the counted requests is in flight. */
+export class IdleWaiter {
+  readonly #onIdle: () => void;
+  #inFlight = 0;
 
-  /** @param found called once, before the callers that wait for the last answer go on */
-  constructor(found: () => void) {
-    this.#found = found;
+  /** @param onIdle called once, before the callers that await the last response continue */
+  constructor(onIdle: () => void) {
+    this.#onIdle = onIdle;
   }
 
   count(reply: Promise<unknown>): void {
-    this.#underWay++;
+    this.#inFlight++;
     const over = (): void => {
-      if (--this.#underWay === 0) this.#found();
+      if (--this.#inFlight === 0) this.#onIdle();
     };
     reply.then(over, over);
   }

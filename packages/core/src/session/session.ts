@@ -1,98 +1,110 @@
 import type { Acl } from "@quorate/protocol";
 import { callOptionNames } from "../arguments/arguments.ts";
 import { type CallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
-import { type CallerOptions, type Chroot, RequestExecutor } from "../operations/request-executor.ts";
+import { type ExecutorOptions, RequestExecutor } from "../operations/request-executor.ts";
 import { WriteBatcher } from "../operations/write-batcher.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
 import { sharedState } from "../runtime/realm.ts";
+import { type Chroot } from "../znode/chroot.ts";
 import type { SessionCore } from "./session-core.ts";
 
-/** One ZooKeeper session. Its operations are pinned to it: they reject once it has ended, and the next session never replays them. */
+/**
+ * One ZooKeeper session. Its operations are pinned to it: they reject after it has ended, and are never retried in the
+ * next session.
+ */
 export class Session extends ZnodeOperations {
   readonly id: bigint;
-  /** Negotiated session timeout, milliseconds. */
+  /** The negotiated session timeout, in milliseconds. */
   readonly negotiatedTimeoutMs: number;
-  protected readonly caller: RequestExecutor;
+  protected readonly executor: RequestExecutor;
   protected readonly defaultAcl: readonly Acl[];
   readonly #core: SessionCore;
 
   constructor(
     core: SessionCore,
     info: { readonly sessionId: bigint; readonly negotiatedTimeoutMs: number },
-    options: Omit<CallerOptions, "outlivesSession"> & { readonly acl: readonly Acl[] },
+    options: Omit<ExecutorOptions, "outlivesSession"> & { readonly acl: readonly Acl[] },
   ) {
     super();
     this.id = info.sessionId;
     this.negotiatedTimeoutMs = info.negotiatedTimeoutMs;
-    this.caller = new RequestExecutor(core, { ...options, outlivesSession: false });
+    this.executor = new RequestExecutor(core, { ...options, outlivesSession: false });
     this.defaultAcl = options.acl;
     this.#core = core;
     cores.set(this, core);
-    pools.set(this, new PooledOperations(core, options));
+    batches.set(this, new BatchedOperations(core, options));
   }
 
-  /** Maps between this client's paths and the server's. */
+  /** Converts between this client's paths and the server's paths. */
   get chroot(): Chroot {
-    return this.caller.chroot;
+    return this.executor.chroot;
   }
 
-  /** Aborts when the session ends: with SessionExpiredError if the server said so or the local deadline passed, with ClosedError after `close()`. */
+  /**
+   * Aborts when the session ends. The reason is a SessionExpiredError after expiry (by the server or the local
+   * deadline), or a ClosedError after `close()`.
+   */
   get signal(): AbortSignal {
     return this.#core.signal;
   }
 
   /**
-   * The moment, by `performance.now()` in milliseconds, up to which the session is certain to live: the time when the last acknowledged request was
-   * sent, plus the negotiated timeout, less the margin. It moves on with every answer; once the session has ended, it stays at or before that end.
-   * After a pause it moves on in two steps, because the leader hears of the first answer only later.
+   * The `performance.now()` timestamp until which the session is certainly alive: the time when the last acknowledged
+   * request was sent, plus the negotiated timeout, minus the margin. Every response extends it. After an idle period it
+   * advances in two steps, because the leader learns of the first request with a delay. After the session has ended, it
+   * stays at or before the end.
    */
   get validUntil(): number {
     return this.#core.validUntil;
   }
 
-  /** Whether a server is answering right now. */
+  /** Whether the session is connected to a server. */
   get connected(): boolean {
     return this.#core.connected;
   }
 
-  /** Resolves at once while connected, else when a server serves the session again. Rejects once the session has ended. */
-  whenConnected(callOptions: CallOptions = {}): Promise<void> {
+  /** Resolves when the session is connected, immediately if it already is. Rejects if the session has ended. */
+  whenConnected(options: CallOptions = {}): Promise<void> {
     const context: ErrorContext = { op: "whenConnected", options: callOptionNames, outcome: () => "not-applied" };
-    return withDeadline(callOptions, context, ({ signal }) => this.#core.whenConnected({ signal }));
+    return withDeadline(options, context, ({ signal }) => this.#core.whenConnected({ signal }));
   }
 }
 
 const cores = sharedState("session-cores", () => new WeakMap<Session, SessionCore>());
 
-/** The inner part of a session, for recipes. */
+/** The internals of a session, for recipes. */
 export function coreOf(session: Session): SessionCore {
   return cores.get(session) as SessionCore;
 }
 
-/** The operations that `pooled()` returns. */
-class PooledOperations extends ZnodeOperations {
-  protected readonly caller: RequestExecutor;
+/** The operations that `batched()` returns. */
+class BatchedOperations extends ZnodeOperations {
+  protected readonly executor: RequestExecutor;
   protected readonly defaultAcl: readonly Acl[];
-  readonly #pool: WriteBatcher;
+  readonly #batcher: WriteBatcher;
 
-  constructor(core: SessionCore, options: Omit<CallerOptions, "outlivesSession"> & { readonly acl: readonly Acl[] }) {
+  constructor(core: SessionCore, options: Omit<ExecutorOptions, "outlivesSession"> & { readonly acl: readonly Acl[] }) {
     super();
-    this.#pool = new WriteBatcher(core);
-    this.caller = new RequestExecutor(core, { ...options, outlivesSession: false, pool: this.#pool });
+    this.#batcher = new WriteBatcher(core);
+    this.executor = new RequestExecutor(core, { ...options, outlivesSession: false, batcher: this.#batcher });
     this.defaultAcl = options.acl;
   }
 
-  /** Lets the lists that `ask` asks for leave as one request. While there is a connection, it leaves before this returns. */
-  gather<T>(ask: () => T): T {
-    return this.#pool.gather(ask);
+  /**
+   * Combines the `children()` calls that `issue` makes into one request. While connected, it is sent before this method
+   * returns.
+   */
+  gather<T>(issue: () => T): T {
+    return this.#batcher.gather(issue);
   }
 }
 
-const pools = sharedState("session-pools", () => new WeakMap<Session, PooledOperations>());
+const batches = sharedState("session-pools", () => new WeakMap<Session, BatchedOperations>());
 
 /**
- * The operations of a session, for recipes that run by the hundred: creations and deletions that are asked for in one go leave as one transaction.
+ * A session's operations with batching, for recipes that run hundreds of instances. Creates and deletes from the same
+ * tick are sent as one transaction.
  */
-export function pooled(session: Session): PooledOperations {
-  return pools.get(session) as PooledOperations;
+export function batched(session: Session): BatchedOperations {
+  return batches.get(session) as BatchedOperations;
 }

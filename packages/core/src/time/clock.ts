@@ -4,31 +4,35 @@ import { isSimulated } from "./simulation-scope.ts";
 import { timers } from "./timers.ts";
 
 /**
- * The monotonic clock, `performance.now()`, stands still on Linux and macOS while the machine is suspended. The servers' clocks go on, so that a
- * session can be over though hardly any time seems to have passed. This module notices the lost time.
+ * Detects that the machine has slept. On Linux and macOS the monotonic clock, `performance.now()`, stops while the
+ * machine is suspended. The servers' clocks keep running, so a session can expire although little time seems to have
+ * passed.
  *
- * The wall clock is cheap to read and gives the hint: after a sleep it has moved further than the monotonic one. But people and time servers can set
- * it. So the time since boot decides: it counts sleep, and nobody sets it. If the host froze the whole machine (a paused virtual machine), none of
- * the three clocks shows it.
+ * The wall clock is cheap to read and serves as a hint: after a sleep it has advanced further than the monotonic clock.
+ * But users and NTP can set it, so the uptime decides: it includes sleep and cannot be set. If a hypervisor pauses the
+ * whole virtual machine, none of the three clocks shows it.
  */
 
 interface Sleep {
-  /** `performance.now()` of the last look before the sleep and of the first one after it. In virtual time both can be the same. */
+  /**
+   * `performance.now()` at the last reading before the sleep, and at the first one after it. In virtual time they can
+   * be equal.
+   */
   readonly lastAwakeAt: number;
   readonly noticedAt: number;
   readonly ms: number;
 }
 
-/** A shorter gap does not count as sleep. Milliseconds. */
-const noticeableMs = 100;
+/** A shorter gap does not count as sleep. */
+const minSleepMs = 100;
 
-/** macOS tells the time since boot in whole seconds. A difference below this can be rounding. Milliseconds. */
+/** macOS reports the uptime in whole seconds, so a smaller difference can be a rounding error. */
 const roundingMs = 2_000;
 
-/** The module compares two clocks only if the thread did not halt between the two readings. Milliseconds. */
-const atOnceMs = 20;
+/** Two clocks are compared only if the thread paused for less than this between the two readings. */
+const maxReadingGapMs = 20;
 
-/** A session's deadline depends on the time since its last answer, and few sleeps fit into that time. */
+/** A session's deadline depends only on the time since its last response, which cannot contain many sleeps. */
 const maxSleeps = 16;
 
 /** The last readings of one machine's clocks. */
@@ -41,28 +45,28 @@ export interface ClockMemory {
   uptimeAhead: number;
 }
 
-/** A simulation has clocks of its own, which say nothing about the real ones. */
+/** A simulation has its own clocks, which are unrelated to the real ones. */
 const memories = sharedState<{ real?: ClockMemory; simulated?: ClockMemory }>("clock-memories", () => ({}));
 
 function currentMemory(): ClockMemory {
-  return isSimulated() ? (memories.simulated ??= firstLook()) : (memories.real ??= firstLook());
+  return isSimulated() ? (memories.simulated ??= initialMemory()) : (memories.real ??= initialMemory());
 }
 
 /**
- * `performance.now()`, after a check whether the machine has slept. Use it for moments that go to `asleepSince()` later: a request that leaves after
- * waking must not count as sent before the sleep.
+ * Returns `performance.now()` after checking whether the machine has slept. Use it for timestamps that are later passed
+ * to `asleepSince()`: a request that is sent after waking must not count as sent before the sleep.
  */
 export function now(): number {
   const memory = currentMemory();
   const at = timers.performance.now();
   const ahead = wallClockMs() - at;
-  const isMoved = Math.abs(ahead - memory.wallAhead) >= noticeableMs;
+  const isMoved = Math.abs(ahead - memory.wallAhead) >= minSleepMs;
   if (isMoved || timers.performance.now !== memory.monotonic) compareWithUptime(memory, at, ahead);
   memory.lastLookAt = at;
   return at;
 }
 
-/** How long the machine has slept since `at`, a moment by `performance.now()`. Milliseconds. */
+/** The milliseconds that the machine has slept since the `performance.now()` timestamp `at`. */
 export function asleepSince(at: number): number {
   now();
   return knownSleepSince(at);
@@ -74,31 +78,33 @@ function knownSleepSince(at: number): number {
   return ms;
 }
 
-/** How much time has passed since `at`, a moment by `performance.now()`, sleep included. Milliseconds. */
+/** The milliseconds since the `performance.now()` timestamp `at`, including sleep. */
 export function elapsedSince(at: number): number {
   return asleepSince(at) + timers.performance.now() - at;
 }
 
-/** How much time lies between two moments by `now()`, sleep included. Milliseconds. */
+/** The milliseconds between two `now()` timestamps, including sleep. */
 export function elapsedBetween(from: number, to: number): number {
   return to - from + knownSleepSince(from) - knownSleepSince(to);
 }
 
-/** Forgets all readings. Call it after clocks were replaced or restored: readings of the old clocks say nothing about the new ones. */
+/** Discards all readings. Call it after replacing or restoring the clocks, which makes earlier readings meaningless. */
 export function resetClock(): void {
   swapClockMemory(undefined);
 }
 
 /**
- * Switches to another machine in a simulation of several, whose clocks stand still and run on their own. @returns the memory of the machine before
+ * Switches to another simulated machine, whose clocks stop and run independently.
+ *
+ * @returns the memory of the previous machine
  */
 export function swapClockMemory(next: ClockMemory | undefined): ClockMemory {
   const before = currentMemory();
-  memories[isSimulated() ? "simulated" : "real"] = next ?? firstLook();
+  memories[isSimulated() ? "simulated" : "real"] = next ?? initialMemory();
   return before;
 }
 
-function firstLook(): ClockMemory {
+function initialMemory(): ClockMemory {
   const lastLookAt = timers.performance.now();
   return {
     sleeps: [],
@@ -114,15 +120,15 @@ function compareWithUptime(memory: ClockMemory, at: number, ahead: number): void
   memory.uptimeAhead = uptimeAheadNow();
   memory.wallAhead = ahead;
   const lostMs = memory.uptimeAhead - uptimeAhead;
-  // Monotonic clocks do not go back: a test has installed its own, or has removed it again.
+  // A monotonic clock never goes backwards, so a test has installed or removed a fake one.
   const isOtherClock = at < lastLookAt || (at === lastLookAt && timers.performance.now !== monotonic);
   memory.monotonic = timers.performance.now;
   if (isOtherClock || lostMs < -roundingMs) memory.sleeps = [];
-  else if (lostMs >= noticeableMs)
+  else if (lostMs >= minSleepMs)
     memory.sleeps = [...sleeps.slice(1 - maxSleeps), { lastAwakeAt: lastLookAt, noticedAt: at, ms: lostMs }];
 }
 
-/** Milliseconds since 1970: for times that people read, and a hint that the machine has slept. No deadline is made of it. */
+/** Milliseconds since 1970. Use it for display and as a hint that the machine has slept, never for a deadline. */
 export function wallClockMs(): number {
   // oxlint-disable-next-line no-restricted-globals -- see above
   return Date.now();
@@ -132,45 +138,6 @@ function uptimeAheadNow(): number {
   for (;;) {
     const before = timers.performance.now();
     const ahead = os.uptime() * 1000 - before;
-    if (timers.performance.now() - before < atOnceMs) return ahead;
+    if (timers.performance.now() - before < maxReadingGapMs) return ahead;
   }
-}
-
-/**
- * How much earlier than the server the client gives up a session, milliseconds. Default a quarter of its timeout. At most three quarters, as the
- * servers may grant less than the client asked for: an idle session has to outlive the sixth of it that lies between two pings.
- *
- * A server counts a session's timeout from the last request it saw, which is never before that request was sent. But a follower tells the leader,
- * which does the counting, of its clients only when the leader pings it, every half tick (org.apache.zookeeper.server.quorum.Leader); if it dies in
- * between, the leader may count from half a tick earlier. A session timeout is at least two ticks, so half a tick is at most a quarter of it.
- */
-export function marginOf(negotiatedTimeoutMs: number, askedMs: number = negotiatedTimeoutMs / 4): number {
-  return Math.min(askedMs, (negotiatedTimeoutMs * 3) / 4);
-}
-
-/**
- * The moment, by `performance.now()`, from which the session may be over at the server. The time that the machine has slept counts too.
- *
- * @param acknowledgedAt when the last acknowledged request was *sent*; the moment of its answer, or of noticing a disconnection, would be too late
- */
-function sessionDeadline(acknowledgedAt: number, negotiatedTimeoutMs: number, marginMs: number): number {
-  return acknowledgedAt + negotiatedTimeoutMs - marginMs - asleepSince(acknowledgedAt);
-}
-
-/**
- * The moment, by `performance.now()`, up to which the session is certain to live. After a silence the leader may still count from its start.
- * It has heard of that request, so a tenth of the margin is enough there, for clocks that drift.
- */
-export function certainUntil(
-  {
-    acknowledgedAt,
-    silentFrom,
-  }: { readonly acknowledgedAt: number | undefined; readonly silentFrom?: number | undefined },
-  negotiatedTimeoutMs: number,
-  marginMs: number,
-): number {
-  if (acknowledgedAt === undefined) return Number.NEGATIVE_INFINITY;
-  const usual = sessionDeadline(acknowledgedAt, negotiatedTimeoutMs, marginMs);
-  if (silentFrom === undefined) return usual;
-  return Math.min(usual, sessionDeadline(silentFrom, negotiatedTimeoutMs, marginMs / 10));
 }

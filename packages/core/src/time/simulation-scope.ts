@@ -2,15 +2,15 @@ import { sharedState } from "../runtime/realm.ts";
 
 /** Separates the code of a running simulation from the real clients in the same thread. */
 export interface SimulationScope {
-  /** Whether the code that runs now belongs to the simulation. */
+  /** Whether the calling code belongs to the simulation. */
   isInside(): boolean;
-  /** Runs a callback, and everything that it starts, as code that does not belong to the simulation. */
+  /** Runs a callback, and everything that it starts, outside the simulation. */
   exit<T>(run: () => T): T;
 }
 
 const state = sharedState<{ scope: SimulationScope | undefined }>("simulation-scope", () => ({ scope: undefined }));
 
-/** Announces the start of a simulation, or with undefined its end. */
+/** Sets the scope when a simulation starts. Pass undefined when it ends. */
 export function setSimulationScope(scope: SimulationScope | undefined): void {
   state.scope = scope;
 }
@@ -20,12 +20,12 @@ export function isSimulationRunning(): boolean {
   return state.scope !== undefined;
 }
 
-/** Whether the code that runs now belongs to a simulation. */
+/** Whether the calling code belongs to a simulation. */
 export function isSimulated(): boolean {
   return state.scope?.isInside() === true;
 }
 
-/** Runs a callback with the real clocks, timers and sockets, also if a simulation calls it. */
+/** Runs a callback with the real clocks, timers and sockets, even if a simulation calls it. */
 export function outsideSimulation<T>(run: () => T): T {
   return state.scope === undefined ? run() : state.scope.exit(run);
 }

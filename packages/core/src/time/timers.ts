@@ -39,10 +39,10 @@ export const realTimers: Timers = sharedState("real-timers", () => ({
 const realTimeHolders = sharedState("real-time-holders", () => new Set<symbol>());
 
 /**
- * Makes {@link timers} ignore fake timers. The peer of a socket lives in real time: a client that followed fake timers would stop its pings while
- * they stand still, and give up its session when they jump.
+ * Makes {@link timers} ignore fake timers. A server behind a socket runs in real time: under fake timers a client would
+ * stop sending pings while they are paused, and treat its session as expired when they jump.
  *
- * @returns a function that ends this hold; idempotent
+ * @returns an idempotent function that releases this hold
  */
 export function holdRealTime(): () => void {
   const holder = Symbol();
@@ -53,10 +53,11 @@ export function holdRealTime(): () => void {
 const fakeTimeHolders = sharedState("fake-time-holders", () => new Set<symbol>());
 
 /**
- * If fake timers are installed now, lets them drive the clock and the timeouts despite {@link holdRealTime}. This is for an embedded server that starts
- * under fake timers: both ends of its sockets are in this process, so they can share the fake clock.
+ * If fake timers are installed now, lets them drive the clock and timeouts despite {@link holdRealTime}. An embedded
+ * server that starts under fake timers uses this: both ends of its sockets are in this process, so they can share the
+ * fake clock.
  *
- * @returns a function that ends this hold; idempotent
+ * @returns an idempotent function that releases this hold
  */
 export function followFakeTimers(): () => void {
   const holder = Symbol();
@@ -68,7 +69,9 @@ function hasFakeTimers(): boolean {
   return Object.hasOwn(globalThis.setTimeout, "clock");
 }
 
-/** The source of immediates. They stay real while sockets are in use, so that calls complete while fake time stands still. */
+/**
+ * The source of immediates. They stay real while sockets are in use, so that calls complete while fake time is paused.
+ */
 function immediateSource(): Omit<Timers, "nextTick"> {
   return realTimeHolders.size === 0 || isSimulated() ? globalThis : realTimers;
 }
@@ -106,7 +109,7 @@ export const timers: Timers = {
   nextTick: realTimers.nextTick,
 };
 
-/** Timers of Node.js fire at once if the delay is longer. */
+/** Node.js fires a timer immediately if its delay is longer than this. */
 const maxDelayMs = 2 ** 31 - 1;
 
 export function clampDelay(delayMs: number): number {

@@ -1,6 +1,6 @@
 import { type ConnectResponse, ProtocolError } from "@quorate/protocol";
 import type { DriverOptions, ServerVersion } from "../driver/driver.ts";
-import { marginOf } from "../time/clock.ts";
+import { marginOf } from "../time/session-deadline.ts";
 import type { CredentialList } from "./credential-list.ts";
 import type { KnownServer } from "./known-servers.ts";
 import { saslConversation } from "./sasl/conversation.ts";

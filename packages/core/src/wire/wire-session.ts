@@ -16,7 +16,7 @@ import type {
   DriverSession,
   ServerAddress,
 } from "../driver/driver.ts";
-import { certainUntil } from "../time/clock.ts";
+import { certainUntil } from "../time/session-deadline.ts";
 import { clampDelay, timers } from "../time/timers.ts";
 import type { ServerInfo, WireContext } from "./attempt.ts";
 import { CredentialList } from "./credential-list.ts";

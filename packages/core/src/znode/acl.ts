@@ -1,23 +1,25 @@
 import { createHash, type Hash } from "node:crypto";
 import { type Acl, Permission } from "@quorate/protocol";
 import { checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
+import { checkInteger } from "../arguments/ranges.ts";
+import type { CallTarget } from "../errors/client-errors.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
 const anyone = { scheme: "world", id: "anyone" } as const;
 
-/** Anyone may do anything. */
+/** Grants all permissions to everyone. */
 export const openAcl: readonly Acl[] = [{ perms: Permission.all, id: anyone }];
 
-/** Anyone may read. */
+/** Grants read permission to everyone. */
 export const readAcl: readonly Acl[] = [{ perms: Permission.read, id: anyone }];
 
-/** Only the znode's creator may do anything, under each identity that it has authenticated. */
+/** Grants all permissions to each identity that the znode's creator has authenticated with, and none to others. */
 export const creatorAcl: readonly Acl[] = [{ perms: Permission.all, id: { scheme: "auth", id: "" } }];
 
 export interface DigestAclOptions {
   /**
-   * The servers' `zookeeper.DigestAuthenticationProvider.digestAlg`, such as `"SHA-256"`. All of them need the same one: a server with another one
-   * does not recognise the user. Default `"SHA1"`, the servers' default.
+   * The servers' `zookeeper.DigestAuthenticationProvider.digestAlg`, such as `"SHA-256"`. All servers must use the same
+   * one, or they do not recognize the user. Default `"SHA1"`, as on the servers.
    */
   readonly algorithm?: string | undefined;
 }
@@ -25,9 +27,9 @@ export interface DigestAclOptions {
 const digestAclNames: OptionNames<DigestAclOptions> = defineOptions({ algorithm: true });
 
 /**
- * An entry for a user of the `digest` scheme, which holds a hash of the password.
+ * Creates an ACL entry for a user of the `digest` scheme. The entry contains a hash of the password.
  *
- * @throws InvalidArgumentError on an algorithm that this Node.js does not have
+ * @throws InvalidArgumentError if this Node.js does not support the algorithm
  */
 export function digestAcl(
   username: string,
@@ -39,28 +41,27 @@ export function digestAcl(
   return { perms, id: { scheme: "digest", id: credentialDigest(`${username}:${password}`, options.algorithm) } };
 }
 
-/**
- * @throws InvalidArgumentError on an ACL that no server accepts
- */
-export function checkAcl(acl: readonly Acl[], context: { readonly op: string; readonly path?: string }): void {
-  if (!Array.isArray(acl) || acl.length === 0) throw new InvalidArgumentError("acl has no entries", context);
+/** @throws InvalidArgumentError if the ACL is empty or malformed */
+export function checkAcl(acl: readonly Acl[], context: CallTarget): void {
+  if (!Array.isArray(acl) || acl.length === 0) throw new InvalidArgumentError("acl must be a non-empty array", context);
   for (const [index, entry] of acl.entries()) {
     const { perms, id }: Partial<Acl> = entry ?? {};
-    if (perms === undefined || !Number.isInteger(perms) || perms < 0 || perms > Permission.all) {
-      throw new InvalidArgumentError(`acl entry ${index}: perms ${String(perms)} is not within 0..31`, context);
-    }
+    checkInteger(`acl entry ${index}: perms`, perms, { min: 0, max: Permission.all }, context);
     if (typeof id?.scheme !== "string" || id.scheme === "" || typeof id.id !== "string") {
-      throw new InvalidArgumentError(`acl entry ${index}: needs an id with a scheme`, context);
+      throw new InvalidArgumentError(
+        `acl entry ${index}: id must have a non-empty string "scheme" and a string "id"`,
+        context,
+      );
     }
   }
 }
 
 /**
- * The server's form of the credential `user:password`: `user:base64(hash(user:password))`
+ * Hashes `user:password` as the server does, to `user:base64(hash(user:password))`
  * (org.apache.zookeeper.server.auth.DigestAuthenticationProvider).
  *
- * @param algorithm Java's name for it, as in the servers' configuration, or the name in `node:crypto`
- * @throws InvalidArgumentError on an algorithm that this Node.js does not have
+ * @param algorithm the Java name, as in the servers' configuration, or the `node:crypto` name
+ * @throws InvalidArgumentError if this Node.js does not support the algorithm
  */
 export function credentialDigest(credential: string, algorithm: string = "SHA1"): string {
   const user = credential.split(":")[0] ?? "";
@@ -73,6 +74,9 @@ function hashOf(algorithm: string): Hash {
     return createHash(algorithm.toLowerCase().replace(/^sha-/, "sha").replace("/", "-"));
   } catch (cause) {
     const name = JSON.stringify(algorithm);
-    throw new InvalidArgumentError(`digestAcl: this Node.js has no algorithm ${name}`, { op: "digestAcl", cause });
+    throw new InvalidArgumentError(`digestAcl: this Node.js does not support the algorithm ${name}`, {
+      op: "digestAcl",
+      cause,
+    });
   }
 }

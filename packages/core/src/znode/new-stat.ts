@@ -2,7 +2,7 @@ import { CreateMode, type Operation, type Stat } from "@quorate/protocol";
 
 const ephemeral: ReadonlySet<number> = new Set([CreateMode.ephemeral, CreateMode.ephemeralSequential]);
 
-/** The stat of a new znode if the server tells nothing but the number of the transaction that created it. */
+/** Builds the stat of a new znode when the server returns only the zxid of its creation. */
 export function newStat(
   { data, flags }: Pick<Operation<"create2">, "data" | "flags">,
   { zxid, time, sessionId }: { readonly zxid: bigint; readonly time: bigint; readonly sessionId: bigint },

@@ -16,7 +16,7 @@ export function joinPath(parent: string, name: string): string {
   return parent === "/" ? `/${name}` : `${parent}/${name}`;
 }
 
-/** Every ancestor of a path from the top down, without the path itself and the root. */
+/** The ancestors of a path, top down, excluding the root and the path itself. */
 export function ancestors(path: string): string[] {
   const found: string[] = [];
   for (let slash = path.indexOf("/", 1); slash !== -1; slash = path.indexOf("/", slash + 1)) {
@@ -25,7 +25,10 @@ export function ancestors(path: string): string[] {
   return found;
 }
 
-/** The paths or names that the create of a sequential znode may have asked for. The number has 10 characters, or 11 if it is negative and long. */
+/**
+ * The prefixes that a sequential znode may have been created with. The sequence number has 10 characters, or 11 if it
+ * is a large negative number.
+ */
 export function prefixesOf(sequential: string): readonly string[] {
   return [sequential.slice(0, -10), sequential.slice(0, -11)];
 }

@@ -26,57 +26,67 @@ function check(options: object, known: OptionNames<object>): () => void {
   return () => checkOptions(options, known, { op: "call", path: "/a" });
 }
 
-describe("what is let through", () => {
+describe("checkOptions() accepts", () => {
   class Job {
     readonly timeoutMs = 5;
     readonly id = "job-1";
   }
 
   it.each<[what: string, options: object, known: OptionNames<object>]>([
-    ["what the call takes", { signal, timeoutMs: 5, version: 3 }, ownNames],
-    ["a name without a value", { flavour: undefined }, ownNames],
-    ["what another call takes, beside a bound", { signal, owner: "me" }, ownNames],
-    ["what it was connected with", { signal, connectTimeoutMs: 5 }, ownNames],
-    ["what another call takes, where there is nothing but bounds", { owner: "me" }, callOptionNames],
-    ["a bound that the call does not take, beside the one it does", { signal, timeoutMs: 5 }, follow],
-    ["an instance of a class", new Job(), ownNames],
-    ["what is inherited", new AbortController(), callOptionNames],
+    ["the call's own options", { signal, timeoutMs: 5, version: 3 }, ownNames],
+    ["an unknown option whose value is undefined", { flavour: undefined }, ownNames],
+    ["another call's option together with a signal", { signal, owner: "me" }, ownNames],
+    ["an option of connect() together with a signal", { signal, connectTimeoutMs: 5 }, ownNames],
+    ["another call's option if the call has only signal and timeoutMs", { owner: "me" }, callOptionNames],
+    ["timeoutMs together with a signal if the call has only signal", { signal, timeoutMs: 5 }, follow],
+    ["a class instance with unrelated fields", new Job(), ownNames],
+    ["inherited properties", new AbortController(), callOptionNames],
     ["an object without a prototype", Object.assign(Object.create(null), { timeoutMs: 5 }), callOptionNames],
   ])("%s", (_, options, known) => {
     expect(check(options, known)).not.toThrow();
   });
 });
 
-describe("what is refused", () => {
+describe("checkOptions() rejects", () => {
   it.each<[what: string, options: object, known: OptionNames<object>, message: string]>([
-    ["a missing unit", { timeout: 5 }, ownNames, 'call has no option "timeout": did you mean timeoutMs?'],
-    ["a slip", { verison: 5 }, ownNames, 'call has no option "verison": did you mean version?'],
     [
-      "another case",
+      "a name without its unit suffix",
+      { timeout: 5 },
+      ownNames,
+      'call has no option "timeout": did you mean timeoutMs?',
+    ],
+    ["a misspelled name", { verison: 5 }, ownNames, 'call has no option "verison": did you mean version?'],
+    [
+      "a name in the wrong case",
       { signal, timeoutMS: 5 },
       callOptionNames,
       'call has no option "timeoutMS": did you mean timeoutMs?',
     ],
     [
-      "what no call takes",
+      "an option that no call has",
       { signal, wait: true },
       callOptionNames,
-      'call has no option "wait": it takes signal, timeoutMs',
+      'call has no option "wait": it accepts signal, timeoutMs',
     ],
     [
-      "what another call takes",
+      "another call's option without a signal or timeout",
       { owner: 1 },
       ownNames,
-      'call has no option "owner": it takes signal, timeoutMs, version',
+      'call has no option "owner": it accepts signal, timeoutMs, version',
     ],
     [
-      "a bound that the call does not take",
+      "timeoutMs alone if the call has only signal",
       { timeoutMs: 5 },
       follow,
-      'call has no option "timeoutMs": it takes signal',
+      'call has no option "timeoutMs": it accepts signal',
     ],
-    ["where it is set up", { signal, timeoutMs: 5 }, setUp, '"timeoutMs": did you mean connectTimeoutMs?'],
-    ["a name that every object has", { toString: () => "" }, callOptionNames, 'call has no option "toString"'],
+    [
+      "another call's option in setup options",
+      { signal, timeoutMs: 5 },
+      setUp,
+      '"timeoutMs": did you mean connectTimeoutMs?',
+    ],
+    ["a name that Object.prototype has", { toString: () => "" }, callOptionNames, 'call has no option "toString"'],
   ])("%s", (_, options, known, message) => {
     expect(check(options, known)).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT", path: "/a", message: expect.stringContaining(message) }),
@@ -91,7 +101,7 @@ describe("the options of a custom recipe", () => {
     expect(check({ signal, flavour: "mint" }, ownNames)).toThrow('has no option "flavour"');
   });
 
-  it("can be passed on by the recipe that accepted them", () => {
+  it("are accepted by later calls after the recipe has validated them", () => {
     const options = { signal, flavour: "mint" };
     check(options, recipeNames)();
     expect(check(options, ownNames)).not.toThrow();

@@ -2,23 +2,23 @@ import { describe, expect, it } from "vitest";
 import { onAbort } from "../../src/async/abort.ts";
 import { listenersOf } from "../support/listeners.ts";
 
-describe("onAbort", () => {
-  it("calls every follower once, in order, by one listener of the signal's own", () => {
+describe("onAbort()", () => {
+  it("calls each listener once, in order, and registers only one listener on the signal", () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
-    const heard: number[] = [];
-    for (let follower = 0; follower < 100; follower++) onAbort(controller.signal, () => heard.push(follower));
+    const calls: number[] = [];
+    for (let index = 0; index < 100; index++) onAbort(controller.signal, () => calls.push(index));
     expect(listeners.count).toBe(1);
     controller.abort();
     controller.abort();
-    expect(heard).toEqual(Array.from({ length: 100 }, (_, follower) => follower));
+    expect(calls).toEqual(Array.from({ length: 100 }, (_, index) => index));
   });
 
-  it("calls nobody who left, be it in the same abort, and leaves no listener behind the last", () => {
+  it("skips a removed listener, even during the abort, and unregisters after the last removal", () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
-    const heard: string[] = [];
-    const listener = (): void => void heard.push("shared");
+    const calls: string[] = [];
+    const listener = (): void => void calls.push("shared");
     const [first, second] = [onAbort(controller.signal, listener), onAbort(controller.signal, listener)];
     first();
     first();
@@ -30,16 +30,16 @@ describe("onAbort", () => {
     leave = onAbort(controller.signal, listener);
     controller.abort();
     leave();
-    expect(heard).toEqual([]);
+    expect(calls).toEqual([]);
   });
 
-  it("does nothing without a signal, or with one that has aborted", () => {
-    const heard: string[] = [];
-    onAbort(undefined, () => heard.push("none"))();
-    onAbort(AbortSignal.abort(), () => heard.push("late"))();
+  it("does nothing without a signal, or if the signal has already aborted", () => {
+    const calls: string[] = [];
+    onAbort(undefined, () => calls.push("none"))();
+    onAbort(AbortSignal.abort(), () => calls.push("late"))();
     const controller = new AbortController();
-    onAbort(controller.signal, () => onAbort(controller.signal, () => heard.push("during")));
+    onAbort(controller.signal, () => onAbort(controller.signal, () => calls.push("during")));
     controller.abort();
-    expect(heard).toEqual([]);
+    expect(calls).toEqual([]);
   });
 });

@@ -15,8 +15,8 @@ function forever(): Promise<never> {
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-describe("bounded", () => {
-  it("passes on what comes in time, and leaves no timer and no listener", async () => {
+describe("withDeadlineSignal()", () => {
+  it("returns a timely result or error, and leaves no timer or listener", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const callOptions = { signal: controller.signal, timeoutMs: 10 };
@@ -29,13 +29,13 @@ describe("bounded", () => {
     expect([vi.getTimerCount(), listeners.count]).toEqual([0, 0]);
   });
 
-  it("starts at once", () => {
+  it("calls the callback synchronously", () => {
     const run = vi.fn(forever);
     void withDeadlineSignal({ timeoutMs: 10 }, context, run);
     expect(run).toHaveBeenCalledOnce();
   });
 
-  it("rejects with TimeoutError when the time is up, and tells what runs on by the very same error", async () => {
+  it("rejects with TimeoutError after timeoutMs, and aborts the inner signal with the same error", async () => {
     let inner: AbortSignal | undefined;
     const result = rejection(
       withDeadlineSignal({ timeoutMs: 10 }, context, (signal) => {
@@ -49,11 +49,11 @@ describe("bounded", () => {
     const error = await result;
     expect(error).toBeInstanceOf(TimeoutError);
     expect(error).toMatchObject({ code: "TIMEOUT", op: "get", path: "/a", retryable: true, outcome: "unknown" });
-    expect(error.message).toBe("get /a: not done within 10 ms");
+    expect(error.message).toBe("get /a: timed out after 10 ms");
     expect(inner?.reason).toBe(error);
   });
 
-  it("rejects with AbortedError when the signal aborts, its reason the cause", async () => {
+  it("rejects with AbortedError when the signal aborts, with its reason as the cause", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const callOptions = { signal: controller.signal, timeoutMs: 10 };
@@ -65,14 +65,14 @@ describe("bounded", () => {
     expect([vi.getTimerCount(), listeners.count]).toEqual([0, 0]);
   });
 
-  it("runs nothing under a signal that is aborted already", async () => {
+  it("does not call the callback if the signal has already aborted", async () => {
     const run = vi.fn(forever);
     const error = await rejection(withDeadlineSignal({ signal: AbortSignal.abort() }, context, run));
     expect(error).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
     expect(run).not.toHaveBeenCalled();
   });
 
-  it("gives what comes too late to be seen to `discard`, and nothing else", async () => {
+  it("passes a late result to discard, but not a timely one", async () => {
     const discarded: string[] = [];
     const late = withDeadlineSignal(
       { timeoutMs: 10 },
@@ -91,7 +91,7 @@ describe("bounded", () => {
     expect(discarded).toEqual(["late"]);
   });
 
-  it("either hands a value out or discards it, whenever the signal aborts", async () => {
+  it("either returns or discards a result, whenever the signal aborts", async () => {
     for (let delay = 0; delay < 10; delay++) {
       const controller = new AbortController();
       let discarded = 0;
@@ -111,15 +111,15 @@ describe("bounded", () => {
     }
   });
 
-  it("swallows what fails after a bound was hit", async () => {
+  it("ignores an error that the callback throws after the timeout", async () => {
     const result = withDeadlineSignal({ timeoutMs: 1 }, context, async (signal) => {
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      throw new Error("nobody listens");
+      throw new Error("late error");
     });
     await Promise.all([rejection(result), vi.advanceTimersByTimeAsync(1)]);
   });
 
-  it("rejects, and leaves nothing, when what it runs throws at once", async () => {
+  it("rejects and clears its timer if the callback throws synchronously", async () => {
     const error = await rejection(
       withDeadlineSignal({ timeoutMs: 10 }, context, () => {
         throw new Error("at once");
@@ -136,7 +136,7 @@ describe("bounded", () => {
     expect(await rejection(withDeadline({ timeoutMs }, context, forever))).toBeInstanceOf(InvalidArgumentError);
   });
 
-  it("does not take a time beyond what timers can do for none at all", async () => {
+  it("does not time out immediately if timeoutMs exceeds the timer range", async () => {
     let state = "pending";
     withDeadlineSignal({ timeoutMs: 2 ** 40 }, context, forever).catch(() => {
       state = "failed";
@@ -149,14 +149,14 @@ describe("bounded", () => {
   });
 });
 
-describe("within", () => {
-  it("adds nothing where there are no bounds", async () => {
-    const run = vi.fn(async (bounds: object) => bounds);
+describe("withDeadline()", () => {
+  it("sets no timer without a signal and a timeout", async () => {
+    const run = vi.fn(async (options: object) => options);
     expect(await withDeadline({}, context, run)).toEqual({});
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it("keeps the time once, and tells what it runs whether it is kept", async () => {
+  it("passes timeoutMs: Infinity to the callback only if the caller set a timeout", async () => {
     const inner = await withDeadline({ timeoutMs: 10 }, context, async (callOptions) => callOptions);
     expect(inner).toEqual({ signal: expect.any(AbortSignal), timeoutMs: Number.POSITIVE_INFINITY });
     const { signal } = new AbortController();

@@ -12,7 +12,7 @@ function limit(ms: number): WaitLimit {
 }
 
 describe("Gate", () => {
-  it("lets everyone through while it is open, and whoever waits when it opens", async () => {
+  it("wait() resolves when the gate opens, and immediately while it is open", async () => {
     const gate = new Gate();
     const waiting = [watched(gate.wait()), watched(gate.wait({ limit: limit(100) }))];
     await turns();
@@ -24,10 +24,10 @@ describe("Gate", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it("makes them wait again once it was shut", async () => {
+  it("wait() blocks again after the gate has closed", async () => {
     const gate = new Gate();
     gate.open();
-    gate.shut();
+    gate.close();
     const waiting = watched(gate.wait());
     await turns();
     expect([gate.isOpen, waiting.state]).toEqual([false, "pending"]);
@@ -35,7 +35,7 @@ describe("Gate", () => {
     await waiting.promise;
   });
 
-  it("rejects everyone, now and later, once it has failed", async () => {
+  it("fail() rejects current and future waits", async () => {
     const gate = new Gate();
     const waiting = rejection(gate.wait({ limit: limit(100) }));
     const failure = new Error("never again");
@@ -45,7 +45,7 @@ describe("Gate", () => {
     expect([gate.isOpen, vi.getTimerCount()]).toEqual([false, 0]);
   });
 
-  it("stays failed when it is opened, and keeps the first failure", async () => {
+  it("open() has no effect after fail(), and the first failure is kept", async () => {
     const gate = new Gate();
     const failure = new Error("first");
     gate.fail(failure);
@@ -55,7 +55,7 @@ describe("Gate", () => {
     expect(await rejection(gate.wait())).toBe(failure);
   });
 
-  it("rejects with ConnectionLossError, nothing applied, when the time is up", async () => {
+  it("wait() rejects with a not-applied ConnectionLossError when its limit expires", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const waiting = rejection(new Gate().wait({ limit: limit(50), signal: controller.signal }));
@@ -67,7 +67,7 @@ describe("Gate", () => {
     expect(listeners.count).toBe(0);
   });
 
-  it("rejects with the signal's reason, also when that aborted before", async () => {
+  it("wait() rejects with the signal's reason, also if the signal has already aborted", async () => {
     const gate = new Gate();
     const controller = new AbortController();
     const waiting = rejection(gate.wait({ signal: controller.signal, limit: limit(50) }));

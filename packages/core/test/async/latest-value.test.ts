@@ -7,8 +7,8 @@ async function collect<T>(values: AsyncIterable<T>, into: T[]): Promise<void> {
   for await (const value of values) into.push(value);
 }
 
-describe("Latest", () => {
-  it("gives the value now, then each newer one, and finishes after the last", async () => {
+describe("LatestValue.follow()", () => {
+  it("yields the current value and each newer one, and finishes after end()", async () => {
     const latest = new LatestValue("a");
     const seen: string[] = [];
     const reading = collect(latest.follow(), seen);
@@ -22,7 +22,7 @@ describe("Latest", () => {
     expect(latest.value).toBe("c");
   });
 
-  it("lets a slow reader miss what was overtaken, never the newest", async () => {
+  it("skips intermediate values for a slow consumer, but never the latest", async () => {
     const latest = new LatestValue(0);
     const values = latest.follow();
     expect(await values.next()).toEqual({ done: false, value: 0 });
@@ -32,7 +32,7 @@ describe("Latest", () => {
     expect(await values.next()).toEqual({ done: true, value: undefined });
   });
 
-  it("tells nothing when the same value is set again, nor after the end", async () => {
+  it("yields nothing for an unchanged value, or for a value set after end()", async () => {
     const latest = new LatestValue(1);
     const values = latest.follow();
     await values.next();
@@ -47,7 +47,7 @@ describe("Latest", () => {
     expect(await latest.follow().next()).toEqual({ done: false, value: 1 });
   });
 
-  it("serves several readers alike", async () => {
+  it("yields every value to each of several consumers", async () => {
     const latest = new LatestValue("a");
     const [first, second]: [string[], string[]] = [[], []];
     const reading = Promise.all([collect(latest.follow(), first), collect(latest.follow(), second)]);
@@ -62,7 +62,7 @@ describe("Latest", () => {
     ]);
   });
 
-  it("finishes when the signal aborts, and leaves no listener behind", async () => {
+  it("finishes when the signal aborts, and removes its listener", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const latest = new LatestValue("a");
@@ -77,7 +77,7 @@ describe("Latest", () => {
     expect(await latest.follow(controller.signal).next()).toEqual({ done: true, value: undefined });
   });
 
-  it("lets a reader go at once, also while it waits", async () => {
+  it("finishes on return(), even while next() is pending", async () => {
     const latest = new LatestValue("a");
     const values = latest.follow();
     await values.next();

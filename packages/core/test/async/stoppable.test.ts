@@ -3,7 +3,7 @@ import { stoppable } from "../../src/async/latest-value.ts";
 import { listenersOf } from "../support/listeners.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 
-/** Gives one number, then waits until it is stopped. */
+/** Yields one number, then waits until the signal aborts. */
 async function* once(signal: AbortSignal, ended: string[] = []): AsyncGenerator<number, void, undefined> {
   try {
     yield 1;
@@ -16,8 +16,8 @@ async function* once(signal: AbortSignal, ended: string[] = []): AsyncGenerator<
 
 const done = { done: true, value: undefined };
 
-describe("stoppable", () => {
-  it("is the generator's iteration while nobody stops it", async () => {
+describe("stoppable()", () => {
+  it("yields the generator's values if it is not stopped", async () => {
     const values: number[] = [];
     const numbers = stoppable(undefined, async function* () {
       yield 1;
@@ -28,7 +28,7 @@ describe("stoppable", () => {
     expect(await numbers.next()).toEqual(done);
   });
 
-  it("finishes by return() while next() waits, cleaning up, with nothing more told", async () => {
+  it("finishes on return() while next() is pending, and runs the generator's cleanup", async () => {
     const ended: string[] = [];
     const numbers = stoppable(undefined, (signal) => once(signal, ended));
     await numbers.next();
@@ -40,7 +40,7 @@ describe("stoppable", () => {
     expect(ended).toEqual(["cleaned up"]);
   });
 
-  it("finishes when the signal aborts, and follows it only from the first step to the last", async () => {
+  it("finishes when the signal aborts, and listens to it only while iterating", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const [first, second, never] = [1, 2, 3].map(() => stoppable(controller.signal, (signal) => once(signal)));
@@ -56,7 +56,7 @@ describe("stoppable", () => {
     expect(await never?.next()).toEqual(done);
   });
 
-  it("throws what the generator throws, once, unless it was stopped before", async () => {
+  it("rethrows the generator's error once, unless it was stopped first", async () => {
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const failing = stoppable(controller.signal, async function* () {

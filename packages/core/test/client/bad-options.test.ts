@@ -14,19 +14,19 @@ beforeAll(async () => {
 
 afterAll(() => opened.client.close());
 
-/** Rejected, or thrown, before anything is sent. */
-async function refusalOf(call: (client: Client) => unknown): Promise<Error> {
+/** The error that the call throws or rejects with, before anything is sent. */
+async function errorOf(call: (client: Client) => unknown): Promise<Error> {
   const { client, driver } = opened;
-  let refusal: unknown;
+  let caught: unknown;
   try {
     await call(client);
   } catch (error) {
-    refusal = error;
+    caught = error;
   }
-  expect(refusal).toBeInstanceOf(InvalidArgumentError);
+  expect(caught).toBeInstanceOf(InvalidArgumentError);
   expect(driver.session.log).toEqual([]);
   expect(client.state).toBe("connected");
-  return refusal as Error;
+  return caught as Error;
 }
 
 const calls: readonly (readonly [op: string, call: (client: Client, options: never) => unknown])[] = [
@@ -56,27 +56,27 @@ const calls: readonly (readonly [op: string, call: (client: Client, options: nev
   ["close", (client, options) => client.close(options)],
 ];
 
-describe("options that are none", () => {
-  it.each(calls)("are refused by %s", async (op, call) => {
+describe("options that are not an object", () => {
+  it.each(calls)("are rejected by %s", async (op, call) => {
     for (const options of [null, 5, "fast"]) {
-      const refusal = await refusalOf((client) => call(client, options as never));
+      const caught = await errorOf((client) => call(client, options as never));
       const named = options === null ? "null" : typeof options;
-      expect(refusal).toMatchObject({ op, message: `the options of ${op} are not an object but ${named}` });
+      expect(caught).toMatchObject({ op, message: `${op}: options must be an object, got ${named}` });
     }
   });
 });
 
-describe("an option that does not exist", () => {
-  it.each(calls)("is refused by %s, by its name", async (op, call) => {
-    const refusal = await refusalOf((client) => call(client, { flavour: "mint" } as never));
-    expect(refusal.message).toContain(`${op} has no option "flavour": it takes `);
+describe("an unknown option", () => {
+  it.each(calls)("is rejected by %s with an error that names it", async (op, call) => {
+    const caught = await errorOf((client) => call(client, { flavour: "mint" } as never));
+    expect(caught.message).toContain(`${op} has no option "flavour": it accepts `);
   });
 
   it.each<[given: object, meant: string]>([
     [{ sessionTimeout: 5_000 }, "sessionTimeoutMs"],
     [{ timeoutMs: 5_000, signal: new AbortController().signal }, "connectTimeoutMs"],
     [{ readonly: true }, "readOnly"],
-  ])("is refused by connect: %o", async (given, meant) => {
+  ])("is rejected by connect() with a suggestion: %o", async (given, meant) => {
     const message = `connect has no option "${Object.keys(given)[0]}": did you mean ${meant}?`;
     await expect(connect("zk", { driver: new FakeDriver(), ...given })).rejects.toMatchObject({
       code: "INVALID_ARGUMENT",
@@ -84,48 +84,51 @@ describe("an option that does not exist", () => {
     });
   });
 
-  it("is refused inside of others as well", async () => {
+  it("is rejected in the retry options and by wireDriver()", async () => {
     const options = { driver: new FakeDriver(), retry: { retires: 3 } as never };
     await expect(connect("zk", options)).rejects.toThrow("did you mean retries?");
     expect(() => wireDriver({ transports: 1 } as never)).toThrow("did you mean transport?");
   });
 });
 
-describe("an option that is wrong", () => {
+describe("the error for an invalid option", () => {
   it.each<[wrong: string, call: (client: Client) => unknown, path?: string]>([
-    ['recursive "yes" is not a boolean', (client) => client.delete("/a", { recursive: "yes" as never }), "/a"],
+    ['recursive must be a boolean, got "yes"', (client) => client.delete("/a", { recursive: "yes" as never }), "/a"],
     [
-      "protected 1 is not a boolean",
+      "protected must be a boolean, got 1",
       (client) => client.create("/a", "", { mode: "ephemeral-sequential", protected: 1 as never }),
       "/a",
     ],
-    ['data "no" is not a boolean', (client) => client.cache("/a", { data: "no" as never }), "/a"],
-    ["signal is not an AbortSignal", (client) => client.watch("/a", { signal: {} as never }), "/a"],
-    ["signal is not an AbortSignal", (client) => client.states({ signal: 5 as never })],
+    ['data must be a boolean, got "no"', (client) => client.cache("/a", { data: "no" as never }), "/a"],
+    ["signal must be an AbortSignal, got an object", (client) => client.watch("/a", { signal: {} as never }), "/a"],
+    ["signal must be an AbortSignal, got 5", (client) => client.states({ signal: 5 as never })],
     [
       'mode must be "node", "children" or "recursive", got "all"',
       (client) => client.watch("/a", { mode: "all" as never }),
       "/a",
     ],
-    ["timeoutMs -1 is not a number of milliseconds from 0 up", (client) => client.close({ timeoutMs: -1 })],
-    ["joining is not a list of servers", (client) => client.reconfig({ joining: "server.4=a:1:2" as never })],
-    ["joining: 4 is not a server", (client) => client.reconfig({ joining: [4 as never] })],
-    ['leaving: "1,2" is not a server', (client) => client.reconfig({ leaving: ["1,2"] })],
-    ["fromConfig 5 is not a bigint", (client) => client.reconfig({ leaving: [1], fromConfig: 5 as never })],
-    ['connect string "" names no server', (client) => client.setServers("")],
-    ["auth: an identity is an object", (client) => client.addAuth(null as never)],
+    ["timeoutMs must be a number >= 0, got -1", (client) => client.close({ timeoutMs: -1 })],
+    [
+      'joining must be an array of servers, got "server.4=a:1:2"',
+      (client) => client.reconfig({ joining: "server.4=a:1:2" as never }),
+    ],
+    ["each entry of joining must be a single server, got 4", (client) => client.reconfig({ joining: [4 as never] })],
+    ['each entry of leaving must be a single server, got "1,2"', (client) => client.reconfig({ leaving: ["1,2"] })],
+    ["fromConfig must be a bigint, got 5", (client) => client.reconfig({ leaving: [1], fromConfig: 5 as never })],
+    ['the connect string must list at least one server, got ""', (client) => client.setServers("")],
+    ["auth: an identity must be an object, got null", (client) => client.addAuth(null as never)],
   ])("%s", async (message, call, path) => {
-    expect(await refusalOf(call)).toMatchObject({ message, path });
+    expect(await errorOf(call)).toMatchObject({ message, path });
   });
 
-  it("names the method it was given to", async () => {
-    expect(await refusalOf((client) => client.setServers("a:0"))).toMatchObject({ op: "setServers" });
-    expect(await refusalOf((client) => client.addAuth({ scheme: "" } as never))).toMatchObject({ op: "addAuth" });
+  it("names the method that received the option", async () => {
+    expect(await errorOf((client) => client.setServers("a:0"))).toMatchObject({ op: "setServers" });
+    expect(await errorOf((client) => client.addAuth({ scheme: "" } as never))).toMatchObject({ op: "addAuth" });
   });
 
-  it("is not shown at any length", async () => {
-    const refusal = await refusalOf((client) => client.get(`/${"x".repeat(1_000_000)}/`));
-    expect(refusal.message.length).toBeLessThan(300);
-    expect(refusal.message).toContain("(1000004 characters)");
+  it("truncates a long value", async () => {
+    const caught = await errorOf((client) => client.get(`/${"x".repeat(1_000_000)}/`));
+    expect(caught.message.length).toBeLessThan(300);
+    expect(caught.message).toContain("(1000004 characters)");
   });
 });

@@ -8,7 +8,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it("a watch names the server's paths to the server and the application's to it, through reconnects and lost sessions", async () => {
+it("watch() applies the chroot, and yields resync after a reconnect and after a new session", async () => {
   const { client, driver } = await openClient({ servers: "zk/app" });
   const watch = client.watch("/a");
   expect(driver.session.log).toEqual(["addWatch /app/a"]);
@@ -29,7 +29,7 @@ it("a watch names the server's paths to the server and the application's to it, 
   expect(await waiting.promise).toEqual({ done: true, value: undefined });
 });
 
-it("what changed while a read-only server served is resynchronised when the quorum gives the session another id", async () => {
+it("watch() yields resync when a read-only session moves to the quorum and gets a new id", async () => {
   const { client, driver } = await openClient({ info: { readOnly: true } });
   const watch = client.watch("/a");
   await driver.session.answer({ err: 0 });
@@ -45,9 +45,9 @@ it("what changed while a read-only server served is resynchronised when the quor
   await client.close();
 });
 
-it("what can never be watched or cached is refused, and nothing is watched by a closed client", async () => {
+it("watch() and cache() reject an invalid path, and fail on a closed client", async () => {
   const { client, driver } = await openClient();
-  expect(() => client.watch("a")).toThrow(/does not start with/);
+  expect(() => client.watch("a")).toThrow(/must start with/);
   expect(await rejection(client.cache("a"))).toMatchObject({ code: "INVALID_ARGUMENT", op: "cache" });
   await client.close();
   const watch = client.watch("/a");

@@ -7,7 +7,7 @@ import { listenersOf } from "../support/listeners.ts";
 import { openClient } from "../support/open-client.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 
-const refused = new AuthFailedError(-115);
+const authError = new AuthFailedError(-115);
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => {
@@ -19,8 +19,8 @@ async function statesOf(client: Client, into: string[]): Promise<void> {
   for await (const state of client.states()) into.push(state);
 }
 
-describe("the state of a client", () => {
-  it("follows the connection, through a lost session into the next one", async () => {
+describe("the client's state", () => {
+  it("states() yields each state through a reconnect, a session expiry and close()", async () => {
     const { client, driver } = await openClient();
     const seen: string[] = [];
     const reading = statesOf(client, seen);
@@ -35,7 +35,7 @@ describe("the state of a client", () => {
     expect(driver.sessions).toHaveLength(2);
   });
 
-  it("coalesces to the newest for a slow reader", async () => {
+  it("states() skips to the latest state for a slow consumer", async () => {
     const { client, driver } = await openClient();
     const states = client.states();
     expect(await states.next()).toEqual({ done: false, value: "connected" });
@@ -47,7 +47,7 @@ describe("the state of a client", () => {
     expect(await states.next()).toEqual({ done: true, value: undefined });
   });
 
-  it("finishes for a reader whose signal aborts", async () => {
+  it("states() finishes when its signal aborts", async () => {
     const { client } = await openClient();
     const controller = new AbortController();
     const states = client.states({ signal: controller.signal });
@@ -58,24 +58,24 @@ describe("the state of a client", () => {
     await client.close();
   });
 
-  it("is lost already when whoever follows the session hears of it, and no session is mistaken for a live one", async () => {
+  it("is already lost when the session's signal aborts, and whenConnected() then waits for the next session", async () => {
     const { client, driver } = await openClient();
     const { session } = client;
-    const heard: unknown[] = [];
+    const calls: unknown[] = [];
     let next: Promise<Session> | undefined;
     session.signal.addEventListener("abort", () => {
-      heard.push(client.state);
+      calls.push(client.state);
       next = client.whenConnected();
     });
     await driver.session.expire();
-    expect(heard).toEqual(["lost"]);
+    expect(calls).toEqual(["lost"]);
     await driver.session.connect();
     expect(await next).toBe(client.session);
     expect(client.session).not.toBe(session);
     await client.close();
   });
 
-  it("tells whether the server serves reads only", async () => {
+  it("readOnly reports whether the connected server is read-only", async () => {
     const { client, driver } = await openClient({ info: { readOnly: true } });
     expect(client.readOnly).toBe(true);
     await driver.session.disconnect();
@@ -85,8 +85,8 @@ describe("the state of a client", () => {
   });
 });
 
-describe("the session of a client", () => {
-  it("stays the same through suspension, and is another one after a loss", async () => {
+describe("client.session", () => {
+  it("stays the same across a reconnect, and is replaced after expiry", async () => {
     const { client, driver } = await openClient();
     const first = client.session;
     expect(first).toMatchObject({ id: 1n, negotiatedTimeoutMs: 10_000, connected: true });
@@ -104,7 +104,7 @@ describe("the session of a client", () => {
     expect(client.session.signal.reason).toMatchObject({ code: "CLOSED" });
   });
 
-  it("pins its operations: they are rejected after its end, not sent into the next one", async () => {
+  it("rejects its operations after it has ended, instead of retrying them in the next session", async () => {
     const { client, driver } = await openClient();
     const { session } = client;
     const [sent, waiting] = [rejection(session.get("/a")), rejection(session.get("/b", { timeoutMs: 60_000 }))];
@@ -118,7 +118,7 @@ describe("the session of a client", () => {
     await client.close();
   });
 
-  it("is opened with what the client knows by then: servers and identities", async () => {
+  it("is reopened with the servers from setServers() and the identities from addAuth()", async () => {
     const { client, driver } = await openClient({ auth: { scheme: "digest", username: "ann", password: "x" } });
     client.setServers("zk7,zk8:99");
     const added = client.addAuth({ scheme: "digest", username: "bob", password: "y" });
@@ -137,10 +137,10 @@ describe("the session of a client", () => {
   });
 });
 
-describe("addAuth", () => {
+describe("addAuth()", () => {
   const bob = { scheme: "digest", username: "bob", password: "y" } as const;
 
-  it("resolves in the next session if this one ends before the answer", async () => {
+  it("resolves in the next session if the current one expires before the response", async () => {
     const { client, driver } = await openClient();
     const added = watched(client.addAuth(bob));
     await driver.session.expire();
@@ -150,12 +150,12 @@ describe("addAuth", () => {
     await client.close();
   });
 
-  it("rejects when it is refused, and by its bounds", async () => {
+  it("rejects on failed authentication, on timeout and after close()", async () => {
     const { client, driver } = await openClient();
     const added = rejection(client.addAuth(bob));
     await turns();
-    driver.session.added[0]?.reject(refused);
-    expect(await added).toBe(refused);
+    driver.session.added[0]?.reject(authError);
+    expect(await added).toBe(authError);
     const bounded = rejection(client.addAuth(bob, { timeoutMs: 5 }));
     await vi.advanceTimersByTimeAsync(5);
     expect(await bounded).toMatchObject({ code: "TIMEOUT", op: "addAuth" });
@@ -164,16 +164,16 @@ describe("addAuth", () => {
   });
 });
 
-it("setServers refuses a chroot: it cannot change under those who use it", async () => {
+it("setServers() rejects a chroot or an invalid port, and keeps the current servers", async () => {
   const { client, driver } = await openClient({ servers: "zk1/app" });
   expect(() => client.setServers("zk2/other")).toThrow(/chroot/);
-  expect(() => client.setServers("zk2:0")).toThrow(/port 0/);
+  expect(() => client.setServers("zk2:0")).toThrow(/port of server "zk2:0"/);
   expect(driver.session.servers).toEqual([{ host: "zk1", port: 2181 }]);
   await client.close();
 });
 
-describe("whenConnected", () => {
-  it("waits through suspension and loss", async () => {
+describe("whenConnected()", () => {
+  it("keeps waiting through a disconnect and a session expiry", async () => {
     const { client, driver } = await openClient();
     expect(await client.whenConnected()).toBe(client.session);
     await driver.session.disconnect();
@@ -186,7 +186,7 @@ describe("whenConnected", () => {
     await client.close();
   });
 
-  it("keeps to its bounds, and leaves no listener", async () => {
+  it("honors timeoutMs and signal, and removes its listener", async () => {
     const { client, driver } = await openClient();
     await driver.session.disconnect();
     const controller = new AbortController();
@@ -201,7 +201,7 @@ describe("whenConnected", () => {
     await client.close();
   });
 
-  it("rejects when the client is closed, before or meanwhile", async () => {
+  it("rejects if the client is closed before or during the wait", async () => {
     const { client, driver } = await openClient();
     await driver.session.disconnect();
     const waiting = rejection(client.whenConnected());
@@ -217,7 +217,7 @@ describe("close()", () => {
     ["suspended", (driver) => driver.session.disconnect()],
     ["lost", (driver) => driver.session.expire()],
   ];
-  it.each(reach)("works while %s: what pends is rejected, every driver session closed", async (state, go) => {
+  it.each(reach)("rejects pending calls and closes every driver session while %s", async (state, go) => {
     const { client, driver } = await openClient();
     await go(driver);
     expect(client.state).toBe(state);
@@ -240,7 +240,7 @@ describe("close()", () => {
     expect(driver.sessions).toHaveLength(state === "lost" ? 2 : 1);
   });
 
-  it("is followed by nothing: operations are refused as not applied, and no session is opened", async () => {
+  it("makes later operations reject as not applied, and opens no new session", async () => {
     const { client, driver } = await openClient();
     await client.close();
     expect(await rejection(client.set("/a", "x"))).toMatchObject({ code: "CLOSED", outcome: "not-applied", op: "set" });
@@ -251,7 +251,7 @@ describe("close()", () => {
     expect([client.state, driver.sessions.length]).toEqual(["closed", 1]);
   });
 
-  it("may be called from where the end of the session is heard", async () => {
+  it("can be called from a listener of the session's signal", async () => {
     const { client, driver } = await openClient();
     let inner: Promise<void> | undefined;
     client.session.signal.addEventListener("abort", () => {
@@ -263,7 +263,7 @@ describe("close()", () => {
     expect(driver.sessions).toHaveLength(1);
   });
 
-  it("resolves once the driver has let go, for everyone who asked", async () => {
+  it("resolves for every caller after the driver has released its resources", async () => {
     const { client, driver } = await openClient();
     driver.session.slowToClose = true;
     const closings = [watched(client.close()), watched(client.close()), watched(client[Symbol.asyncDispose]())];
@@ -275,7 +275,7 @@ describe("close()", () => {
     expect([...closings, closed].map(({ state }) => state)).toEqual(["done", "done", "done", "done"]);
   });
 
-  it("is what leaving a block does", async () => {
+  it("is called at the end of an await using block", async () => {
     const { client } = await openClient();
     {
       await using inner = client;
@@ -286,21 +286,21 @@ describe("close()", () => {
   });
 });
 
-describe("a refused credential", () => {
-  it("closes the client with the error: another session would fare no better", async () => {
+describe("failed authentication", () => {
+  it("closes the client with the error, without opening another session", async () => {
     const { client, driver } = await openClient();
     const seen: string[] = [];
     const reading = statesOf(client, seen);
     const pending = rejection(client.get("/a"));
-    await driver.session.failAuth(refused);
-    expect(await client.closed).toBe(refused);
+    await driver.session.failAuth(authError);
+    expect(await client.closed).toBe(authError);
     expect(await pending).toMatchObject({ code: "AUTH_FAILED", op: "get", path: "/a" });
     await reading;
     expect(seen.at(-1)).toBe("closed");
-    expect(client.session.signal.reason).toBe(refused);
+    expect(client.session.signal.reason).toBe(authError);
     expect(driver.sessions).toHaveLength(1);
     await client.close();
-    expect(await client.closed).toBe(refused);
-    expect(await rejection(client.whenConnected())).toBe(refused);
+    expect(await client.closed).toBe(authError);
+    expect(await rejection(client.whenConnected())).toBe(authError);
   });
 });

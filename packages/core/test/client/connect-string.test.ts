@@ -2,17 +2,17 @@ import { describe, expect, it } from "vitest";
 import { formatServer, parseConnectString } from "../../src/client/connect-string.ts";
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
 
-function refusal(text: unknown): InvalidArgumentError {
+function errorOf(text: unknown): InvalidArgumentError {
   try {
     parseConnectString(text as string);
   } catch (error) {
     if (error instanceof InvalidArgumentError) return error;
     throw error;
   }
-  throw new Error(`it was expected to refuse ${JSON.stringify(text)}`);
+  throw new Error(`expected an InvalidArgumentError for ${JSON.stringify(text)}`);
 }
 
-describe("a connect string", () => {
+describe("parseConnectString()", () => {
   it.each<[text: string, servers: [host: string, port: number][], chroot?: string]>([
     ["zk", [["zk", 2181]]],
     [
@@ -89,7 +89,7 @@ describe("a connect string", () => {
       ],
       "/app",
     ],
-  ])("%j is read", (text, servers, chroot = "") => {
+  ])("parses %j", (text, servers, chroot = "") => {
     expect(parseConnectString(text)).toEqual({ servers: servers.map(([host, port]) => ({ host, port })), chroot });
   });
 
@@ -97,46 +97,46 @@ describe("a connect string", () => {
     ["dns-srv://_zookeeper._tcp.example.com", "_zookeeper._tcp.example.com", ""],
     [" DNS-SRV://zk.example.com./app/x ", "zk.example.com.", "/app/x"],
     ["dns-srv://zk/", "zk", ""],
-  ])("%j names a service", (text, service, chroot) => {
+  ])("parses %j as a DNS service name", (text, service, chroot) => {
     expect(parseConnectString(text)).toEqual({ servers: [], service, chroot });
   });
 
   it.each([
-    ["", '""'],
-    ["   ", "names no server"],
-    ["/app", 'server ""'],
-    [",", "names no server"],
+    ["", 'got ""'],
+    ["   ", "must list at least one server"],
+    ["/app", 'host[:port], got ""'],
+    [",", "must list at least one server"],
     ["zk1/app,zk2/other", "write the chroot once"],
     ["zk1/app,zk2", "write the chroot once"],
     ["zk1,zk2/app,zk3/app", "write the chroot once"],
-    ["zk1:2181/app,/app", 'server ""'],
-    ["10.0.0.1:2888:3888", 'server "10.0.0.1:2888:3888"'],
+    ["zk1:2181/app,/app", 'host[:port], got ""'],
+    ["10.0.0.1:2888:3888", 'host[:port], got "10.0.0.1:2888:3888"'],
     ["2001:db8::5:2181", "write [2001:db8::5]:2181 or [2001:db8::5:2181]"],
     ["::1:2181", "write [::1]:2181 or [::1:2181]"],
-    ["zookeeper://zk1:2181", 'begins with "zookeeper://": write host1:2181'],
-    ["zk:", 'server "zk:"'],
-    ["zk:http", 'server "zk:http"'],
-    ["cafe:babe", 'server "cafe:babe"'],
-    ["zk:2181:2182", 'server "zk:2181:2182"'],
-    ["zk:-1", 'server "zk:-1"'],
-    ["z k", 'server "z k"'],
-    ["[::1", 'server "[::1"'],
-    ["[::1]2181", 'server "[::1]2181"'],
-    ["[zk]:2181", 'server "[zk]:2181"'],
-    ["[cafe]:2181", 'server "[cafe]:2181"'],
-    ["zk:0", 'port 0 of server "zk:0"'],
-    ["zk:65536", 'port 65536 of server "zk:65536"'],
-    ["zk:99999999999999999999", "port 99999999999999999999"],
-    ["dns-srv://", '"" in the connect string is not the one name of a service'],
-    ["dns-srv://zk:2181", '"zk:2181" in the connect string is not the one name'],
-    ["dns-srv://a,b/app", '"a,b" in the connect string is not the one name'],
-    ["dns-srv://zk//app", 'path "//app"'],
-    ["zk://zk1:2181", 'begins with "zk://": write host1:2181'],
-    ["zk//app", 'path "//app"'],
-    ["zk/app/", 'path "/app/"'],
-    ["zk/../x", 'path "/../x"'],
-  ])("%j is refused, the offending part named", (text, named) => {
-    const error = refusal(text);
+    ["zookeeper://zk1:2181", 'must not start with "zookeeper://"; use host1:2181'],
+    ["zk:", 'host[:port], got "zk:"'],
+    ["zk:http", 'host[:port], got "zk:http"'],
+    ["cafe:babe", 'host[:port], got "cafe:babe"'],
+    ["zk:2181:2182", 'host[:port], got "zk:2181:2182"'],
+    ["zk:-1", 'host[:port], got "zk:-1"'],
+    ["z k", 'host[:port], got "z k"'],
+    ["[::1", 'host[:port], got "[::1"'],
+    ["[::1]2181", 'host[:port], got "[::1]2181"'],
+    ["[zk]:2181", 'host[:port], got "[zk]:2181"'],
+    ["[cafe]:2181", 'host[:port], got "[cafe]:2181"'],
+    ["zk:0", 'port of server "zk:0" must be from 1 to 65535, got 0'],
+    ["zk:65536", 'port of server "zk:65536" must be from 1 to 65535, got 65536'],
+    ["zk:99999999999999999999", "from 1 to 65535, got 99999999999999999999"],
+    ["dns-srv://", 'one DNS name, as in dns-srv://_zookeeper._tcp.example.com/chroot, got ""'],
+    ["dns-srv://zk:2181", 'one DNS name, as in dns-srv://_zookeeper._tcp.example.com/chroot, got "zk:2181"'],
+    ["dns-srv://a,b/app", 'one DNS name, as in dns-srv://_zookeeper._tcp.example.com/chroot, got "a,b"'],
+    ["dns-srv://zk//app", 'path must not have an empty component, got "//app"'],
+    ["zk://zk1:2181", 'must not start with "zk://"; use host1:2181'],
+    ["zk//app", 'path must not have an empty component, got "//app"'],
+    ["zk/app/", 'path must not end with /, got "/app/"'],
+    ["zk/../x", 'path must not have a relative component, got "/../x"'],
+  ])("rejects %j and names the invalid part", (text, named) => {
+    const error = errorOf(text);
     expect(error.message).toContain(named);
     expect(error).toMatchObject({ code: "INVALID_ARGUMENT", op: "connect" });
   });
@@ -151,16 +151,16 @@ describe("a connect string", () => {
     "//user:hunter2@zk:2181",
     "zk//hunter2@zk2/",
     "[hunter2@::1]:2181",
-  ])("%j is refused without showing what may be a password", (text) => {
-    const error = refusal(text);
+  ])("rejects %j without revealing a possible password", (text) => {
+    const error = errorOf(text);
     expect(`${error.message} ${String(error.path)} ${error.stack}`).not.toContain("hunter2");
   });
 
-  it.each([undefined, null, 5, {}, ["zk"]])("%j is refused, being no text", (text) => {
-    expect(refusal(text).code).toBe("INVALID_ARGUMENT");
+  it.each([undefined, null, 5, {}, ["zk"]])("rejects %j, which is not a string", (text) => {
+    expect(errorOf(text).code).toBe("INVALID_ARGUMENT");
   });
 });
 
-it("a server is shown as it would be written", () => {
+it("formatServer() returns host:port, with brackets around an IPv6 host", () => {
   expect([formatServer({ host: "zk", port: 1 }), formatServer({ host: "::1", port: 2 })]).toEqual(["zk:1", "[::1]:2"]);
 });

@@ -19,7 +19,7 @@ afterEach(() => {
 });
 
 describe("connect()", () => {
-  it("resolves with a live session, and leaves no listener and no timer of its own", async () => {
+  it("resolves with a connected client, and removes its listener and timer", async () => {
     const driver = new FakeDriver();
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
@@ -40,7 +40,7 @@ describe("connect()", () => {
     await client.close();
   });
 
-  it("rejects at connectTimeoutMs, with every server that was tried and its newest failure", async () => {
+  it("rejects after connectTimeoutMs, and lists the latest failure of each server", async () => {
     const driver = new FakeDriver();
     const connecting = rejection(connect("zk1,[::2]:2182", { driver, connectTimeoutMs: 3_000 }));
     await turns();
@@ -65,7 +65,7 @@ describe("connect()", () => {
     expect(driver.session.closeCalls).toBeGreaterThan(0);
   });
 
-  it("lists the server it was cut short at, unless more is known of it", async () => {
+  it("lists an interrupted attempt, unless that server has already failed", async () => {
     const driver = new FakeDriver();
     const connecting = rejection(connect("zk1,[::2]:2182", { driver, connectTimeoutMs: 1_000 }));
     await turns();
@@ -76,10 +76,10 @@ describe("connect()", () => {
     expect(error).toMatchObject({
       attempts: [
         { server: "zk1:2181", cause: { message: "refused" } },
-        { server: "[::2]:2182", cause: { code: "TIMEOUT", message: "connect: not done within 1000 ms" } },
+        { server: "[::2]:2182", cause: { code: "TIMEOUT", message: "connect: timed out after 1000 ms" } },
       ],
     });
-    expect(error.message).toContain("[::2]:2182 (connect: not done within 1000 ms)");
+    expect(error.message).toContain("[::2]:2182 (connect: timed out after 1000 ms)");
 
     const again = rejection(connect("zk1", { driver, connectTimeoutMs: 1_000 }));
     await turns();
@@ -89,7 +89,7 @@ describe("connect()", () => {
     expect(await again).toMatchObject({ attempts: [{ server: "zk1:2181", cause: { message: "refused" } }] });
   });
 
-  it("rejects when the signal aborts, also before", async () => {
+  it("rejects if the signal aborts during or before the call", async () => {
     const driver = new FakeDriver();
     const controller = new AbortController();
     const connecting = rejection(connect("zk1", { driver, signal: controller.signal }));
@@ -102,7 +102,7 @@ describe("connect()", () => {
     expect(driver.sessions.map(({ closeCalls }) => closeCalls > 0)).toEqual([true]);
   });
 
-  it("rejects when a credential is refused", async () => {
+  it("rejects when authentication fails", async () => {
     const driver = new FakeDriver();
     const connecting = rejection(connect("zk1", { driver }));
     await turns();
@@ -112,7 +112,7 @@ describe("connect()", () => {
     expect(driver.sessions).toHaveLength(1);
   });
 
-  it("goes on with a new session when the first one expires at once", async () => {
+  it("opens another session if the first one expires while connecting", async () => {
     const driver = new FakeDriver();
     const connecting = connect("zk1", { driver });
     await turns();
@@ -127,7 +127,7 @@ describe("connect()", () => {
     ["zk1:0", {}],
     ["zk1", { sessionTimeoutMs: -1 }],
     ["zk1", { auth: { scheme: "digest", username: "", password: "hunter2" } as const }],
-  ])("refuses %j with %j before anything is opened", async (servers, options) => {
+  ])("rejects %j with %j before it opens a session", async (servers, options) => {
     const driver = new FakeDriver();
     const error = await rejection(connect(servers, { driver, ...options }));
     expect(error).toBeInstanceOf(InvalidArgumentError);
@@ -135,7 +135,7 @@ describe("connect()", () => {
     expect(driver.sessions).toEqual([]);
   });
 
-  it("rejects as the driver does when that cannot even begin", async () => {
+  it("rejects with the driver's error if the driver cannot start", async () => {
     const driver = new FakeDriver();
     driver.open = () => {
       throw new InvalidArgumentError("no such certificate");
@@ -143,7 +143,7 @@ describe("connect()", () => {
     expect(await rejection(connect("zk1", { driver }))).toMatchObject({ message: "no such certificate" });
   });
 
-  it("tells the logger of what failed, and no secret", async () => {
+  it("logs failed attempts and state changes, but no secret", async () => {
     const driver = new FakeDriver();
     const lines: string[] = [];
     const log = (message: string, details?: object): void => void lines.push(message + JSON.stringify(details ?? {}));
@@ -156,12 +156,12 @@ describe("connect()", () => {
     const client = await connecting;
     await driver.session.expire();
     await client.close();
-    expect(lines.join("\n")).toContain("cannot use server zk1:2181");
+    expect(lines.join("\n")).toContain("failed to connect to zk1:2181");
     expect(lines.join("\n")).toContain("connection connecting -> connected");
     expect(lines.join("\n")).not.toContain("hunter2");
   });
 
-  it("comes at once without a session if asked to, and finds one later", async () => {
+  it("resolves immediately with waitForSession: false, and connects later", async () => {
     const driver = new FakeDriver();
     const client = await connect("zk1", { driver, waitForSession: false, connectTimeoutMs: 50 });
     expect(client.state).toBe("connecting");
@@ -176,7 +176,7 @@ describe("connect()", () => {
     await client.close();
   });
 
-  it("refuses what can never work, and a signal that has aborted, without a session too", async () => {
+  it("rejects an invalid argument or an aborted signal with waitForSession: false", async () => {
     const driver = new FakeDriver();
     await expect(connect("", { driver, waitForSession: false })).rejects.toBeInstanceOf(InvalidArgumentError);
     const aborted = connect("zk1", { driver, waitForSession: false, signal: AbortSignal.abort() });

@@ -22,6 +22,6 @@ it.each<[from: ConnectionState, event: ConnectionEvent, to: ConnectionState]>([
   ["closed", "disconnected", "closed"],
   ["closed", "session-ended", "closed"],
   ["closed", "closed", "closed"],
-])("%s, when %s: %s", (from, event, to) => {
+])("nextState(%s, %s) is %s", (from, event, to) => {
   expect(nextState(from, event)).toBe(to);
 });

@@ -4,97 +4,97 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { onAbort } from "../../src/async/abort.ts";
 import { Notifier } from "../../src/async/notifier.ts";
 import { formatServer } from "../../src/client/connect-string.ts";
-import { EnsembleFollower, type Following } from "../../src/client/ensemble-follower.ts";
+import { EnsembleFollower, type EnsembleFollowerHost } from "../../src/client/ensemble-follower.ts";
 import { Servers } from "../../src/client/servers.ts";
 import { silentLogger } from "../../src/diagnostics/logger.ts";
 import type { ServerAddress } from "../../src/driver/driver.ts";
 import type { RequestExecutor } from "../../src/operations/request-executor.ts";
 
-/** What a server answers: the configuration, and the stat of the root. */
-interface Answers {
+/** A server's responses: its configuration and the pzxid of its root. */
+interface Responses {
   readonly config: string;
   readonly pzxid: bigint;
 }
 
 const member = (id: number): string => `server.${id}=zk${id}:2888:3888:participant;0.0.0.0:2181`;
-const ours = (...ids: readonly number[]): Answers => ({ config: ids.map(member).join("\n"), pzxid: 7n });
+const ours = (...ids: readonly number[]): Responses => ({ config: ids.map(member).join("\n"), pzxid: 7n });
 
 let controller: AbortController;
-/** What the servers that can be reached answer; the first is the one that the clients are connected to. */
-let reachable: Map<string, Answers>;
-const bells = new Set<Notifier>();
+/** The responses of each reachable server. The clients are connected to the first. */
+let reachable: Map<string, Responses>;
+const notifiers = new Set<Notifier>();
 
 beforeEach(() => {
   controller = new AbortController();
   reachable = new Map();
-  bells.clear();
+  notifiers.clear();
 });
 
 afterEach(() => controller.abort());
 
-function callerAt(server: string): RequestExecutor {
+function executorAt(server: string): RequestExecutor {
   const call = async ({ op }: Operation): Promise<unknown> => {
-    const answers = reachable.get(server);
-    if (answers === undefined) throw new Error("no server");
-    if (op === "getData") return { data: Buffer.from(answers.config), stat: {} };
-    return op === "exists" ? { stat: { pzxid: answers.pzxid, cversion: 1 } } : {};
+    const responses = reachable.get(server);
+    if (responses === undefined) throw new Error("no server");
+    if (op === "getData") return { data: Buffer.from(responses.config), stat: {} };
+    return op === "exists" ? { stat: { pzxid: responses.pzxid, cversion: 1 } } : {};
   };
   return { call } as unknown as RequestExecutor;
 }
 
 /**
- * A client that follows, of servers it was given by another name.
+ * Starts a follower for a client whose configured server has a name that is not in the configuration.
  *
- * @param refusals how many times a server that has joined refuses the client
+ * @param rejections how many times a new member rejects the client
  */
-function follow(float: () => number = () => 0, refusals = 0) {
+function follow(float: () => number = () => 0, rejections = 0) {
   const servers = new Servers({ servers: [{ host: "given", port: 2181 }], chroot: "" });
   const moves: string[][] = [];
   const core = {
     info: undefined as { server: ServerAddress } | undefined,
     setServers: (list: readonly ServerAddress[]) => {
       moves.push(list.map(formatServer));
-      if (list.length === 1 && --refusals < 0) core.info = { server: list[0] ?? expect.fail("no server") };
+      if (list.length === 1 && --rejections < 0) core.info = { server: list[0] ?? expect.fail("no server") };
     },
-    inLull: async (action: () => void) => action(),
+    runWhenIdle: async (action: () => void) => action(),
     whenConnected: async () => {},
   };
-  const bell = new Notifier();
-  bells.add(bell);
+  const notifier = new Notifier();
+  notifiers.add(notifier);
   async function* watch(_: string, { signal }: { signal?: AbortSignal | undefined } = {}) {
-    onAbort(signal, () => bell.notify());
+    onAbort(signal, () => notifier.notify());
     for (;;) {
-      await bell.wait();
+      await notifier.wait();
       if (signal?.aborted === true) return;
       yield;
     }
   }
   const following = {
     options: { random: { float, uuid: () => "" }, logger: silentLogger, sessionTimeoutMs: 0, connectTimeoutMs: 100 },
-    caller: callerAt("given"),
+    executor: executorAt("given"),
     watches: { watch },
     servers,
     core: () => core,
-    alone: (server: ServerAddress) => ({
+    createProbe: (server: ServerAddress) => ({
       server,
       whenConnected: async () => reachable.has(server.host) || Promise.reject(new Error("no server")),
       close: async () => {},
     }),
-    callerOf: ({ server }: { server: ServerAddress }) => callerAt(server.host),
+    executorOf: ({ server }: { server: ServerAddress }) => executorAt(server.host),
   };
-  void new EnsembleFollower(following as unknown as Following).run(controller.signal);
+  void new EnsembleFollower(following as unknown as EnsembleFollowerHost).run(controller.signal);
   return { servers, moves, learned: () => servers.learned.map(formatServer) };
 }
 
-function change(answers: Answers): void {
-  for (const server of reachable.keys()) reachable.set(server, answers);
-  for (const bell of bells) bell.notify();
+function change(responses: Responses): void {
+  for (const server of reachable.keys()) reachable.set(server, responses);
+  for (const notifier of notifiers) notifier.notify();
 }
 
-it("uses members that can be reached and are of the same ensemble, and never gives up those it was given", async () => {
+it("followEnsemble adds reachable members of the same ensemble, and keeps the configured servers", async () => {
   reachable.set("given", ours(1, 2, 3));
   reachable.set("zk1", ours(1, 2, 3));
-  // Named alike, in another place.
+  // A server with the same name in another ensemble.
   reachable.set("zk2", { ...ours(1, 2, 3), pzxid: 8n });
   const { learned, servers } = follow();
   await eventually(() => expect(learned()).toEqual(["zk1:2181"]));
@@ -104,20 +104,20 @@ it("uses members that can be reached and are of the same ensemble, and never giv
   expect(servers.all.map(formatServer)).toEqual(["given:2181"]);
 });
 
-it("tries again to move to a server that refused it, as one that lags behind does", async () => {
+it("followEnsemble retries the move to a new member that rejects the client", async () => {
   for (const server of ["given", "zk1", "zk2"]) reachable.set(server, ours(1));
   const { moves, learned } = follow(() => 0, 2);
   await eventually(() => expect(learned()).toEqual(["zk1:2181"]));
   change(ours(1, 2));
   const attempts = () => moves.filter((list) => list.join() === "zk2:2181").length;
   await eventually(() => expect(attempts()).toBe(3));
-  // It has arrived, and takes up the next change.
+  // The client has moved, and handles the next change.
   change(ours(2));
   await eventually(() => expect(learned()).toEqual(["zk2:2181"]));
   expect(attempts()).toBe(3);
 });
 
-it("a quarter of the clients goes to the fourth server, and nobody for another reason", async () => {
+it("followEnsemble moves a quarter of the clients to a fourth server, and none when a server is replaced", async () => {
   for (const server of ["given", "zk1", "zk2", "zk3", "zk4"]) reachable.set(server, ours(1, 2, 3));
   let state = 1;
   const float = (): number => {
@@ -131,7 +131,7 @@ it("a quarter of the clients goes to the fourth server, and nobody for another r
   change(ours(1, 2, 3, 4));
   await eventually(areAll(4));
   expect(moved("zk4:2181") / 400).toBeCloseTo(0.25, 1);
-  // One goes and another comes: the clients of the first find their way by themselves.
+  // One server replaces another. The clients of the removed one reconnect by themselves.
   reachable.set("zk5", ours());
   change(ours(1, 2, 3, 5));
   await eventually(() => clients.every(({ learned }) => learned().includes("zk5:2181")));

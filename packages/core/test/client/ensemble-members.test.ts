@@ -4,7 +4,7 @@ import { isLoopback, membersIn } from "../../src/client/ensemble-members.ts";
 const addressesIn = (text: string, isLocal = false): unknown[] =>
   membersIn(text, isLocal).map(({ address }) => address && `${address.host} ${address.port}`);
 
-it("members have the addresses that clients can use", () => {
+it("membersIn() returns each member's client address, and replaces a wildcard with the quorum host", () => {
   const text = [
     "server.1=10.0.0.1:2888:3888:participant;10.0.0.9:2181",
     "server.2=zk2:2888:3888:participant;0.0.0.0:2182",
@@ -30,7 +30,7 @@ it("members have the addresses that clients can use", () => {
   expect(addressesIn("version=0")).toEqual([]);
 });
 
-it("a loopback address is for clients on the same machine", () => {
+it("membersIn() returns loopback addresses only to a client on the same machine", () => {
   const text =
     "server.1=a:1:2:participant;127.0.0.1:2181\nserver.2=localhost:1:2:participant;2182\nserver.3=b:1:2;[::1]:3";
   expect(addressesIn(text)).toEqual([undefined, undefined, undefined]);

@@ -4,18 +4,18 @@ import { type ConnectOptions, resolveOptions } from "../../src/client/options.ts
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
 import { openAcl } from "../../src/znode/acl.ts";
 
-function refusal(act: () => unknown): InvalidArgumentError {
+function errorOf(act: () => unknown): InvalidArgumentError {
   try {
     act();
   } catch (error) {
     if (error instanceof InvalidArgumentError) return error;
     throw error;
   }
-  throw new Error("it was expected to refuse");
+  throw new Error("expected an InvalidArgumentError");
 }
 
-describe("the options of connect()", () => {
-  it("have the defaults their documentation tells", () => {
+describe("resolveOptions()", () => {
+  it("applies the documented defaults", () => {
     const resolved = resolveOptions({});
     expect(resolved).toMatchObject({
       sessionTimeoutMs: 10_000,
@@ -36,7 +36,7 @@ describe("the options of connect()", () => {
     });
   });
 
-  it("take undefined for what is left out", () => {
+  it("treats an undefined option as omitted", () => {
     const options: Required<ConnectOptions> = {
       sessionTimeoutMs: undefined,
       connectTimeoutMs: undefined,
@@ -60,18 +60,18 @@ describe("the options of connect()", () => {
     expect(resolveOptions({ ...options, driver })).toEqual(resolveOptions({ driver }));
   });
 
-  it("take true and false for tls", () => {
+  it("accepts a boolean or an object for tls", () => {
     expect(resolveOptions({ tls: true }).tls).toEqual({});
     expect(resolveOptions({ tls: false }).tls).toBeUndefined();
     expect(resolveOptions({ tls: { servername: "zk" } }).tls).toEqual({ servername: "zk" });
   });
 
-  it("take no retry at all", () => {
+  it("disables retries with retry: false, and fills in partial retry options", () => {
     expect(resolveOptions({ retry: false }).retry.retries).toBe(0);
     expect(resolveOptions({ retry: { retries: 2 } }).retry).toEqual({ retries: 2, minDelayMs: 20, maxDelayMs: 1_000 });
   });
 
-  it.each<[option: string, options: object, shown: string]>([
+  it.each<[option: string, options: object, fragment: string]>([
     ["sessionTimeoutMs", { sessionTimeoutMs: 0 }, "0"],
     ["sessionTimeoutMs", { sessionTimeoutMs: 2 ** 31 }, "2147483648"],
     ["sessionTimeoutMs", { sessionTimeoutMs: 1_000.5 }, "1000.5"],
@@ -95,16 +95,16 @@ describe("the options of connect()", () => {
     ["driver", { driver: 5 }, "5"],
     ["logger", { logger: { debug() {}, info() {}, warn() {} } }, "error"],
     ["random", { random: { float: () => 0 } }, "uuid"],
-  ])("refuse a bad %s: %j", (option, options, shown) => {
-    const error = refusal(() => resolveOptions(options as ConnectOptions));
+  ])("rejects an invalid %s: %j", (option, options, fragment) => {
+    const error = errorOf(() => resolveOptions(options as ConnectOptions));
     expect(error.message).toContain(option);
-    expect(error.message).toContain(shown);
+    expect(error.message).toContain(fragment);
     expect(error).toMatchObject({ code: "INVALID_ARGUMENT", op: "connect" });
   });
 });
 
 describe("auth", () => {
-  it("gives the credential packets, in order, and the SASL identity apart", () => {
+  it("credentialsOf() returns the auth packets in order, and the SASL identity separately", () => {
     const { credentials, sasl } = credentialsOf([
       { scheme: "digest", username: "ann", password: "a:b" },
       { scheme: "sasl", username: "bob", password: "y" },
@@ -140,15 +140,15 @@ describe("auth", () => {
     ],
     ["object", "ann:hunter2"],
     ["object", [null]],
-  ])("refuses a bad %s, showing no secret: %#", (why, auth) => {
-    const error = refusal(() => credentialsOf(auth as never));
+  ])("credentialsOf() rejects an invalid %s without revealing the secret: %#", (why, auth) => {
+    const error = errorOf(() => credentialsOf(auth as never));
     expect(error.message).toContain(why);
     expect(error.message).not.toContain("hunter2");
   });
 
-  it("is only a credential packet once connected", () => {
+  it("addAuth() rejects a SASL identity", () => {
     expect(
-      refusal(() => credentialOf({ scheme: "sasl", username: "a", password: "hunter2" }, "addAuth")).message,
+      errorOf(() => credentialOf({ scheme: "sasl", username: "a", password: "hunter2" }, "addAuth")).message,
     ).toContain("sasl");
   });
 });

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { type Logger, unfailing } from "../../src/diagnostics/logger.ts";
+import { type Logger, safeLogger } from "../../src/diagnostics/logger.ts";
 
-it("a logger that throws, or rejects, is called and stops nothing", async () => {
+it("safeLogger() calls the logger, and ignores its exceptions and rejections", async () => {
   const called: string[] = [];
   const broken =
     (level: string) =>
@@ -16,7 +16,7 @@ it("a logger that throws, or rejects, is called and stops nothing", async () => 
     warn: broken("warn"),
     error: broken("error"),
   };
-  const logger = unfailing(levels);
+  const logger = safeLogger(levels);
   for (const level of ["debug", "info", "warn", "error"] as const) logger[level]("hello");
   expect(called).toEqual(["debug hello", "info hello", "warn hello", "error hello"]);
   // An unhandled rejection would fail the run.

@@ -15,7 +15,7 @@ import { turns } from "../support/turns.ts";
 
 const clients: Client[] = [];
 
-/** A client of a driver that can do nothing but what every driver can, or these things besides. */
+/** A client whose driver has only `create2` and the given capabilities. */
 async function limitedClient(...able: Capability[]): Promise<{ client: Client; driver: FakeDriver }> {
   const driver = new FakeDriver();
   driver.capabilities = new Set<Capability>(["create2", ...able]);
@@ -45,18 +45,21 @@ const asked: readonly (readonly [Capability, (client: Client) => Promise<unknown
   ["reconfig", (client) => client.reconfig({ leaving: [1] })],
 ];
 
-describe("what a driver cannot do", () => {
-  it.each(asked)("without %s is rejected at once, names the default driver, and sends nothing", async (name, ask) => {
-    const { client, driver } = await limitedClient();
-    const failure: unknown = await ask(client).catch((error: unknown) => error);
-    expect(failure).toBeInstanceOf(UnsupportedError);
-    expect(failure).toMatchObject({ code: "UNSUPPORTED", capability: name, retryable: false });
-    expect((failure as Error).message).toContain("the fake driver");
-    expect((failure as Error).message).toContain("default driver (wireDriver");
-    expect(driver.session.open).toEqual([]);
-  });
+describe("a driver with limited capabilities", () => {
+  it.each(asked)(
+    "without %s: the call rejects immediately, suggests the default driver and sends nothing",
+    async (name, ask) => {
+      const { client, driver } = await limitedClient();
+      const failure: unknown = await ask(client).catch((error: unknown) => error);
+      expect(failure).toBeInstanceOf(UnsupportedError);
+      expect(failure).toMatchObject({ code: "UNSUPPORTED", capability: name, retryable: false });
+      expect((failure as Error).message).toContain("the fake driver");
+      expect((failure as Error).message).toContain("default driver (wireDriver");
+      expect(driver.session.open).toEqual([]);
+    },
+  );
 
-  it.each(asked)("with %s is asked for", async (name, ask) => {
+  it.each(asked)("with %s: the request is sent", async (name, ask) => {
     const { client, driver } = await limitedClient(name);
     const asking = ask(client);
     await turns();
@@ -65,14 +68,14 @@ describe("what a driver cannot do", () => {
     await expect(asking).rejects.toThrow("enough");
   });
 
-  it("does not wait for a connection before it is rejected", async () => {
+  it("an unsupported call rejects without waiting for a connection", async () => {
     const { client, driver } = await limitedClient();
     await driver.session.disconnect();
     await expect(client.whoAmI()).rejects.toThrow(UnsupportedError);
     await expect(client.session.getAcl("/a", { timeoutMs: 60_000 })).rejects.toThrow(UnsupportedError);
   });
 
-  it("is no reason to do without data: what is left out is sent as no bytes", async () => {
+  it("create() without data sends empty data if null is unsupported", async () => {
     const { client, driver } = await limitedClient();
     const creating = client.create("/a");
     await turns();
@@ -82,7 +85,7 @@ describe("what a driver cannot do", () => {
     await creating;
   });
 
-  it("makes parents persistent znodes where there are no containers", async () => {
+  it("create() makes persistent parents if containers are unsupported", async () => {
     const { client, driver } = await limitedClient();
     const creating = client.create("/p/a", "", { parents: "container" });
     const operations: string[] = [];
@@ -98,7 +101,7 @@ describe("what a driver cannot do", () => {
     expect(operations).toEqual(["create2 /p/a 0", "create2 /p 0", "create2 /p/a 0"]);
   });
 
-  it("leaves watches to one-shot ones, whose read leaves at once", async () => {
+  it("watch() immediately sets a one-shot watch if persistent watches are unsupported", async () => {
     const { client, driver } = await limitedClient();
     const watch = client.watch("/a");
     expect(driver.session.open.map(({ operation }) => operation)).toEqual([{ op: "exists", path: "/a", watch: true }]);
@@ -110,7 +113,7 @@ describe("what a driver cannot do", () => {
     ["sasl", { auth: { scheme: "sasl", username: "jo", password: "secret" } }],
     ["read-only", { readOnly: true }],
     ["create-acl", { acl: readAcl }],
-  ])("%s is refused by connect()", async (name, options) => {
+  ])("connect() rejects an option that needs %s", async (name, options) => {
     const driver = new FakeDriver();
     driver.capabilities = new Set([...allCapabilities].filter((able) => able !== name));
     await expect(connect("zk1", { ...options, driver })).rejects.toMatchObject({
@@ -120,7 +123,7 @@ describe("what a driver cannot do", () => {
     expect(driver.sessions).toEqual([]);
   });
 
-  it("is told by recipes before they start", async () => {
+  it("requireCapability() throws only for a missing capability", async () => {
     const { client } = await limitedClient();
     expect(() => requireCapability(client, "transactions", { op: "queue", path: "/q" })).toThrow(UnsupportedError);
     expect(() => requireCapability(client, "create2", { op: "queue", path: "/q" })).not.toThrow();

@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { errorFromServer } from "../../src/errors/server-errors.ts";
 import * as core from "../../src/index.ts";
 
-describe("errors from the server", () => {
-  it("tell what they are about, and where in a transaction", () => {
+describe("errorFromServer()", () => {
+  it("includes the operation, the path and the index in the transaction", () => {
     const error = errorFromServer(ErrorCode.NO_AUTH, { op: "get", path: "/a", index: 2 });
     expect(error).toBeInstanceOf(core.ServerError);
     expect(error).toBeInstanceOf(core.QuorateError);
@@ -18,7 +18,7 @@ describe("errors from the server", () => {
     expect(error.message).toMatch(/^get \/a: .*operation 2 of the transaction\)$/);
   });
 
-  it("that mean something for the client are its own errors", () => {
+  it("maps session and UNIMPLEMENTED codes to the client's error classes", () => {
     for (const code of [ErrorCode.SESSION_EXPIRED, ErrorCode.UNKNOWN_SESSION]) {
       expect(errorFromServer(code)).toMatchObject({
         code: "SESSION_EXPIRED",
@@ -30,7 +30,7 @@ describe("errors from the server", () => {
   });
 });
 
-describe("the client's own errors", () => {
+describe("client errors", () => {
   const attempt = { server: "zk:2181", cause: new Error("refused") };
   it.each<[error: core.QuorateError, code: string, retryable: boolean]>([
     [new core.ConnectionLossError("x"), "CONNECTION_LOSS", true],
@@ -50,7 +50,7 @@ describe("the client's own errors", () => {
     expect(core.QuorateError.isQuorateError(error)).toBe(true);
   });
 
-  it("tell an unknown outcome unless they know better", () => {
+  it('have outcome "unknown" by default', () => {
     for (const Class of [core.ConnectionLossError, core.SessionExpiredError, core.ClosedError, core.TimeoutError]) {
       expect([new Class("x").outcome, new Class("x", { outcome: "not-applied" }).outcome]).toEqual([
         "unknown",

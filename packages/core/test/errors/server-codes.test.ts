@@ -5,62 +5,67 @@ import { errorFromServer } from "../../src/errors/server-errors.ts";
 import * as core from "../../src/index.ts";
 import { isPermanentError } from "../../src/recipe/in-session.ts";
 
-/** What a recipe that goes on by itself does about it: tells its caller, or tries again. */
-type Then = "told" | "again";
+/** Whether a recipe reports the error to its caller (permanent) or retries (transient). */
+type Reaction = "report" | "retry";
 
-/** Every code of ZooKeeper 3.4 to 3.9 and two of its C client: class, whether `retryable`, and what recipes do. */
-const table: Record<keyof typeof ErrorCode, [Class: unknown, retryable: boolean, then: Then]> = {
-  SYSTEM_ERROR: [core.ServerError, true, "again"],
-  RUNTIME_INCONSISTENCY: [core.ServerError, true, "again"],
-  DATA_INCONSISTENCY: [core.ServerError, true, "again"],
-  CONNECTION_LOSS: [core.ServerError, true, "again"],
-  MARSHALLING_ERROR: [core.ServerError, false, "told"],
-  UNIMPLEMENTED: [core.UnsupportedError, false, "told"],
-  OPERATION_TIMEOUT: [core.ServerError, true, "again"],
-  BAD_ARGUMENTS: [core.ServerError, false, "told"],
-  UNKNOWN_SESSION: [core.SessionExpiredError, false, "again"],
-  NEW_CONFIG_NO_QUORUM: [core.ServerError, true, "again"],
-  RECONFIG_IN_PROGRESS: [core.ServerError, true, "again"],
-  API_ERROR: [core.ServerError, false, "told"],
-  NO_NODE: [core.NoNodeError, false, "again"],
-  NO_AUTH: [core.NoAuthError, false, "told"],
-  BAD_VERSION: [core.BadVersionError, false, "again"],
-  NO_CHILDREN_FOR_EPHEMERALS: [core.NoChildrenForEphemeralsError, false, "told"],
-  NODE_EXISTS: [core.NodeExistsError, false, "again"],
-  NOT_EMPTY: [core.NotEmptyError, false, "again"],
-  SESSION_EXPIRED: [core.SessionExpiredError, false, "again"],
-  INVALID_CALLBACK: [core.ServerError, false, "told"],
-  INVALID_ACL: [core.InvalidAclError, false, "told"],
-  AUTH_FAILED: [core.AuthFailedError, false, "told"],
-  CLOSING: [core.ServerError, true, "again"],
-  NOTHING: [core.ServerError, true, "again"],
-  SESSION_MOVED: [core.ServerError, true, "again"],
-  NOT_READ_ONLY: [core.NotReadOnlyError, true, "again"],
-  EPHEMERAL_ON_LOCAL_SESSION: [core.ServerError, false, "told"],
-  NO_WATCHER: [core.NoWatcherError, false, "told"],
-  REQUEST_TIMEOUT: [core.ServerError, true, "again"],
-  RECONFIG_DISABLED: [core.ServerError, false, "told"],
-  SESSION_CLOSED_REQUIRE_SASL_AUTH: [core.AuthFailedError, false, "told"],
-  QUOTA_EXCEEDED: [core.ServerError, false, "again"],
-  THROTTLED_OP: [core.ServerError, true, "again"],
+/**
+ * Every code of ZooKeeper 3.4 to 3.9 and two of its C client, with its class, `retryable`, and how recipes treat it.
+ */
+const table: Record<keyof typeof ErrorCode, [Class: unknown, retryable: boolean, reaction: Reaction]> = {
+  SYSTEM_ERROR: [core.ServerError, true, "retry"],
+  RUNTIME_INCONSISTENCY: [core.ServerError, true, "retry"],
+  DATA_INCONSISTENCY: [core.ServerError, true, "retry"],
+  CONNECTION_LOSS: [core.ServerError, true, "retry"],
+  MARSHALLING_ERROR: [core.ServerError, false, "report"],
+  UNIMPLEMENTED: [core.UnsupportedError, false, "report"],
+  OPERATION_TIMEOUT: [core.ServerError, true, "retry"],
+  BAD_ARGUMENTS: [core.ServerError, false, "report"],
+  UNKNOWN_SESSION: [core.SessionExpiredError, false, "retry"],
+  NEW_CONFIG_NO_QUORUM: [core.ServerError, true, "retry"],
+  RECONFIG_IN_PROGRESS: [core.ServerError, true, "retry"],
+  API_ERROR: [core.ServerError, false, "report"],
+  NO_NODE: [core.NoNodeError, false, "retry"],
+  NO_AUTH: [core.NoAuthError, false, "report"],
+  BAD_VERSION: [core.BadVersionError, false, "retry"],
+  NO_CHILDREN_FOR_EPHEMERALS: [core.NoChildrenForEphemeralsError, false, "report"],
+  NODE_EXISTS: [core.NodeExistsError, false, "retry"],
+  NOT_EMPTY: [core.NotEmptyError, false, "retry"],
+  SESSION_EXPIRED: [core.SessionExpiredError, false, "retry"],
+  INVALID_CALLBACK: [core.ServerError, false, "report"],
+  INVALID_ACL: [core.InvalidAclError, false, "report"],
+  AUTH_FAILED: [core.AuthFailedError, false, "report"],
+  CLOSING: [core.ServerError, true, "retry"],
+  NOTHING: [core.ServerError, true, "retry"],
+  SESSION_MOVED: [core.ServerError, true, "retry"],
+  NOT_READ_ONLY: [core.NotReadOnlyError, true, "retry"],
+  EPHEMERAL_ON_LOCAL_SESSION: [core.ServerError, false, "report"],
+  NO_WATCHER: [core.NoWatcherError, false, "report"],
+  REQUEST_TIMEOUT: [core.ServerError, true, "retry"],
+  RECONFIG_DISABLED: [core.ServerError, false, "report"],
+  SESSION_CLOSED_REQUIRE_SASL_AUTH: [core.AuthFailedError, false, "report"],
+  QUOTA_EXCEEDED: [core.ServerError, false, "retry"],
+  THROTTLED_OP: [core.ServerError, true, "retry"],
 };
 
 const docs = readFileSync(new URL("../../../../docs/reference/errors.md", import.meta.url), "utf8");
 
-describe("a server's error code", () => {
-  it.each(Object.entries(table))("%s", (name, [Class, retryable, then]) => {
-    const serverCode = ErrorCode[name as keyof typeof ErrorCode];
-    const error = errorFromServer(serverCode, { op: "create", path: "/a" });
-    expect(error.constructor).toBe(Class);
-    expect(error).toMatchObject({ retryable, path: "/a", op: "create" });
-    // In words: a name in capitals tells nobody anything.
-    expect(error.message).toMatch(/^create( \/a)?: [a-z][^_]+/);
-    expect(isPermanentError(error)).toBe(then === "told");
-    expect(docs).toContain(`\n### \`${name}\`\n`);
-    if (error instanceof core.ServerError) expect(error).toMatchObject({ code: name, serverCode });
-  });
+describe("errorFromServer()", () => {
+  it.each(Object.entries(table))(
+    "maps %s to its class, retry policy and documented code",
+    (name, [Class, retryable, reaction]) => {
+      const serverCode = ErrorCode[name as keyof typeof ErrorCode];
+      const error = errorFromServer(serverCode, { op: "create", path: "/a" });
+      expect(error.constructor).toBe(Class);
+      expect(error).toMatchObject({ retryable, path: "/a", op: "create" });
+      // The message is a description, not the code's name.
+      expect(error.message).toMatch(/^create( \/a)?: [a-z][^_]+/);
+      expect(isPermanentError(error)).toBe(reaction === "report");
+      expect(docs).toContain(`\n### \`${name}\`\n`);
+      if (error instanceof core.ServerError) expect(error).toMatchObject({ code: name, serverCode });
+    },
+  );
 
-  it("that nobody knows is told: whether it passes nobody knows either", () => {
+  it("treats an unknown code as a permanent error", () => {
     const error = errorFromServer(-9999);
     expect(error).toMatchObject({ code: "UNKNOWN_SERVER_ERROR", serverCode: -9999, retryable: false });
     expect(error.message).toContain("-9999");
@@ -68,7 +73,7 @@ describe("a server's error code", () => {
   });
 });
 
-test("errors of this side are final where the same would be refused again", () => {
+test("isPermanentError() is true only for client errors that a retry cannot fix", () => {
   const final = [new core.InvalidArgumentError("x"), new core.TooLargeError("x"), new core.UnsupportedError("x")];
   for (const error of [...final, new core.EncodingError("x"), new TypeError("x")]) {
     expect(isPermanentError(error)).toBe(true);
@@ -77,7 +82,7 @@ test("errors of this side are final where the same would be refused again", () =
   for (const error of passing) expect(isPermanentError(error)).toBe(false);
 });
 
-test("an error of another copy of the packages is known by its code", () => {
+test("isPermanentError() recognizes an error from another copy of the packages by its code", () => {
   class Foreign extends Error {
     readonly code = "CONNECTION_LOSS";
   }

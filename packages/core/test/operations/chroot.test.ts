@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { chroot } from "../../src/operations/request-executor.ts";
+import { chroot } from "../../src/znode/chroot.ts";
 
-describe("chroot", () => {
-  it.each(["", "/"])("%j maps nothing", (path) => {
+describe("chroot()", () => {
+  it.each(["", "/"])("%j leaves paths unchanged", (path) => {
     const { prefix, toServer, toClient } = chroot(path);
     expect([prefix, toServer("/a"), toServer("/"), toClient("/a"), toClient("/")]).toEqual(["", "/a", "/", "/a", "/"]);
   });
@@ -18,7 +18,7 @@ describe("chroot", () => {
     expect(toClient(outer)).toBe(inner);
   });
 
-  it("leaves what is not below it as it is", () => {
+  it("toClient() leaves a path outside the chroot unchanged", () => {
     const { toClient } = chroot("/app");
     expect(["/zookeeper/config", "/apple", "/"].map(toClient)).toEqual(["/zookeeper/config", "/apple", "/"]);
   });

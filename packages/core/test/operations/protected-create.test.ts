@@ -25,7 +25,7 @@ async function pause(): Promise<void> {
   await vi.advanceTimersByTimeAsync(100);
 }
 
-/** Serves whatever comes until it is done. */
+/** Serves requests until the create has settled. */
 async function finish(creating: Promise<Created>): Promise<Created> {
   const result = watched(creating);
   for (let round = 0; round < 20 && result.state === "pending"; round++) {
@@ -36,7 +36,7 @@ async function finish(creating: Promise<Created>): Promise<Created> {
 }
 
 describe("a protected create", () => {
-  it("costs one request when all is well", async () => {
+  it("sends one request if nothing fails", async () => {
     const { client, driver } = opened;
     const creating = client.create("/l/n-", null, options);
     await driver.session.serve();
@@ -44,7 +44,7 @@ describe("a protected create", () => {
     expect(driver.session.log).toEqual([`create2 /l/${name}`]);
   });
 
-  it.each(["client", "session"] as const)("of a %s finds its znode when the answer was lost", async (whose) => {
+  it.each(["client", "session"] as const)("on a %s finds its znode after a lost response", async (whose) => {
     const { client, driver } = opened;
     driver.tree.create("/l/_c_other-n-", 3, 9n);
     const creating = (whose === "client" ? client : client.session).create("/l/n-", null, options);
@@ -53,7 +53,7 @@ describe("a protected create", () => {
     const created = await finish(creating);
     expect(created).toMatchObject({ path: `/l/${name}0000000001`, stat: { ephemeralOwner: 1n } });
     expect(driver.tree.children("/l")).toHaveLength(2);
-    // Behind a write, which is refused: the next server may lag behind the one that took the create.
+    // The listing follows a quorum sync, because the next server may lag behind the one that received the create.
     expect(driver.session.log).toEqual([
       `create2 /l/${name}`,
       "multi",
@@ -62,7 +62,7 @@ describe("a protected create", () => {
     ]);
   });
 
-  it("is made again when the request itself was lost", async () => {
+  it("is sent again if the request never arrived", async () => {
     const { client, driver } = opened;
     const creating = client.create("/l/n-", null, options);
     await turns();
@@ -72,7 +72,7 @@ describe("a protected create", () => {
     expect(driver.tree.children("/l")).toEqual([`${name}0000000000`]);
   });
 
-  it("is made anew when the one it finds belongs to an earlier session, which is dying", async () => {
+  it("replaces the znode that it finds if that belongs to an expired session", async () => {
     const { client, driver } = opened;
     const creating = client.create("/l/n-", null, options);
     await turns();
@@ -84,7 +84,7 @@ describe("a protected create", () => {
     expect(driver.session.log).toContain(`delete /l/${name}0000000000`);
   });
 
-  it("does not mind that the dying one is gone before it is deleted", async () => {
+  it("succeeds if the expired session's znode disappears before it is deleted", async () => {
     const { client, driver } = opened;
     const creating = watched(client.create("/l/n-", null, options));
     await turns();
@@ -99,7 +99,7 @@ describe("a protected create", () => {
     expect(driver.tree.children("/l")).toHaveLength(1);
   });
 
-  it("takes a persistent znode of any session for its own", async () => {
+  it("accepts a persistent znode that an earlier session created", async () => {
     const { client, driver } = opened;
     const creating = client.create("/l/n-", null, { mode: "persistent-sequential", protected: true });
     await turns();
@@ -110,7 +110,7 @@ describe("a protected create", () => {
     expect(driver.tree.children("/l")).toHaveLength(1);
   });
 
-  it("goes on when the connection broke while parents were being made", async () => {
+  it("continues if the connection breaks while it creates parents", async () => {
     const { client, driver } = opened;
     const creating = client.create("/x/y/n-", null, { ...options, parents: "container" });
     await driver.session.serve(1);
@@ -119,7 +119,7 @@ describe("a protected create", () => {
     expect((await finish(creating)).path).toBe(`/x/y/${name}0000000000`);
   });
 
-  it("pinned to a session goes on through any number of losses, and leaves one znode", async () => {
+  it("on a session survives any number of connection losses, and leaves one znode", async () => {
     const { client, driver } = opened;
     const creating = watched(client.session.create("/l/n-", null, options));
     for (let loss = 0; loss < 20; loss++) {
@@ -132,7 +132,7 @@ describe("a protected create", () => {
     expect(driver.tree.children("/l")).toHaveLength(1);
   });
 
-  it("pinned to a session ends with it", async () => {
+  it("on a session rejects when that session expires", async () => {
     const { client, driver } = opened;
     const creating = rejection(client.session.create("/l/n-", null, options));
     await driver.session.loseAnswers();
@@ -141,7 +141,7 @@ describe("a protected create", () => {
     expect(await creating).toMatchObject({ code: "SESSION_EXPIRED", op: "sync" });
   });
 
-  it("of a client rejects with the first loss when it cannot find out", async () => {
+  it("on a client rejects with the original connection loss if it cannot determine the outcome", async () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 300 });
     const creating = rejection(opened.client.create("/l/n-", null, options));
@@ -150,7 +150,7 @@ describe("a protected create", () => {
     expect(await creating).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown", op: "create" });
   });
 
-  it("of a client that never could be sent was not applied", async () => {
+  it("on a client rejects as not applied if it was never sent", async () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 300 });
     await opened.driver.session.disconnect();
@@ -159,14 +159,14 @@ describe("a protected create", () => {
     expect(await creating).toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied", op: "create" });
   });
 
-  it("passes the server's refusals on", async () => {
+  it("rejects with the server's error", async () => {
     const { client, driver } = opened;
     const creating = rejection(client.create("/l/n-", null, options));
     await driver.session.refuse(ErrorCode.NO_AUTH);
     expect(await creating).toMatchObject({ code: "NO_AUTH", op: "create" });
   });
 
-  it("stops at its bounds", async () => {
+  it("stops after timeoutMs", async () => {
     const { client, driver } = opened;
     const creating = rejection(client.create("/l/n-", null, { ...options, timeoutMs: 500 }));
     await turns();

@@ -22,7 +22,7 @@ afterEach(async () => {
   vi.useRealTimers();
 });
 
-/** Time for the retries' pauses. */
+/** Advances the clock past a retry's backoff. */
 async function pause(): Promise<void> {
   await vi.advanceTimersByTimeAsync(100);
 }
@@ -55,7 +55,7 @@ const checkedWrites: [name: string, call: Call][] = [
 ];
 
 describe("a request", () => {
-  it("is sent before the call returns while connected and without bounds", () => {
+  it("is sent synchronously while connected if it has no timeout", () => {
     const { client, driver } = opened;
     for (const [, call] of [...reads, ...writes]) call(client).catch(() => {});
     expect(driver.session.log).toHaveLength(reads.length + writes.length);
@@ -72,7 +72,7 @@ describe("a request", () => {
     expect(await result.promise).toBe(znode);
   });
 
-  it("gives up waiting for a connection after operationTimeoutMs, as never applied", async () => {
+  it("rejects as not applied if there is no connection within operationTimeoutMs", async () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 500 });
     const { client, driver } = opened;
@@ -92,7 +92,7 @@ describe("a request", () => {
     ["create", (client, callOptions) => client.create("/a", "x", { ...callOptions, parents: true })],
     ["delete", (client, callOptions) => client.delete("/a", { ...callOptions, recursive: true })],
     ["transaction", (client, callOptions) => client.transaction().delete("/a").commit(callOptions)],
-  ])("%s waits for a connection as long as its own timeoutMs says, not operationTimeoutMs", async (op, call) => {
+  ])("from %s waits for a connection for its own timeoutMs instead of operationTimeoutMs", async (op, call) => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 500 });
     const { client, driver } = opened;
@@ -102,9 +102,9 @@ describe("a request", () => {
     const forever = watched(call(client, { timeoutMs: Number.POSITIVE_INFINITY }));
     const details = { code: "TIMEOUT", op, outcome: "not-applied" };
     await vi.advanceTimersByTimeAsync(100);
-    expect(await short).toMatchObject({ ...details, message: expect.stringContaining("within 100 ms") });
+    expect(await short).toMatchObject({ ...details, message: expect.stringContaining("after 100 ms") });
     await vi.advanceTimersByTimeAsync(1_900);
-    expect(await long).toMatchObject({ ...details, message: expect.stringContaining("within 2000 ms") });
+    expect(await long).toMatchObject({ ...details, message: expect.stringContaining("after 2000 ms") });
     await vi.advanceTimersByTimeAsync(3_000);
     expect(forever.state).toBe("pending");
     await driver.session.connect();
@@ -113,7 +113,7 @@ describe("a request", () => {
     expect(await rejection(forever.promise)).toMatchObject({ code: "NO_AUTH" });
   });
 
-  it("says which bound was in force, however little of it was left at the last attempt", async () => {
+  it("reports the full operationTimeoutMs, even if little of it remained for the last attempt", async () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 500, retry: { minDelayMs: 450 } });
     const { client, driver } = opened;
@@ -125,8 +125,8 @@ describe("a request", () => {
   });
 });
 
-describe.each(reads)("%s, a read,", (op, call) => {
-  it("is asked again when its answer is lost, in this session and in the next", async () => {
+describe.each(reads)("the read %s", (op, call) => {
+  it("is retried after a lost response, in the same session and in the next", async () => {
     const { client, driver } = opened;
     const result = watched(call(client));
     await driver.session.disconnect();
@@ -143,8 +143,8 @@ describe.each(reads)("%s, a read,", (op, call) => {
   });
 });
 
-describe.each(writes)("%s, a write,", (op, call) => {
-  it("is never repeated when its answer is lost", async () => {
+describe.each(writes)("the write %s", (op, call) => {
+  it("is not retried after a lost response", async () => {
     const { client, driver } = opened;
     const result = rejection(call(client));
     await driver.session.disconnect();
@@ -154,7 +154,7 @@ describe.each(writes)("%s, a write,", (op, call) => {
     expect(driver.session.log).toHaveLength(1);
   });
 
-  it("is never repeated when its session ends before the answer", async () => {
+  it("is not retried if its session expires before the response", async () => {
     const { client, driver } = opened;
     const result = rejection(call(client));
     await driver.session.expire();
@@ -164,7 +164,7 @@ describe.each(writes)("%s, a write,", (op, call) => {
     expect(driver.session.log).toEqual([]);
   });
 
-  it("is sent in the next session if the server says that this one had expired before it came", async () => {
+  it("is sent in the next session if the server rejected it with SESSION_EXPIRED", async () => {
     const { client, driver } = opened;
     const [result, pinned] = [watched(call(client)), rejection(call(client.session))];
     await driver.session.refuse(ErrorCode.SESSION_EXPIRED);
@@ -178,7 +178,7 @@ describe.each(writes)("%s, a write,", (op, call) => {
     expect(await rejection(result.promise)).toMatchObject({ code: "NO_AUTH" });
   });
 
-  it("is sent, once, if it could not be sent at first", async () => {
+  it("is sent exactly once if the first attempt had no connection", async () => {
     const { client, driver } = opened;
     driver.session.refuseQuietly();
     const result = watched(call(client));
@@ -194,15 +194,15 @@ describe.each(writes)("%s, a write,", (op, call) => {
 });
 
 describe.each(checkedWrites)("%s with a version", (op, call) => {
-  /** The answer is lost, and the znode looked at in the same session. */
-  async function loseAnswer(): Promise<{ readonly result: Promise<unknown> }> {
+  /** Loses the response, and runs until the client checks the znode in the same session. */
+  async function loseResponse(): Promise<{ readonly result: Promise<unknown> }> {
     const { client, driver } = opened;
     const result = call(client);
     result.catch(() => {});
     await driver.session.disconnect();
     await driver.session.connect();
     await pause();
-    // Behind a write, which is refused.
+    // The check follows a quorum sync.
     expect(driver.session.log.slice(1)).toEqual(["multi", "exists /a"]);
     await driver.session.refuse(ErrorCode.NO_NODE);
     return { result };
@@ -212,11 +212,11 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
   const [version, aversion] = op === "setAcl" ? [9, 3] : [3, 9];
   const untouched = { ...stat({ czxid: 10 }), version, aversion };
 
-  it("is sent once more when its answer was lost and the znode is as it was before; a refusal is one then", async () => {
+  it("is retried after a lost response if the znode is unchanged, and returns the retry's result or error", async () => {
     const { driver } = opened;
     for (const code of [undefined, ErrorCode.BAD_VERSION]) {
       driver.session.takeLog();
-      const { result } = await loseAnswer();
+      const { result } = await loseResponse();
       await driver.session.answer({ stat: untouched });
       await pause();
       expect(driver.session.log).toHaveLength(4);
@@ -229,28 +229,28 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
   });
 
   it.each([
-    ["is of another version", { ...untouched, version: aversion, aversion: version }],
-    ["was perhaps made since, whatever its version", { ...untouched, czxid: 11n }],
-  ])("is not sent again when the znode %s: what became of it is unknown", async (_, seen) => {
-    const { result } = await loseAnswer();
+    ["has another version", { ...untouched, version: aversion, aversion: version }],
+    ["may have been recreated", { ...untouched, czxid: 11n }],
+  ])("rejects with an unknown outcome after a lost response if the znode %s", async (_, seen) => {
+    const { result } = await loseResponse();
     await opened.driver.session.answer({ stat: seen });
     expect(await rejection(result)).toMatchObject(unknown);
     expect(opened.driver.session.log).toHaveLength(3);
   });
 
   it.each([ErrorCode.NO_NODE, ErrorCode.NO_AUTH])(
-    "is not sent again when looking at the znode is refused with %i",
+    "is not retried if the check of the znode fails with %i",
     async (code) => {
-      const { result } = await loseAnswer();
+      const { result } = await loseResponse();
       await opened.driver.session.refuse(code);
       expect(await rejection(result)).toMatchObject(unknown);
       expect(opened.driver.session.log).toHaveLength(3);
     },
   );
 
-  it("is looked after again when looking at the znode is cut off, in this session alone", async () => {
+  it("repeats an interrupted check of the znode, but only in the same session", async () => {
     const { driver } = opened;
-    const [{ result }, session] = [await loseAnswer(), driver.session];
+    const [{ result }, session] = [await loseResponse(), driver.session];
     await session.disconnect();
     await session.connect();
     await pause();
@@ -263,7 +263,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     expect(driver.session.log).toEqual([]);
   });
 
-  it("is not sent again by a driver that does not see zxids", async () => {
+  it("is not retried if the driver does not expose zxids", async () => {
     const { client, driver } = opened;
     driver.session.lastZxid = undefined;
     const result = rejection(call(client));
@@ -274,14 +274,14 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     expect(driver.session.log).toHaveLength(1);
   });
 
-  it("passes a refusal on when nothing was lost before", async () => {
+  it("rejects with the server's error if no response was lost", async () => {
     const { client, driver } = opened;
     const result = rejection(call(client));
     await driver.session.refuse(ErrorCode.BAD_VERSION);
     expect(await result).toMatchObject({ code: "BAD_VERSION", op, path: "/a" });
   });
 
-  it("is not repeated in another session, and does not wait for it", async () => {
+  it("is not retried in a new session after a lost response", async () => {
     const { client, driver } = opened;
     const result = watched(call(client));
     await driver.session.disconnect();
@@ -294,7 +294,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     expect(driver.session.log).toEqual([]);
   });
 
-  it("pinned to a session that ends after the loss stays unknown", async () => {
+  it("on a session has an unknown outcome if the session expires after a lost response", async () => {
     const { client, driver } = opened;
     const result = rejection(call(client.session));
     await driver.session.disconnect();
@@ -303,7 +303,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     expect(await result).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
   });
 
-  it("stays unknown when no server comes back in time", async () => {
+  it("has an unknown outcome if no server is reachable within operationTimeoutMs", async () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 500 });
     const result = rejection(call(opened.client));
@@ -312,7 +312,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     expect(await result).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
   });
 
-  it("that was not sent at first is sent in the next session", async () => {
+  it("is sent in the next session if it was never sent in the first", async () => {
     const { client, driver } = opened;
     driver.session.refuseQuietly();
     const result = watched(call(client));
@@ -325,8 +325,8 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
   });
 });
 
-describe("refusals of the moment", () => {
-  it.each([ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP])("%i are asked again, writes too", async (code) => {
+describe("a transient server error", () => {
+  it.each([ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP])("%i is retried, even for a write", async (code) => {
     const { client, driver } = opened;
     const result = watched(client.set("/a", "x"));
     await driver.session.refuse(code);
@@ -336,7 +336,7 @@ describe("refusals of the moment", () => {
     await result.promise;
   });
 
-  it("come through when they do not end", async () => {
+  it("reaches the caller when the retries are exhausted", async () => {
     const { client, driver } = opened;
     const result = watched(client.set("/a", "x"));
     for (let attempt = 0; attempt <= 8; attempt++) {
@@ -348,8 +348,8 @@ describe("refusals of the moment", () => {
   });
 });
 
-describe("retry", () => {
-  it("false means that nothing is asked twice", async () => {
+describe("the retry option", () => {
+  it("disables retries when false", async () => {
     await opened.client.close();
     opened = await openClient({ retry: false });
     const { client, driver } = opened;
@@ -364,7 +364,7 @@ describe("retry", () => {
     expect(driver.session.log).toHaveLength(2);
   });
 
-  it("counts from the first attempt, bounded or not", async () => {
+  it("limits the number of attempts, with or without a timeout", async () => {
     await opened.client.close();
     opened = await openClient({ retry: { retries: 2 } });
     const { client, driver } = opened;
@@ -384,8 +384,8 @@ describe("retry", () => {
   });
 });
 
-describe("bounds", () => {
-  it.each([true, false])("that are hit before anything was sent: not applied (connected: %s)", async (connected) => {
+describe("a timeout or an abort", () => {
+  it.each([true, false])("before anything is sent reports not-applied (connected: %s)", async (connected) => {
     const { client, driver } = opened;
     if (!connected) await driver.session.disconnect();
     const result = rejection(
@@ -396,7 +396,7 @@ describe("bounds", () => {
     expect(driver.session.log).toEqual([]);
   });
 
-  it("that are hit after a first attempt that could not be sent: not applied", async () => {
+  it("after an attempt that had no connection reports not-applied", async () => {
     const { client, driver } = opened;
     driver.session.refuseQuietly();
     const result = rejection(client.set("/a", "x", { timeoutMs: 200 }));
@@ -405,7 +405,7 @@ describe("bounds", () => {
     expect(await result).toMatchObject({ code: "TIMEOUT", outcome: "not-applied" });
   });
 
-  it("that are hit while the answer is awaited: unknown for writes; reads apply nothing", async () => {
+  it("while the request is in flight reports unknown for a write and not-applied for a read", async () => {
     const { client } = opened;
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
@@ -420,7 +420,7 @@ describe("bounds", () => {
     expect(listeners.count).toBe(0);
   });
 
-  it("that are hit in the very turn of the answer never call an applied write not applied", async () => {
+  it("in the same tick as the response never reports an applied write as not-applied", async () => {
     const { client, driver } = opened;
     for (let delay = 0; delay < 20; delay++) {
       const controller = new AbortController();
@@ -436,7 +436,7 @@ describe("bounds", () => {
     }
   });
 
-  it("that are hit during a retry's pause: unknown for a checked write that was lost", async () => {
+  it("during the backoff after a versioned write's lost response reports unknown", async () => {
     const { client, driver } = opened;
     const result = rejection(client.set("/a", "x", { version: 1, timeoutMs: 100 }));
     await turns();
@@ -445,7 +445,7 @@ describe("bounds", () => {
     expect(await result).toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
   });
 
-  it("stop the retries", async () => {
+  it("stops the retries", async () => {
     const { client, driver } = opened;
     const result = rejection(client.get("/a", { timeoutMs: 100 }));
     await turns();
@@ -458,8 +458,8 @@ describe("bounds", () => {
   });
 });
 
-describe("below a chroot", () => {
-  it("requests name the server's paths; results, errors and their messages the application's", async () => {
+describe("with a chroot", () => {
+  it("requests use server paths, while results and errors use the application's paths", async () => {
     await opened.client.close();
     opened = await openClient({ servers: "zk/app/x" });
     const { client, driver } = opened;

@@ -19,7 +19,7 @@ afterEach(async () => {
 });
 
 describe("a transaction", () => {
-  it("is one request, with the server's paths, and gives a result for each operation", async () => {
+  it("sends one request with server paths, and returns a result for each operation", async () => {
     const { client, driver } = opened;
     const committing = client
       .transaction()
@@ -68,12 +68,12 @@ describe("a transaction", () => {
     ]);
   });
 
-  it("without operations asks nobody", async () => {
+  it("sends nothing if it is empty", async () => {
     expect(await opened.client.transaction().commit()).toEqual([]);
     expect(opened.driver.session.log).toEqual([]);
   });
 
-  it("is good for one commit", async () => {
+  it("can be committed only once", async () => {
     const transaction = opened.client.transaction().delete("/a");
     const first = rejection(transaction.commit());
     expect(await rejection(transaction.commit())).toMatchObject({ code: "INVALID_ARGUMENT", op: "transaction" });
@@ -82,7 +82,7 @@ describe("a transaction", () => {
     expect(await first).toMatchObject({ code: "NO_NODE", index: 0 });
   });
 
-  it("keeps to its bounds: unknown once it was sent", async () => {
+  it("has an unknown outcome if it times out after it was sent", async () => {
     const transaction = opened.client.transaction().delete("/a");
     const result = rejection(transaction.commit({ timeoutMs: 10 }));
     await vi.advanceTimersByTimeAsync(10);
@@ -90,8 +90,8 @@ describe("a transaction", () => {
   });
 });
 
-describe("reconfig", () => {
-  it("asks with what joins and leaves, and gives the new configuration", async () => {
+describe("reconfiguration", () => {
+  it("reconfig() sends the joining and leaving servers, and returns the new configuration", async () => {
     const { client, driver } = opened;
     const changing = client.reconfig({ joining: ["server.4=h:2888:3888;2181"], leaving: [1, "2"], fromConfig: 0x10n });
     expect(driver.session.open[0]?.operation).toEqual({
@@ -105,7 +105,7 @@ describe("reconfig", () => {
     expect(await changing).toEqual({ text: "server.4=...", stat: stat({ czxid: 1 }) });
   });
 
-  it("reads the configuration outside of every chroot", async () => {
+  it("ensembleConfig() ignores the chroot", async () => {
     const { client, driver } = opened;
     const reading = client.ensembleConfig();
     await driver.session.answer({ data: null, stat: stat({ czxid: 1 }) });
@@ -114,7 +114,7 @@ describe("reconfig", () => {
   });
 
   it.each([{}, { joining: ["a"], members: ["b"] }, { joining: [], leaving: [], members: [] }])(
-    "refuses %j: it is either a change or the whole",
+    "reconfig() rejects %j, because it needs either an incremental change or all members",
     async (options) => {
       expect(await rejection(opened.client.reconfig(options))).toMatchObject({
         code: "INVALID_ARGUMENT",

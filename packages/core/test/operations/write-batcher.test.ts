@@ -1,69 +1,69 @@
 import { ErrorCode } from "@quorate/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { allCapabilities } from "../../src/driver/capabilities.ts";
-import type { Route } from "../../src/operations/request-executor.ts";
+import type { Route } from "../../src/operations/route.ts";
 import { WriteBatcher } from "../../src/operations/write-batcher.ts";
-import { pooled } from "../../src/session/session.ts";
+import { batched } from "../../src/session/session.ts";
 import { clientForEach } from "../support/client-for-each.ts";
 import { stat } from "../support/stat.ts";
 import { rejection, turns } from "../support/turns.ts";
 
 const opened = clientForEach({ servers: "zk/app" });
 
-const operations = () => pooled(opened.client.session);
+const operations = () => batched(opened.client.session);
 const mode = "ephemeral-sequential";
 
-/** What is under way, each transaction as a list. */
-function underWay(): unknown[] {
+/** The requests in flight, with each transaction as a list of its operations. */
+function inFlight(): unknown[] {
   return opened.driver.session.open.map(({ operation }) =>
     operation.op === "multi" ? operation.operations.map(({ op, path }) => `${op} ${path}`) : operation.op,
   );
 }
 
-describe("what recipes create and delete in one go", () => {
-  it("leaves as one transaction, and each gets its own answer", async () => {
+describe("batched creates and deletes from one tick", () => {
+  it("are sent as one transaction, and each gets its own result", async () => {
     const creating = operations().create("/a/l-", "x", { mode });
     const deleting = operations().delete("/b/l-1");
     const older = operations().create("/c/l-", null, { mode });
     await turns();
-    expect(underWay()).toEqual([["create2 /app/a/l-", "delete /app/b/l-1", "create2 /app/c/l-"]]);
-    const told = stat({ czxid: 7 });
+    expect(inFlight()).toEqual([["create2 /app/a/l-", "delete /app/b/l-1", "create2 /app/c/l-"]]);
+    const createdStat = stat({ czxid: 7 });
     const results = [
-      { op: "create2", path: "/app/a/l-5", stat: told },
+      { op: "create2", path: "/app/a/l-5", stat: createdStat },
       { op: "delete" },
       { op: "create", path: "/app/c/l-6" },
     ];
     await opened.driver.session.answer({ results, zxid: 7n });
-    expect(await creating).toEqual({ path: "/a/l-5", stat: told });
+    expect(await creating).toEqual({ path: "/a/l-5", stat: createdStat });
     expect(await deleting).toBeUndefined();
     const { id } = opened.client.session;
     expect(await older).toMatchObject({ path: "/c/l-6", stat: { czxid: 7n, ephemeralOwner: id, version: 0 } });
   });
 
-  it("is looked up where neither the answer nor the driver tells the czxid", async () => {
+  it("read the stat separately if neither the response nor the driver provides the czxid", async () => {
     const creating = [operations().create("/a/l-"), operations().create("/b/l-")];
     await turns();
     const results = ["/app/a/l-", "/app/b/l-"].map((path) => ({ op: "create", path }));
     await opened.driver.session.answer({ results });
-    expect(underWay()).toEqual(["exists", "exists"]);
+    expect(inFlight()).toEqual(["exists", "exists"]);
     for (const czxid of [3, 4]) await opened.driver.session.answer({ stat: stat({ czxid }) });
     expect((await Promise.all(creating)).map(({ stat: { czxid } }) => czxid)).toEqual([3n, 4n]);
   });
 
-  it("leaves as it is where it is alone, and in front of what is asked behind it", async () => {
+  it("are sent as a plain request if there is only one, before any later request", async () => {
     const asked = [operations().create("/a/l-", null, { mode }), operations().children("/a")];
     await turns();
-    expect(underWay()).toEqual(["create2", "getChildren"]);
+    expect(inFlight()).toEqual(["create2", "getChildren"]);
     await opened.driver.session.answer({ path: "/app/a/l-1", stat: stat({ czxid: 1 }) });
     await opened.driver.session.answer({ children: [] });
     await Promise.all(asked);
   });
 
-  it("shares no transaction with a sibling, which would have the same czxid", async () => {
+  it("put siblings in separate transactions, so that their czxids differ", async () => {
     const paths = ["/a/l-", "/b/l-", "/a/l-", "/b/l-"];
     const asked = paths.map((path) => operations().create(path, null, { mode }));
     await turns();
-    expect(underWay()).toEqual([
+    expect(inFlight()).toEqual([
       ["create2 /app/a/l-", "create2 /app/b/l-"],
       ["create2 /app/a/l-", "create2 /app/b/l-"],
     ]);
@@ -71,31 +71,31 @@ describe("what recipes create and delete in one go", () => {
     await Promise.allSettled(asked);
   });
 
-  it("is asked for one by one if the transaction is refused, and each has its own refusal", async () => {
+  it("are resent individually if the transaction fails, and each gets its own result or error", async () => {
     const deleting = operations().delete("/a");
     const failing = rejection(operations().delete("/b"));
     await turns();
     await opened.driver.session.refuse(ErrorCode.NO_AUTH, 1);
-    expect(underWay()).toEqual(["delete", "delete"]);
+    expect(inFlight()).toEqual(["delete", "delete"]);
     await opened.driver.session.answer();
     await opened.driver.session.refuse(ErrorCode.NO_AUTH);
     await deleting;
     expect(await failing).toMatchObject({ code: "NO_AUTH", op: "delete", path: "/b", index: undefined });
   });
 
-  it("is not repeated if the answer is lost: each hears that under its own name", async () => {
+  it("are not retried after a lost response, and each error names its own call", async () => {
     const failing = [operations().delete("/a"), operations().create("/b", null)].map(rejection);
     await turns();
     await opened.driver.session.disconnect();
     await opened.driver.session.connect();
-    expect(underWay()).toEqual([]);
+    expect(inFlight()).toEqual([]);
     const [first, second] = await Promise.all(failing);
     expect(first).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown", op: "delete", path: "/a" });
     expect(second).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown", op: "create", path: "/b" });
     expect(second?.message).toMatch(/^create/);
   });
 
-  it("leaves one by one by a driver without transactions", async () => {
+  it("are sent individually if the driver has no transactions", async () => {
     const sent: string[] = [];
     const capabilities = new Set([...allCapabilities].filter((capability) => capability !== "transactions"));
     const request = async ({ op }: { readonly op: string }): Promise<object> => {
@@ -108,14 +108,14 @@ describe("what recipes create and delete in one go", () => {
   });
 });
 
-describe("lists that recipes ask for in one go", () => {
+describe("children() calls inside gather()", () => {
   const listsOf = (paths: readonly string[]): Promise<string[]>[] =>
     operations().gather(() => paths.map((path) => operations().children(path)));
 
-  it("leave together at once, behind what was asked for before, and each settles by itself", async () => {
+  it("are sent as one multiRead after earlier requests, and settle independently", async () => {
     const deleting = operations().delete("/a/l-1");
     const [listing, failing] = listsOf(["/a", "/b"]);
-    expect(underWay()).toEqual(["delete", "multiRead"]);
+    expect(inFlight()).toEqual(["delete", "multiRead"]);
     const failure = rejection(failing as Promise<unknown>);
     await opened.driver.session.answer();
     const results = [
@@ -128,17 +128,17 @@ describe("lists that recipes ask for in one go", () => {
     expect(await failure).toMatchObject({ code: "NO_AUTH", op: "children", path: "/b" });
   });
 
-  it("are asked for again one by one if the answer is lost", async () => {
+  it("are retried individually after a lost response", async () => {
     const lists = listsOf(["/a", "/b"]);
     await opened.driver.session.disconnect();
     await opened.driver.session.connect();
     await vi.advanceTimersByTimeAsync(1_000);
-    expect(underWay()).toEqual(["getChildren", "getChildren"]);
+    expect(inFlight()).toEqual(["getChildren", "getChildren"]);
     for (const name of ["x", "y"]) await opened.driver.session.answer({ children: [name] });
     expect(await Promise.all(lists)).toEqual([["x"], ["y"]]);
   });
 
-  it("leave one by one by a driver that has no other way", async () => {
+  it("are sent individually if the driver has no multiRead", async () => {
     const sent: string[] = [];
     const capabilities = new Set([...allCapabilities].filter((capability) => capability !== "multi-read"));
     const request = async ({ op }: { readonly op: string }): Promise<object> => {

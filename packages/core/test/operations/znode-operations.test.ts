@@ -8,7 +8,7 @@ import { rejection, turns, watched } from "../support/turns.ts";
 
 const opened = clientForEach();
 
-describe("bad arguments", () => {
+describe("an invalid argument", () => {
   it.each<[name: string, act: (client: Client) => Promise<unknown>]>([
     ["get", (client) => client.get("a")],
     ["set", (client) => client.set("/a/", "x")],
@@ -33,24 +33,24 @@ describe("bad arguments", () => {
     ["create", (client) => client.create("/a/..", null, { protected: true, mode: "ephemeral-sequential" })],
     ["get", (client) => client.get("/a", { timeoutMs: -1 })],
     ["create", (client) => client.create("/a", null, { timeoutMs: -1, parents: true })],
-  ])("of %s reject before anything is sent: %#", async (op, act) => {
+  ])("makes %s reject before anything is sent: %#", async (op, act) => {
     const error = await rejection(act(opened.client));
     expect(error).toMatchObject({ code: "INVALID_ARGUMENT", op, retryable: false });
     expect(opened.driver.session.log).toEqual([]);
   });
 
-  it("of a transaction throw where they are given", () => {
+  it("makes a transaction's method throw immediately", () => {
     const transaction = opened.client.transaction();
-    expect(() => transaction.check("a")).toThrow(/does not start/);
-    expect(() => transaction.check("/a", 0.5)).toThrow(/version 0.5/);
-    expect(() => transaction.create("/a", null, { mode: "x" as never })).toThrow(/mode "x"/);
+    expect(() => transaction.check("a")).toThrow(/must start/);
+    expect(() => transaction.check("/a", 0.5)).toThrow(/version must be an integer .*, got 0.5/);
+    expect(() => transaction.create("/a", null, { mode: "x" as never })).toThrow(/mode must be one of .*, got "x"/);
     expect(() => transaction.set("/a", 5 as never)).toThrow(/data/);
     expect(() => transaction.delete("/")).not.toThrow();
-    expect(() => transaction.delete("")).toThrow(/does not start/);
+    expect(() => transaction.delete("")).toThrow(/must start/);
   });
 });
 
-it("exists() is undefined where there is nothing", async () => {
+it("exists() resolves with undefined for a missing znode", async () => {
   const { client, driver } = opened;
   const results = [client.exists("/a"), client.exists("/b")];
   await driver.session.refuse(ErrorCode.NO_NODE);
@@ -58,7 +58,7 @@ it("exists() is undefined where there is nothing", async () => {
   expect(await Promise.all(results)).toEqual([undefined, stat({ czxid: 7 })]);
 });
 
-describe("sync with a quorum", () => {
+describe("sync() with quorum", () => {
   it.each([ErrorCode.NO_NODE, ErrorCode.NO_AUTH])(
     "sends a transaction that the server rejects with %i",
     async (code) => {
@@ -74,7 +74,7 @@ describe("sync with a quorum", () => {
     },
   );
 
-  it("is asked again when its answer is lost, as nothing is written", async () => {
+  it("is retried after a lost response, because it writes nothing", async () => {
     const { client, driver } = opened;
     const synced = client.sync("/a", { quorum: true });
     await driver.session.disconnect();
@@ -85,7 +85,7 @@ describe("sync with a quorum", () => {
     expect(driver.session.log).toHaveLength(2);
   });
 
-  it("tells of any other refusal, and of its bounds, in the caller's words", async () => {
+  it("reports other server errors and timeouts as errors of sync()", async () => {
     const { client, driver } = opened;
     const refused = rejection(client.sync("/a", { quorum: true }));
     await driver.session.refuse(ErrorCode.NOT_READ_ONLY);
@@ -96,8 +96,8 @@ describe("sync with a quorum", () => {
   });
 });
 
-describe("create with parents", () => {
-  it("makes what is missing in one write, then tries again", async () => {
+describe("create() with parents", () => {
+  it("pipelines the creation of the ancestors, then retries", async () => {
     const { client, driver } = opened;
     driver.tree.create("/a");
     const created = client.create("/a/b/c/d", "x", { parents: true, mode: "ephemeral-sequential" });
@@ -114,7 +114,7 @@ describe("create with parents", () => {
     ]);
   });
 
-  it("makes containers where asked, persistent ones where the server knows none", async () => {
+  it("falls back to persistent parents if the server has no containers", async () => {
     const { client, driver } = opened;
     const created = client.create("/a/b", null, { parents: "container" });
     await driver.session.serve(1);
@@ -124,7 +124,7 @@ describe("create with parents", () => {
     expect(driver.session.log).toEqual(["create2 /a/b", "createContainer /a", "create2 /a", "create2 /a/b"]);
   });
 
-  it("goes on when containers are reaped meanwhile", async () => {
+  it("retries if the server deletes an empty parent container in the meantime", async () => {
     const { client, driver } = opened;
     const created = client.create("/a/b", null, { parents: "container" });
     await driver.session.serve(2);
@@ -133,7 +133,7 @@ describe("create with parents", () => {
     expect((await created).path).toBe("/a/b");
   });
 
-  it("tells of a refusal, unless it meant nothing", async () => {
+  it("reports an error from creating a parent, except NO_AUTH for a parent that exists", async () => {
     const { client, driver } = opened;
     driver.tree.create("/a");
     const harmless = client.create("/a/b/c", null, { parents: true });
@@ -153,7 +153,7 @@ describe("create with parents", () => {
   });
 
   it.each([{ parents: true }, { protected: true, mode: "ephemeral-sequential" } as const])(
-    "was not applied if nothing could be sent in time: %j",
+    "reports not-applied if it times out before anything is sent: %j",
     async (options) => {
       const { client, driver } = opened;
       await driver.session.disconnect();
@@ -163,7 +163,7 @@ describe("create with parents", () => {
     },
   );
 
-  it("keeps to its bounds as a whole", async () => {
+  it("applies one timeoutMs to all of its requests", async () => {
     const { client, driver } = opened;
     const result = rejection(client.create("/a/b", null, { parents: true, timeoutMs: 100 }));
     await vi.advanceTimersByTimeAsync(60);
@@ -175,8 +175,8 @@ describe("create with parents", () => {
   });
 });
 
-describe("delete with recursive", () => {
-  it("takes the subtree, deepest first, whoever adds or removes meanwhile", async () => {
+describe("delete() with recursive", () => {
+  it("deletes the subtree despite concurrent creates and deletes", async () => {
     const { client, driver } = opened;
     for (const path of ["/a", "/a/b", "/a/b/c", "/a/b/d", "/a/e"]) driver.tree.create(path);
     const deleting = watched(client.delete("/a", { recursive: true }));
@@ -188,7 +188,7 @@ describe("delete with recursive", () => {
     expect(driver.tree.paths).toEqual(["/"]);
   });
 
-  it("rejects for a root that is not there, and before the children for a version that is not met", async () => {
+  it("rejects a missing root or a wrong version before it deletes any child", async () => {
     const { client, driver } = opened;
     const missing = rejection(client.delete("/a", { recursive: true }));
     await driver.session.serve();
@@ -201,7 +201,7 @@ describe("delete with recursive", () => {
     expect(driver.session.log).toEqual(["delete /a"]);
   });
 
-  it("asks for many at a time, not for all", async () => {
+  it("keeps at most 128 deletes in flight", async () => {
     const { client, driver } = opened;
     driver.tree.create("/a");
     for (let child = 0; child < 300; child++) driver.tree.create(`/a/${child}`);
@@ -214,7 +214,7 @@ describe("delete with recursive", () => {
   });
 });
 
-it("a signal given to many calls at once gets one listener, as Node.js takes more than ten for a leak", async () => {
+it("a signal that many concurrent calls share causes no listener leak warning", async () => {
   const { client, driver } = opened;
   driver.tree.create("/a");
   for (let child = 0; child < 30; child++) driver.tree.create(`/a/${child}`);
@@ -233,7 +233,7 @@ it("a signal given to many calls at once gets one listener, as Node.js takes mor
   vi.useFakeTimers();
 });
 
-it("ephemerals() leaves out siblings whose names begin alike: the server compares strings", async () => {
+it("ephemerals() omits siblings that share the prefix as a string", async () => {
   const { client, driver } = opened;
   const found = client.ephemerals("/a");
   await driver.session.answer({ ephemerals: ["/a", "/a/b", "/ab", "/a-1/c"] });

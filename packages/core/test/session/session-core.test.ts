@@ -15,19 +15,19 @@ const sync = { op: "sync", path: "/" } as const;
 interface Opened {
   readonly core: SessionCore;
   readonly session: FakeSession;
-  readonly told: string[];
-  /** What the owner was told of the end, and whether the signal had aborted by then. */
+  readonly events: string[];
+  /** Each call of the `ended` hook, and whether the signal had already aborted. */
   readonly endings: { readonly reason: Error; readonly fatal: boolean; readonly aborted: boolean }[];
 }
 
 function open({ sessionTimeoutMs = 8_000, marginMs }: { sessionTimeoutMs?: number; marginMs?: number } = {}): Opened {
   const driver = new FakeDriver();
-  const told: string[] = [];
+  const events: string[] = [];
   const endings: Opened["endings"][number][] = [];
   const hooks: SessionHooks = {
-    connected: () => told.push("connected"),
-    suspended: () => told.push("suspended"),
-    attemptFailed: () => told.push("attemptFailed"),
+    connected: () => events.push("connected"),
+    suspended: () => events.push("suspended"),
+    attemptFailed: () => events.push("attemptFailed"),
     ended: (reason, fatal) => endings.push({ reason, fatal, aborted: core.signal.aborted }),
   };
   const options: DriverOptions = {
@@ -43,9 +43,9 @@ function open({ sessionTimeoutMs = 8_000, marginMs }: { sessionTimeoutMs?: numbe
     logger: silentLogger,
   };
   const watches = new WatchHub();
-  watches.dispatch = ({ path }) => void told.push(`watch ${path}`);
+  watches.dispatch = ({ path }) => void events.push(`watch ${path}`);
   const core = new SessionCore(driver, options, marginMs, watches, hooks);
-  return { core, session: driver.session, told, endings };
+  return { core, session: driver.session, events, endings };
 }
 
 beforeEach(() => void vi.useFakeTimers());
@@ -55,7 +55,7 @@ afterEach(() => {
 });
 
 describe("the local deadline", () => {
-  it("is counted from the sending of the last acknowledged request, less a quarter of the timeout", async () => {
+  it("is the send time of the last acknowledged request plus three quarters of the timeout", async () => {
     const { core, session } = open();
     expect(core.validUntil).toBe(Number.NEGATIVE_INFINITY);
     await session.connect();
@@ -67,22 +67,22 @@ describe("the local deadline", () => {
     expect(core.validUntil).toBe(connectedAt + 6_000);
     await session.answer();
     await reply;
-    // Sent at 1 s, answered at 3 s: the server may count from 1 s on.
+    // Sent at 1 s and acknowledged at 3 s: the server may count from 1 s.
     expect(core.validUntil).toBe(connectedAt + 7_000);
     await core.end(new ClosedError("done"), 2_000);
   });
 
   it.each([
-    ["the margin that was asked for", 500, 3_500],
-    ["of a margin that it cannot live with, three quarters of that", 5_000, 1_000],
-  ])("takes the timeout the server granted, and %s", async (_, marginMs, validMs) => {
+    ["the requested margin", 500, 3_500],
+    ["a margin of at most three quarters", 5_000, 1_000],
+  ])("uses the negotiated timeout and %s", async (_, marginMs, validMs) => {
     const { core, session } = open({ marginMs });
     await session.connect({ negotiatedTimeoutMs: 4_000 });
     expect(core.validUntil).toBe(performance.now() + validMs);
     await core.end(new ClosedError("done"), 2_000);
   });
 
-  it("ends the session when nothing is acknowledged, however long ago the connection broke", async () => {
+  it("ends the session if nothing is acknowledged, regardless of when the connection broke", async () => {
     const { core, session, endings } = open();
     await session.connect();
     await vi.advanceTimersByTimeAsync(5_900);
@@ -95,7 +95,7 @@ describe("the local deadline", () => {
     expect(session.closeCalls).toBe(1);
   });
 
-  it("moves on with each answer", async () => {
+  it("is extended by each response", async () => {
     const { core, session, endings } = open();
     await session.connect();
     for (let round = 0; round < 5; round++) {
@@ -109,7 +109,7 @@ describe("the local deadline", () => {
     expect(endings).toHaveLength(1);
   });
 
-  it("does not end a session whose answers were only not read yet", async () => {
+  it("does not end the session if a response is waiting unread in the socket", async () => {
     const { core, session, endings } = open();
     await session.connect();
     await vi.advanceTimersByTimeAsync(5_000);
@@ -124,8 +124,8 @@ describe("the local deadline", () => {
     await core.end(new ClosedError("done"), 2_000);
   });
 
-  it("stands when the same session is served again in time", async () => {
-    const { core, session, endings, told } = open();
+  it("is extended if the session reconnects in time", async () => {
+    const { core, session, endings, events } = open();
     await session.connect();
     await vi.advanceTimersByTimeAsync(5_000);
     await session.disconnect();
@@ -136,14 +136,14 @@ describe("the local deadline", () => {
     await waiting.promise;
     await vi.advanceTimersByTimeAsync(5_900);
     expect(endings).toEqual([]);
-    expect(told).toEqual(["connected", "suspended", "connected"]);
+    expect(events).toEqual(["connected", "suspended", "connected"]);
     expect(core.signal.aborted).toBe(false);
     await core.end(new ClosedError("done"), 2_000);
   });
 });
 
-describe("a machine that sleeps", () => {
-  /** Fake timers drive the monotonic clock; the wall clock and the time since boot are ahead of it by what was slept. */
+describe("after the machine has slept", () => {
+  /** Fake timers drive the monotonic clock. The wall clock and the uptime are ahead of it by the time slept. */
   function suspendable(): { sleep(ms: number): void } {
     const bootAtStart = os.uptime() * 1000 - performance.now();
     let sleptMs = 0;
@@ -157,7 +157,7 @@ describe("a machine that sleeps", () => {
   }
   afterEach(() => void vi.restoreAllMocks());
 
-  it("is past the deadline on waking, before any timer has run, and loses the session soon", async () => {
+  it("validUntil is in the past before any timer fires, and the session ends within 250 ms", async () => {
     const machine = suspendable();
     const { core, session, endings } = open();
     await session.connect();
@@ -168,7 +168,7 @@ describe("a machine that sleeps", () => {
     expect(endings).toMatchObject([{ fatal: false, reason: { code: "SESSION_EXPIRED", endedBy: "deadline" } }]);
   });
 
-  it("keeps a session that has time left, until that time is up", async () => {
+  it("a session with time left stays alive until that time has passed", async () => {
     const machine = suspendable();
     const { core, session, endings } = open();
     await session.connect();
@@ -180,7 +180,7 @@ describe("a machine that sleeps", () => {
     expect(endings).toHaveLength(1);
   });
 
-  it("counts anew from the first answer to what was sent after waking", async () => {
+  it("the first response to a new request restores the full deadline", async () => {
     const machine = suspendable();
     const { core, session } = open();
     await session.connect();
@@ -193,7 +193,7 @@ describe("a machine that sleeps", () => {
     await core.end(new ClosedError("done"), 2_000);
   });
 
-  it("does not take a wall clock that is set for sleep", async () => {
+  it("a change of the wall clock alone does not count as sleep", async () => {
     suspendable();
     const { core, session } = open();
     await session.connect();
@@ -207,7 +207,7 @@ describe("a machine that sleeps", () => {
 });
 
 describe("the end of a session", () => {
-  it("is told to the owner before anyone else, once", async () => {
+  it("is reported to the owner once, before the signal aborts", async () => {
     const { core, session, endings } = open();
     await session.connect();
     await session.expire();
@@ -217,7 +217,7 @@ describe("the end of a session", () => {
     expect(core.signal.aborted).toBe(true);
   });
 
-  it("reaches those who follow the signal even if the owner throws", async () => {
+  it("aborts the signal even if the owner's hook throws", async () => {
     const { core, session, endings } = open();
     const failure = new Error("the owner's fault");
     vi.spyOn(endings, "push").mockImplementation(() => {
@@ -228,7 +228,7 @@ describe("the end of a session", () => {
     expect(core.signal.aborted).toBe(true);
   });
 
-  it("is fatal when a credential was refused", async () => {
+  it("is fatal after failed authentication", async () => {
     const { core, session, endings } = open();
     const cause = new AuthFailedError(-115);
     await session.failAuth(cause);
@@ -243,8 +243,8 @@ describe("the end of a session", () => {
     ["suspended", async (session) => (await session.connect(), await session.disconnect())],
     ["expired", async (session) => (await session.connect(), await session.expire())],
   ];
-  it.each(states)("by end() works while %s, is told to nobody, and leaves nothing", async (_, reach) => {
-    const { core, session, endings, told } = open();
+  it.each(states)("by end() while %s calls no hook and rejects pending and later calls", async (_, reach) => {
+    const { core, session, endings, events } = open();
     await reach(session);
     const before = endings.length;
     const limit = { ms: 60_000, since: performance.now(), option: "operationTimeoutMs" };
@@ -259,14 +259,14 @@ describe("the end of a session", () => {
     expect(refused).toMatchObject({ op: "sync", outcome: "not-applied", cause: core.signal.reason });
     if (waiting !== undefined) expect((await waiting).message).toBe((core.signal.reason as Error).message);
     expect(await rejection(core.whenConnected())).toMatchObject({ outcome: "not-applied" });
-    const toldBefore = told.length;
+    const eventsBefore = events.length;
     await session.connect();
     await session.disconnect();
     await session.fireWatch("created", "/a");
-    expect(told).toHaveLength(toldBefore);
+    expect(events).toHaveLength(eventsBefore);
   });
 
-  it("by end() may wait for a server as long as the session lives: a moment while it is being opened, all it was given while connected", async () => {
+  it("by end() waits for a server for 250 ms while connecting, until the deadline while suspended, and for timeoutMs while connected", async () => {
     const ends: [name: string, reach: (session: FakeSession) => Promise<void>, boundMs: number][] = [
       ["connecting", async () => {}, 250],
       ["connected", (session) => session.connect(), 60_000],
@@ -290,7 +290,7 @@ describe("the end of a session", () => {
     }
   });
 
-  it("by its loss does not look for a server", async () => {
+  it("by the local deadline does not reconnect to close the session", async () => {
     const { session } = open();
     await session.connect();
     await session.disconnect();
@@ -298,7 +298,7 @@ describe("the end of a session", () => {
     expect(session.closing).toEqual({ reason: expect.any(SessionExpiredError) });
   });
 
-  it("rejects what pends: what was sent as unknown, what waited as not applied", async () => {
+  it("rejects requests in flight as unknown, and later requests as not applied", async () => {
     const { core, session } = open();
     await session.connect();
     const sent = rejection(core.request(sync));
@@ -308,7 +308,7 @@ describe("the end of a session", () => {
     expect(await rejection(core.request(sync))).toMatchObject({ outcome: "not-applied", endedBy: "deadline" });
   });
 
-  it("before the first connection needs no deadline", async () => {
+  it("is never caused by the deadline before the first connection", async () => {
     const { core, session, endings } = open();
     await vi.advanceTimersByTimeAsync(60_000);
     expect(endings).toEqual([]);
@@ -318,26 +318,26 @@ describe("the end of a session", () => {
   });
 });
 
-it("suspension is told each time, until the listener is taken off or the session ends", async () => {
+it("onSuspended() calls the listener on each disconnect until it is removed", async () => {
   const { core, session } = open();
-  const heard: string[] = [];
-  core.onSuspended(() => heard.push("stays"));
-  const off = core.onSuspended(() => heard.push("leaves"));
+  const calls: string[] = [];
+  core.onSuspended(() => calls.push("stays"));
+  const off = core.onSuspended(() => calls.push("leaves"));
   await session.connect();
   await session.disconnect();
   off();
   await session.connect();
   await session.disconnect();
-  expect(heard).toEqual(["stays", "leaves", "stays"]);
+  expect(calls).toEqual(["stays", "leaves", "stays"]);
   await core.end(new ClosedError("done"), 2_000);
   await turns();
 });
 
-it("watch events and failed attempts are passed on", async () => {
-  const { core, session, told } = open();
+it("SessionCore forwards watch events and failed attempts", async () => {
+  const { core, session, events } = open();
   await session.failAttempt({ host: "zk", port: 2181 }, new Error("refused"));
   await session.connect();
   await session.fireWatch("created", "/a");
-  expect(told).toEqual(["attemptFailed", "connected", "watch /a"]);
+  expect(events).toEqual(["attemptFailed", "connected", "watch /a"]);
   await core.end(new ClosedError("done"), 2_000);
 });

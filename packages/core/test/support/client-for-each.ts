@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, vi } from "vitest";
 import { type Opened, openClient } from "./open-client.ts";
 
 /**
- * A client over a fake driver for each test of the file, under fake timers; none of them may be left. What it returns is that of the test
- * that runs.
+ * Opens a client with a fake driver and fake timers for each test in the file, and checks that no timer is left. The
+ * returned object refers to the current test's client.
  */
 export function clientForEach(options?: Parameters<typeof openClient>[0]): Opened {
   let opened: Opened;

@@ -1,17 +1,17 @@
 import os from "node:os";
 import { vi } from "vitest";
 
-/** The three clocks of a machine, as a test moves them. */
+/** A machine's three clocks, under a test's control. */
 export interface Clocks {
-  /** Everything goes on for this long. */
+  /** Advances all clocks. */
   pass(ms: number): void;
-  /** The machine is suspended: the monotonic clock stands still, the two others go on. */
+  /** Suspends the machine: the monotonic clock stops while the other two advance. */
   sleep(ms: number): void;
-  /** The wall clock is set forth, or back with a negative number. */
+  /** Sets the wall clock forward, or back if the number is negative. */
   setWall(byMs: number): void;
 }
 
-/** Puts clocks in place that the test alone moves, until `vi.restoreAllMocks()`. */
+/** Installs clocks that only the test advances, until `vi.restoreAllMocks()`. */
 export function movedClocks(): Clocks {
   const time = { monotonic: performance.now(), wall: Date.now(), boot: os.uptime() * 1000 };
   vi.spyOn(performance, "now").mockImplementation(() => time.monotonic);

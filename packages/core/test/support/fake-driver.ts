@@ -17,7 +17,7 @@ import { errorFromServer } from "../../src/errors/server-errors.ts";
 import { turns } from "./turns.ts";
 import { type Listener, ZnodeTree } from "./znode-tree.ts";
 
-/** A request the test has not dealt with yet. */
+/** A request that the test has not responded to yet. */
 export interface Asked {
   readonly operation: Operation;
   readonly sentAt: number;
@@ -25,17 +25,17 @@ export interface Asked {
   reject(error: Error): void;
 }
 
-/** A driver whose servers are the test. */
+/** A driver for which the test plays the server. */
 export class FakeDriver implements Driver {
   readonly name = "fake";
-  /** What its sessions are served from, where the test does not answer by itself. */
+  /** The znodes that `serve()` responds from. */
   readonly tree: ZnodeTree;
   capabilities: ReadonlySet<Capability> = allCapabilities;
   readonly sessions: FakeSession[] = [];
 
   readonly #ids: bigint;
 
-  /** @param ids what the ids of its sessions come after */
+  /** @param ids session ids start after this number */
   constructor(tree: ZnodeTree = new ZnodeTree(), ids: bigint = 0n) {
     this.tree = tree;
     this.#ids = ids;
@@ -47,7 +47,7 @@ export class FakeDriver implements Driver {
     return session;
   }
 
-  /** The one opened last. */
+  /** The most recently opened session. */
   get session(): FakeSession {
     const session = this.sessions.at(-1);
     if (session === undefined) throw new Error("no session was opened");
@@ -59,7 +59,7 @@ export class FakeSession implements DriverSession {
   readonly options: DriverOptions;
   readonly id: bigint;
   readonly added: { readonly credential: Uint8Array; resolve(): void; reject(error: Error): void }[] = [];
-  /** Not dealt with yet, oldest first. */
+  /** The pending requests, oldest first. */
   readonly open: Asked[] = [];
   /** Everything that was ever sent, as `op path`. */
   readonly log: string[] = [];
@@ -67,11 +67,11 @@ export class FakeSession implements DriverSession {
   acknowledgedAt: number | undefined;
   lastZxid: bigint | undefined = 10n;
   closeCalls = 0;
-  /** How it was closed first. */
+  /** The options of the first `close()`. */
   closing: CloseOptions | undefined;
   trying: ServerAddress | undefined;
   closedFor: Error | undefined;
-  /** Resolves `close()`; undefined while nobody closed it, or when it resolves at once. */
+  /** Resolves `close()`. Undefined before `close()`, and unless `slowToClose` is set. */
   finishClosing: (() => void) | undefined;
   /** Whether `close()` waits for `finishClosing`. */
   slowToClose = false;
@@ -81,7 +81,7 @@ export class FakeSession implements DriverSession {
     if (this.#connected) this.#tell("watch", { type, path, zxid: -1n });
     else this.#missed.push({ type, path, zxid: -1n });
   };
-  /** Told at the next connect, when a driver arms its watches anew. */
+  /** Events to deliver on the next connect, when a real driver would restore its watches. */
   readonly #missed: WatchEvent[] = [];
   #connected = false;
   #muted = false;
@@ -131,7 +131,7 @@ export class FakeSession implements DriverSession {
     return this.#closing;
   }
 
-  /** A server serves the session. */
+  /** Connects the session. */
   async connect(info: Partial<Connected> = {}): Promise<void> {
     this.#connected = true;
     this.acknowledgedAt = performance.now();
@@ -146,7 +146,7 @@ export class FakeSession implements DriverSession {
     await turns();
   }
 
-  /** The connection breaks: what was asked and not answered may have been applied. */
+  /** Breaks the connection. Pending requests reject with an unknown outcome. */
   async disconnect(cause: Error = new Error("broken")): Promise<void> {
     this.#connected = false;
     for (const { operation, reject } of this.open.splice(0)) reject(lossOf(operation, "unknown"));
@@ -154,7 +154,7 @@ export class FakeSession implements DriverSession {
     await turns();
   }
 
-  /** As if the driver knew already that the connection is gone, and the news of it were still on their way. */
+  /** Drops the connection without emitting `disconnected`, as if that event were still pending. */
   refuseQuietly(): void {
     this.#connected = false;
   }
@@ -168,7 +168,7 @@ export class FakeSession implements DriverSession {
     await turns();
   }
 
-  /** As `expire()`, but what the listener throws comes back. */
+  /** Like `expire()`, but synchronous, so that the listener's exception reaches the caller. */
   endNow(): void {
     this.#events.expired();
   }
@@ -188,7 +188,7 @@ export class FakeSession implements DriverSession {
     await turns();
   }
 
-  /** Answers the oldest request. */
+  /** Responds to the oldest request. */
   async answer(reply: object = {}): Promise<void> {
     const asked = this.#take();
     this.acknowledgedAt = asked.sentAt;
@@ -196,7 +196,7 @@ export class FakeSession implements DriverSession {
     await turns();
   }
 
-  /** Answers the oldest request with a server's error. */
+  /** Responds to the oldest request with a server error. */
   async refuse(serverCode: number, index?: number): Promise<void> {
     const { operation, sentAt, reject } = this.#take();
     this.acknowledgedAt = sentAt;
@@ -205,7 +205,7 @@ export class FakeSession implements DriverSession {
     await turns();
   }
 
-  /** Serves that many of the oldest requests from the tree; by default whatever is asked, until nothing more is. */
+  /** Serves the oldest `count` requests from the tree. By default, serves until no request is pending. */
   async serve(count: number = Number.POSITIVE_INFINITY): Promise<void> {
     await turns();
     for (let served = 0; served < count && this.open.length > 0; served++) {
@@ -219,7 +219,7 @@ export class FakeSession implements DriverSession {
     }
   }
 
-  /** As `disconnect()`, but what was asked has been applied: only the answers are lost. */
+  /** Like `disconnect()`, but applies the pending requests first, so that only their responses are lost. */
   async loseAnswers(): Promise<void> {
     for (const { operation } of this.open) {
       try {
@@ -231,25 +231,25 @@ export class FakeSession implements DriverSession {
     await this.disconnect();
   }
 
-  /** The server's side of the end of a session. */
+  /** Ends the session on the server, which deletes its ephemeral znodes. */
   async endAtServer(): Promise<void> {
     this.#tree.forget(this.#onChange);
     this.#tree.endSession(this.id);
     await turns();
   }
 
-  /** What was sent since the last look. */
+  /** Returns and clears the log. */
   takeLog(): string[] {
     return this.log.splice(0);
   }
 
   #take(): Asked {
     const asked = this.open.shift();
-    if (asked === undefined) throw new Error("nothing was asked");
+    if (asked === undefined) throw new Error("no request is pending");
     return asked;
   }
 
-  /** In a microtask of its own, behind the rejections made before it: as the wire driver does. */
+  /** Emits in a microtask, after earlier rejections, as the wire driver does. */
   #tell<Name extends keyof DriverEvents>(name: Name, ...details: Parameters<DriverEvents[Name]>): void {
     queueMicrotask(() => {
       if (this.#muted) return;

@@ -1,4 +1,4 @@
-/** Counts who listens for the abort of a signal from now on. */
+/** Counts the listeners that are added to a signal from now on. */
 export function listenersOf(signal: AbortSignal): { readonly count: number } {
   const listening = new Set<unknown>();
   const { addEventListener, removeEventListener } = signal;

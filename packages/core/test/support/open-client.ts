@@ -6,7 +6,7 @@ import type { RandomSource } from "../../src/runtime/random.ts";
 import { FakeDriver } from "./fake-driver.ts";
 import { turns } from "./turns.ts";
 
-/** No jitter; ids count up. */
+/** A random source with no jitter and sequential ids. */
 export function steadyRandom(): RandomSource {
   let ids = 0;
   return { float: () => 0, uuid: () => `uuid${++ids}` };
@@ -17,7 +17,7 @@ export interface Opened {
   readonly driver: FakeDriver;
 }
 
-/** A client over a fake driver, connected to its first session. The session timeout is 10 s unless asked for otherwise. */
+/** Opens a connected client with a fake driver. The session timeout defaults to 10 s. */
 export async function openClient(
   options: ConnectOptions & { readonly servers?: string; readonly info?: Partial<Connected> } = {},
 ): Promise<Opened> {

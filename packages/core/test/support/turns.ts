@@ -1,4 +1,4 @@
-/** Lets everything happen that needs neither I/O nor time. */
+/** Runs pending microtasks: everything that needs neither I/O nor timers. */
 export async function turns(count = 100): Promise<void> {
   for (let turn = 0; turn < count; turn++) await Promise.resolve();
 }
@@ -6,12 +6,12 @@ export async function turns(count = 100): Promise<void> {
 /** The error a promise rejects with. */
 export async function rejection(promise: Promise<unknown>): Promise<Error> {
   return await promise.then(
-    (value) => Promise.reject(new Error(`it was expected to reject, not to resolve with ${String(value)}`)),
+    (value) => Promise.reject(new Error(`expected a rejection, got ${String(value)}`)),
     (error: Error) => error,
   );
 }
 
-/** What has become of a promise by now. */
+/** Tracks whether a promise has settled. */
 export function watched<T>(promise: Promise<T>): {
   readonly promise: Promise<T>;
   state: "pending" | "done" | "failed";

@@ -11,7 +11,10 @@ export type Listener = (...event: Parameters<Watcher["notify"]>) => void;
 
 const nobody: Listener = () => {};
 
-/** The embedded server's znodes and watches, without connections, timers, and sessions that expire: all of that is the test's. */
+/**
+ * The embedded server's znodes and watches, without its connections, timers and session expiry, which the test
+ * controls.
+ */
 export class ZnodeTree {
   readonly #state: ServerState;
   readonly #watchers = new Map<Listener, Watcher>();
@@ -36,7 +39,7 @@ export class ZnodeTree {
     return [...tree.nodes.keys()].filter((path) => path === "/" || !tree.isOwn(path)).sort();
   }
 
-  /** Paths someone watches. */
+  /** The paths that have a watch. */
   get watched(): string[] {
     const { data, children } = this.#state.watches;
     return [...data.byPath.keys(), ...children.byPath.keys()];
@@ -50,7 +53,7 @@ export class ZnodeTree {
     return Buffer.from(this.#get(path).data ?? []).toString();
   }
 
-  /** The next sequence number given in `path`. */
+  /** Sets the next sequence number for children of `path`. */
   setNextSequence(path: string, next: number): void {
     this.#get(path).creations = next;
   }
@@ -68,7 +71,7 @@ export class ZnodeTree {
     this.apply({ op: "delete", path, version });
   }
 
-  /** The session is gone: so are its ephemerals. */
+  /** Deletes the session's ephemeral znodes. */
   endSession(id: bigint): void {
     for (const path of [...this.#state.tree.lifetimes.ephemeralsOf(id)]) this.delete(path);
   }

@@ -5,10 +5,10 @@ import { movedClocks } from "../support/clocks.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** The time since boot is told in hundredths of a second. */
+/** The uptime has a resolution of 10 ms. */
 const about = (ms: number) => expect.closeTo(ms, -2);
 
-it("counts what the monotonic clock leaves out while the machine sleeps", () => {
+it("asleepSince() returns the time that the monotonic clock missed during sleep", () => {
   const clocks = movedClocks();
   const before = now();
   clocks.pass(1_000);
@@ -21,7 +21,7 @@ it("counts what the monotonic clock leaves out while the machine sleeps", () => 
   expect(asleepSince(before)).toEqual(about(11_000));
 });
 
-it("does not count a sleep for a moment after it, be it the first thing that is asked on waking", () => {
+it("asleepSince() is 0 for a timestamp taken immediately after waking", () => {
   const clocks = movedClocks();
   now();
   clocks.sleep(8_000);
@@ -30,7 +30,7 @@ it("does not count a sleep for a moment after it, be it the first thing that is 
   expect(asleepSince(awake)).toBe(0);
 });
 
-it.each([3_600_000, 900, -900, -3_600_000])("takes no wall clock for sleep that is set by %i ms", (byMs) => {
+it.each([3_600_000, 900, -900, -3_600_000])("asleepSince() ignores a wall clock change of %i ms", (byMs) => {
   const clocks = movedClocks();
   const before = now();
   clocks.setWall(byMs);
@@ -40,15 +40,18 @@ it.each([3_600_000, 900, -900, -3_600_000])("takes no wall clock for sleep that 
   expect(asleepSince(before)).toBe(0);
 });
 
-it.each([3_600_000, -3_600_000])("counts a sleep in which the wall clock was set by %i ms", (byMs) => {
-  const clocks = movedClocks();
-  const before = now();
-  clocks.setWall(byMs);
-  clocks.sleep(8_000);
-  expect(asleepSince(before)).toEqual(about(8_000));
-});
+it.each([3_600_000, -3_600_000])(
+  "asleepSince() counts a sleep during which the wall clock changed by %i ms",
+  (byMs) => {
+    const clocks = movedClocks();
+    const before = now();
+    clocks.setWall(byMs);
+    clocks.sleep(8_000);
+    expect(asleepSince(before)).toEqual(about(8_000));
+  },
+);
 
-it("is not misled when a test puts fake clocks in place and takes them away", () => {
+it("asleepSince() is 0 after fake timers are installed or removed", () => {
   const before = now();
   vi.useFakeTimers();
   vi.advanceTimersByTime(60_000);
@@ -57,7 +60,7 @@ it("is not misled when a test puts fake clocks in place and takes them away", ()
   expect(asleepSince(before)).toBe(0);
 });
 
-it("counts a sleep that another monotonic clock leaves out, which goes on where the one before stood", () => {
+it("asleepSince() counts a sleep if a replacement monotonic clock continues from the old one", () => {
   const before = now();
   const [monotonic, wall, uptime] = [performance.now.bind(performance), Date.now, os.uptime];
   const sleptMs = 8_000;
@@ -67,7 +70,7 @@ it("counts a sleep that another monotonic clock leaves out, which goes on where 
   expect(asleepSince(before)).toEqual(about(sleptMs));
 });
 
-it("begins anew with clocks that have nothing to do with those before", () => {
+it("resetClock() discards the readings of the previous clocks", () => {
   const before = now();
   const uptime = os.uptime;
   vi.spyOn(os, "uptime").mockImplementation(() => uptime() + 60);

@@ -3,7 +3,7 @@ import { validatePath, validateSequentialPath } from "../../src/arguments/argume
 import { InvalidArgumentError } from "../../src/errors/client-errors.ts";
 import { ancestors, isWithin, joinPath, nodeName, parentPath } from "../../src/znode/path.ts";
 
-function offence(check: () => void): InvalidArgumentError | undefined {
+function errorOf(check: () => void): InvalidArgumentError | undefined {
   try {
     check();
   } catch (error) {
@@ -13,8 +13,8 @@ function offence(check: () => void): InvalidArgumentError | undefined {
   return undefined;
 }
 
-/** org.apache.zookeeper.common.PathUtils.validatePath, character by character as it stands there. */
-function isRefusedByServer(path: string): boolean {
+/** A literal port of org.apache.zookeeper.common.PathUtils.validatePath. */
+function isRejectedByServer(path: string): boolean {
   if (path.length === 0 || path[0] !== "/") return true;
   if (path.length === 1) return false;
   if (path.endsWith("/")) return true;
@@ -39,7 +39,7 @@ function isRefusedByServer(path: string): boolean {
   return false;
 }
 
-describe("validatePath", () => {
+describe("validatePath()", () => {
   it.each([
     "/",
     "/a",
@@ -49,15 +49,15 @@ describe("validatePath", () => {
     "/with space",
     "/a@b:c,d",
     "/\u00a0\ud7ff\uf900\uffef",
-  ])("takes %j", (path) => {
-    expect(offence(() => validatePath(path))).toBeUndefined();
+  ])("accepts %j", (path) => {
+    expect(errorOf(() => validatePath(path))).toBeUndefined();
   });
 
   it.each([
-    ["", "does not start with /"],
-    ["a/b", "does not start with /"],
-    ["/a/", "ends with /"],
-    ["//", "ends with /"],
+    ["", "must start with /"],
+    ["a/b", "must start with /"],
+    ["/a/", "must not end with /"],
+    ["//", "must not end with /"],
     ["//a", "empty component"],
     ["/a//b", "empty component"],
     ["/.", "relative component"],
@@ -71,18 +71,18 @@ describe("validatePath", () => {
     ["/\ud83d\ude00", "forbids"],
     ["/\ue000", "forbids"],
     ["/\ufff0", "forbids"],
-  ])("refuses %j", (path, why) => {
-    const error = offence(() => validatePath(path, "get"));
-    expect(error?.message).toContain(`path ${JSON.stringify(path)} `);
+  ])("rejects %j", (path, why) => {
+    const error = errorOf(() => validatePath(path, "get"));
+    expect(error?.message).toContain(`, got ${JSON.stringify(path)}`);
     expect(error?.message).toContain(why);
     expect(error).toMatchObject({ code: "INVALID_ARGUMENT", op: "get", path, retryable: false });
   });
 
-  it.each([undefined, null, 5, 5n, {}])("refuses %s, which is no string", (path) => {
-    expect(offence(() => validatePath(path as never))?.message).toMatch(/^path is not a string but /);
+  it.each([undefined, null, 5, 5n, {}])("rejects %s, which is not a string", (path) => {
+    expect(errorOf(() => validatePath(path as never))?.message).toMatch(/^path must be a string, got /);
   });
 
-  it("agrees with the server's own rule on every combination of the characters that matter", () => {
+  it("agrees with the server's rule on all short combinations of the relevant characters", () => {
     const characters = ["/", ".", "a", "\u0000", "\u0001", "\u001f", " ", "\u007f", "\u009f", "\u00a0"];
     const edges = ["\ud7ff", "\ud800", "\uf8ff", "\uf900", "\uffef", "\ufff0", "\uffff"];
     const disagreements: string[] = [];
@@ -91,24 +91,24 @@ describe("validatePath", () => {
       const alphabet = length <= 3 ? [...characters, ...edges] : characters.slice(0, 3);
       paths = paths.flatMap((path) => alphabet.map((character) => path + character));
       disagreements.push(
-        ...paths.filter((path) => (offence(() => validatePath(path)) !== undefined) !== isRefusedByServer(path)),
+        ...paths.filter((path) => (errorOf(() => validatePath(path)) !== undefined) !== isRejectedByServer(path)),
       );
     }
     expect(disagreements).toEqual([]);
   });
 });
 
-describe("validateSequentialPath", () => {
-  it.each(["/", "/a/", "/a"])("takes %j: the number becomes a name, or its end", (path) => {
-    expect(offence(() => validateSequentialPath(path))).toBeUndefined();
+describe("validateSequentialPath()", () => {
+  it.each(["/", "/a/", "/a"])("accepts %j, because the sequence number completes the name", (path) => {
+    expect(errorOf(() => validateSequentialPath(path))).toBeUndefined();
   });
 
-  it.each(["", "a/", "//", "/a//", "/../"])("refuses %j", (path) => {
-    expect(offence(() => validateSequentialPath(path))).toBeDefined();
+  it.each(["", "a/", "//", "/a//", "/../"])("rejects %j", (path) => {
+    expect(errorOf(() => validateSequentialPath(path))).toBeDefined();
   });
 });
 
-it("takes paths apart and joins them", () => {
+it("parentPath(), nodeName(), joinPath() and ancestors() split and join paths", () => {
   expect([parentPath("/"), parentPath("/a"), parentPath("/a/b")]).toEqual(["/", "/", "/a"]);
   expect([nodeName("/"), nodeName("/a"), nodeName("/a/b")]).toEqual(["", "a", "b"]);
   expect([joinPath("/", "a"), joinPath("/a", "b")]).toEqual(["/a", "/a/b"]);
@@ -130,6 +130,6 @@ it.each([
   ["/a", "/a/b", false],
   ["/ab", "/a", false],
   ["/b/a", "/a", false],
-])("knows whether %j is within %j", (path, root, expected) => {
+])("isWithin(%j, %j) is %s", (path, root, expected) => {
   expect(isWithin(path, root)).toBe(expected);
 });

@@ -2,7 +2,7 @@ import { AuthFailedError, ConnectionLossError, type Credential } from "@quorate/
 import {
   type ConnectionEvents,
   type ConnectionOptions,
-  cannot,
+  checkSupport,
   errorFromServer,
   type HandshakeResult,
   Heartbeat,
@@ -125,7 +125,7 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
       });
     }
     return this.#waiting(operation, (waiter) => {
-      const error = cannot(driverInfo, operation) ?? validateOperation(operation, this.#options.maxRequestBytes);
+      const error = checkSupport(driverInfo, operation) ?? validateOperation(operation, this.#options.maxRequestBytes);
       if (error !== undefined) return waiter.reject(error);
       if (this.#relay.queuedBytes > maxQueuedBytes) return waiter.reject(sendBufferFullError(operation));
       this.#pacer.enqueue(() => this.#submit({ ...waiter, operation }));

@@ -1,0 +1,98 @@
+import { type Stat } from "@quorate/protocol";
+import type { CallOptions } from "../async/deadline.ts";
+import { ConnectionLossError } from "../errors/client-errors.ts";
+import { ignoreNoNode } from "../errors/server-errors.ts";
+import { joinPath, nodeName, parentPath, prefixesOf } from "../znode/path.ts";
+import { quorumRead } from "./quorum-read.ts";
+import type { BasicOperations, Created } from "./znode-types.ts";
+
+/** Returns `_c_<uuid>-name` in the same parent. This is Curator's convention, so its tools recognize such names. */
+export function protectedPath(path: string, uuid: string): string {
+  return joinPath(parentPath(path), `_c_${uuid}-${nodeName(path)}`);
+}
+
+export interface ProtectedCreate {
+  readonly operations: BasicOperations;
+  /** The path with the id, before the server appends the sequence number. */
+  readonly path: string;
+  readonly create: () => Promise<Created>;
+  /** The session that must own the znode; undefined for a persistent one. */
+  readonly owner: (() => bigint | undefined) | undefined;
+  /** Whether to keep searching until the outcome is known. Used in a single session, whose end stops the search. */
+  readonly untilKnown: boolean;
+  readonly options: CallOptions;
+}
+
+/**
+ * Creates a sequential znode with a unique id in its name. After a lost response, it lists the parent and searches for
+ * that id. A quorum sync precedes the listing, because the next server may lag and the create may still be in flight at
+ * the leader. A znode that belongs to an earlier session is about to expire, so it is deleted and created again.
+ */
+export async function createProtected(attempt: ProtectedCreate): Promise<Created> {
+  const { operations, path, create, owner, untilKnown, options } = attempt;
+  let lost: ConnectionLossError | undefined;
+  for (;;) {
+    try {
+      const found = lost === undefined ? undefined : await find(operations, path, options);
+      lost = undefined;
+      if (found === undefined) return await create();
+      if (owner === undefined || found.stat.ephemeralOwner === owner()) return found;
+      await ignoreNoNode(operations.delete(found.path, options));
+    } catch (error) {
+      if (!(error instanceof ConnectionLossError)) throw error;
+      const unknown = lost !== undefined || error.outcome === "unknown";
+      if (!untilKnown && (lost !== undefined || !unknown)) throw lost ?? error;
+      if (unknown) lost ??= error;
+    }
+  }
+}
+
+async function find(
+  operations: BasicOperations,
+  path: string,
+  options: CallOptions,
+): Promise<{ readonly path: string; readonly stat: Stat } | undefined> {
+  const parent = parentPath(path);
+  const isCancellable = options.signal !== undefined || options.timeoutMs !== undefined;
+  const names = await (isCancellable ? listByPrefix(operations, parent, options) : sharedListing(operations, parent));
+  const name = names.get(nodeName(path));
+  if (name === undefined) return undefined;
+  const found = joinPath(parent, name);
+  const stat = await operations.exists(found, options);
+  return stat === undefined ? undefined : { path: found, stat };
+}
+
+/** Maps the requested name of each sequential child of `parent` to its actual name. Reflects all earlier writes. */
+async function listByPrefix(
+  operations: BasicOperations,
+  parent: string,
+  options: CallOptions,
+): Promise<ReadonlyMap<string, string>> {
+  const children = await quorumRead(operations, parent, options, () =>
+    ignoreNoNode(operations.children(parent, options)),
+  );
+  const names = new Map<string, string>();
+  for (const name of children ?? []) {
+    for (const prefix of prefixesOf(name)) names.set(prefix, name);
+  }
+  return names;
+}
+
+/** The listings that have not started yet, by parent. */
+const dueListings = new WeakMap<BasicOperations, Map<string, ReturnType<typeof listByPrefix>>>();
+
+/**
+ * A lost connection fails all creates in flight. They share one listing, because one listing each would take quadratic
+ * time.
+ */
+function sharedListing(operations: BasicOperations, parent: string): ReturnType<typeof listByPrefix> {
+  const due = dueListings.get(operations) ?? new Map<string, ReturnType<typeof listByPrefix>>();
+  const listing =
+    due.get(parent) ??
+    Promise.resolve().then(() => {
+      due.delete(parent);
+      return listByPrefix(operations, parent, {});
+    });
+  dueListings.set(operations, due.set(parent, listing));
+  return listing;
+}

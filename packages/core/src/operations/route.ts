@@ -1,0 +1,18 @@
+import { type Operation, type OperationName, type Reply } from "@quorate/protocol";
+import { type WaitOptions } from "../async/gate.ts";
+import type { Capability } from "../driver/capability.ts";
+
+/** Where requests are sent: to one session, or to the client's current session. */
+export interface Route {
+  readonly connected: boolean;
+  /** The id of the session that would carry a request now; undefined if there is none. */
+  readonly sessionId: bigint | undefined;
+  /** The capabilities that both the driver and the connected server support. */
+  readonly capabilities: ReadonlySet<Capability>;
+  /** Returns an error if the driver or the connected server does not support the operation. */
+  checkSupport(operation: Operation): Error | undefined;
+  /** The highest zxid seen in that session. Undefined if the driver does not report it. */
+  readonly seenZxid: bigint | undefined;
+  request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>>;
+  whenConnected(options: WaitOptions): Promise<void>;
+}
