@@ -21,7 +21,7 @@ export interface EnsembleFollowerHost<Probe extends ProbeClient = ProbeClient> {
   readonly watches: Pick<WatchHub, "watch">;
   readonly servers: Servers;
   /** The current session. */
-  core(): Pick<SessionCore, "info" | "setServers" | "inLull" | "whenConnected">;
+  core(): Pick<SessionCore, "info" | "setServers" | "runWhenIdle" | "whenConnected">;
   /** Creates a client that connects only to this server. */
   createProbe(server: ServerAddress, options: ResolvedOptions): Probe;
   executorOf(client: Probe): RequestExecutor;

@@ -18,8 +18,6 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   defineOptions as settings,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  describeValue as shown,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type OptionNames,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   signalOptionNames as followNames,
@@ -76,10 +74,6 @@ export {
   /** @deprecated Use `ignoreNoNode`. */
   ignoreNoNode as unlessMissing,
 } from "../errors/server-errors.ts";
-export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Chroot,
-} from "../operations/request-executor.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type ClockMemory,
@@ -154,6 +148,10 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type OneShotReplies,
 } from "../watch/one-shots.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Chroot,
+} from "../znode/chroot.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   isWithin,
@@ -303,6 +301,10 @@ export class Bell extends Notifier {
     return this.wait();
   }
 }
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  describeValue as shown,
+} from "../arguments/describe-value.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   onAbort,
