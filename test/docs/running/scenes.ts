@@ -150,8 +150,8 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/recipes/leader.md#run-something-as-leader 2": { shows: /^leading, token \d+\n/, isEndless: true },
   "docs/recipes/leader.md#finding-the-leader": { shows: /^undefined\n\[\]\nundefined undefined\n/, isEndless: true },
-  "docs/recipes/liveness.md#a-node-that-is-kept": { shows: /^true\n$/ },
-  "docs/recipes/liveness.md#present-only-while-healthy": { shows: /kind: 'present'/ },
+  "docs/recipes/liveness.md#keeping-a-znode-alive": { shows: /^true\n$/ },
+  "docs/recipes/liveness.md#health-checks": { shows: /kind: 'present'/ },
   "docs/recipes/liveness.md#groups": { shows: /^true \[[^]*worker-1[^]*\[ 'worker-1' \]\n/, isEndless: true },
   "docs/recipes/liveness.md#alive-suspected-dead": {
     before: ({ client }) => client.create("/alive/worker-1", null, { mode: "ephemeral", parents: true }),

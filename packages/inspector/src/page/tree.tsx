@@ -171,7 +171,7 @@ function Facts({ znode }: { readonly znode: ZnodeView }): JSX.Element {
       <dt>type</dt>
       <dd>{lifetime === "ephemeral" ? `ephemeral, owned by session ${session}` : "persistent"}</dd>
       <dt>children</dt>
-      <dd>{counted(children, "child", "children")}</dd>
+      <dd>{children}</dd>
       <dt>ACL</dt>
       <dd>
         {acl.map(({ scheme, id, permissions }) => (
