@@ -26,7 +26,7 @@ afterAll(async () => {
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-/** Bytes that are still in use once all garbage is gone. */
+/** The heap in use after a full garbage collection, in bytes. */
 function heapUsed(): number {
   collectGarbage();
   return process.memoryUsage().heapUsed;
@@ -38,7 +38,7 @@ async function storm(write: (n: number) => Promise<unknown>): Promise<void> {
   }
 }
 
-test("a storm of 10,000 updates: the newest arrives, also at a reader that was asleep, and nothing piles up", async () => {
+test("ConfigWatcher delivers the last of 10,000 updates in bounded memory, also to an idle iterator", async () => {
   const path = `/storm-${count++}`;
   const padding = "x".repeat(2_000);
   const data = (n: number): string => JSON.stringify({ n, padding });
@@ -67,11 +67,11 @@ test("a storm of 10,000 updates: the newest arrives, also at a reader that was a
   expect(seen).toBeGreaterThan(1);
   expect(valueOf((await asleep.next()).value?.value)).toBe(updates);
   await asleep.return?.();
-  // All of them would be 20 MB, as bytes alone.
+  // Keeping all updates would take 20 MB for the data alone.
   expect(most).toBeLessThan(10e6);
 });
 
-test("a storm of 10,000 updates over 50 keys: the tree ends as the server does", async () => {
+test("ConfigTree converges after 10,000 updates to 50 keys", async () => {
   const root = `/storm-${count++}`;
   const creating = observer.transaction().create(root);
   for (let key = 0; key < 50; key++) creating.create(`${root}/k${key}`, "0");
@@ -90,22 +90,22 @@ test("a storm of 10,000 updates over 50 keys: the tree ends as the server does",
   });
 });
 
-test("200 sessions watch one znode: one change reaches each of them, once", async () => {
+test("one change reaches each of 200 ConfigWatcher sessions exactly once", async () => {
   const path = `/storm-${count++}`;
   await observer.create(path, "0");
   const options = { connectTimeoutMs: 100_000, sessionTimeoutMs: 60_000 };
   const clients: Client[] = [];
   try {
-    // On a busy machine, a handshake behind hundreds of others can take longer than its session lasts.
+    // On a busy machine, a handshake queued after hundreds of others can take longer than the session timeout.
     while (clients.length < sessions) clients.push(await connect(ensemble.connectString, options));
     const configs = await Promise.all(
       clients.map((client) => ConfigWatcher.open(client, path, { default: -1 as unknown })),
     );
-    const heard = configs.map(() => 0);
-    configs.forEach((config, index) => config.on("change", () => (heard[index] = (heard[index] ?? 0) + 1)));
+    const received = configs.map(() => 0);
+    configs.forEach((config, index) => config.on("change", () => (received[index] = (received[index] ?? 0) + 1)));
     await observer.set(path, "1");
     await eventually(() => configs.every(({ value }) => value === 1));
-    expect(heard.every((times) => times === 1)).toBe(true);
+    expect(received.every((times) => times === 1)).toBe(true);
     expect(configs.some(({ stale }) => stale)).toBe(false);
   } finally {
     await Promise.all(clients.map((client) => client.close()));

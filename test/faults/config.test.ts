@@ -42,8 +42,8 @@ async function stored(): Promise<Settings> {
   return JSON.parse(Buffer.from((await observer.get(path)).data ?? []).toString()) as Settings;
 }
 
-describe("a watcher", () => {
-  test("is stale while away, has the newest when the same session is back, and is told once of what is the same", async () => {
+describe("ConfigWatcher", () => {
+  test("is stale while disconnected, and after a reconnect emits only the latest change", async () => {
     await using config = await open();
     const { id } = client.session;
     const changes: number[] = [];
@@ -62,7 +62,7 @@ describe("a watcher", () => {
     expect([client.session.id, changes]).toEqual([id, [5]]);
   });
 
-  test("goes on in the next session", async () => {
+  test("keeps updating after session expiry", async () => {
     await using config = await open();
     const { id } = client.session;
     await expire(id);
@@ -73,18 +73,21 @@ describe("a watcher", () => {
     await eventually(() => config.value.n === 2);
   });
 
-  test.each(["suspended", "lost"] as const)("deleted and created again while %s is another version", async (until) => {
-    await using config = await open();
-    const before = config.version;
-    await cut(until);
-    await observer.delete(path);
-    const { stat } = await observer.create(path, '{"n": 0}');
-    routes.mode = "pass";
-    await eventually(() => config.version.mzxid === stat.mzxid);
-    expect([config.version.version, config.value]).toEqual([before.version, before.value]);
-  });
+  test.each(["suspended", "lost"] as const)(
+    "publishes a new version if the znode is recreated while the client is %s",
+    async (until) => {
+      await using config = await open();
+      const before = config.version;
+      await cut(until);
+      await observer.delete(path);
+      const { stat } = await observer.create(path, '{"n": 0}');
+      routes.mode = "pass";
+      await eventually(() => config.version.mzxid === stat.mzxid);
+      expect([config.version.version, config.value]).toEqual([before.version, before.value]);
+    },
+  );
 
-  test("deleted while away is seen, and the default comes; created again while away is seen", async () => {
+  test("catches up with a deletion and a creation that happened while it was disconnected", async () => {
     await using config = await open();
     await cut();
     await observer.delete(path);
@@ -96,7 +99,7 @@ describe("a watcher", () => {
     await eventually(() => config.value.n === 3 && !config.missing);
   });
 
-  test("an update asked for while away waits for a server and is made once", async () => {
+  test("update() waits for a reconnect and is applied once", async () => {
     await using config = await open();
     await cut();
     const updating = config.update((draft) => void draft.n++, { timeoutMs: 30_000 });
@@ -106,7 +109,7 @@ describe("a watcher", () => {
     expect([await stored(), config.value]).toEqual([{ n: 11 }, { n: 11 }]);
   });
 
-  test("an update with history whose answer is lost is made once", async () => {
+  test("update() with a history is applied once if its response is lost", async () => {
     await using config = await open(5);
     for (let round = 1; round <= 3; round++) {
       const drop = routes.dropReply({ op: "multi" });
@@ -118,8 +121,8 @@ describe("a watcher", () => {
   });
 });
 
-describe("when servers go", () => {
-  test("the leader killed: no update is lost, and the newest arrives", async () => {
+describe("configuration during server failures", () => {
+  test("update() loses no change when the leader is killed", async () => {
     await using config = await open();
     const leader = await eventually(() => ensemble.leader());
     let made = 0;
@@ -150,7 +153,7 @@ describe("when servers go", () => {
     await eventually(() => config.value.n === n);
   });
 
-  test("no server answers: the value stays, stale, and is followed again when they are back", async () => {
+  test("the value is kept and stale without a quorum, and updates again when the quorum returns", async () => {
     await using config = await open();
     await using tree = (await ConfigTree.open(client, root)) as ConfigTree;
     const down = ensemble.members.slice(0, 2);
@@ -165,8 +168,8 @@ describe("when servers go", () => {
   });
 });
 
-describe("a tree", () => {
-  test("sees a transaction made while away whole, and equals the server", async () => {
+describe("ConfigTree", () => {
+  test("applies transactions atomically across disconnects and converges", async () => {
     await observer.transaction().create(`${root}/a`, "0").create(`${root}/b`, "0").commit();
     await client.sync(root);
     await using tree = await ConfigTree.open(client, root);
@@ -178,7 +181,7 @@ describe("a tree", () => {
       if (round === 4) await observer.delete(path);
       if (round === 5) await observer.create(path, '{"n": 5}');
       routes.mode = "pass";
-      // While it comes back there is more.
+      // Another transaction arrives while the client reconnects.
       await observer.transaction().set(`${root}/b`, `${round}.5`).set(`${root}/a`, `${round}.5`).commit();
       await eventually(() => tree.value["a"] === round + 0.5);
     }

@@ -15,23 +15,23 @@ setScene("sync-barrier", (arranged) => {
   ({ client, observer, path } = arranged);
 });
 
-/** At the servers, `ready` aside. */
-async function seats(): Promise<readonly string[]> {
+/** The children of the path, except `ready`, as the servers have them. */
+async function memberNames(): Promise<readonly string[]> {
   await observer.sync(path);
   return (await observer.children(path).catch(() => [])).filter((name) => name !== "ready");
 }
 
-describe("an answer is lost", () => {
-  test("to a count-down: it counts once", async () => {
+describe("after a lost response", () => {
+  test("countDown() counts once", async () => {
     const latch = new CountDownLatch(client, path, { count: 3 });
     await latch.count();
     const drop = scene.routes.dropReply({ op: "create2" });
     expect(await latch.countDown()).toEqual({ count: 2, repeated: false });
     await drop.dropped;
-    expect(await seats()).toHaveLength(1);
+    expect(await memberNames()).toHaveLength(1);
   });
 
-  test("to a barrier's set and remove: they are done when they resolve", async () => {
+  test("Barrier.set() and remove() have taken effect when they resolve", async () => {
     const barrier = new Barrier(client, path);
     const setting = scene.routes.dropReply({ op: "create2" });
     await barrier.set();
@@ -44,7 +44,7 @@ describe("an answer is lost", () => {
   });
 });
 
-test("the session of one who waits expires: both pass when they may, and not before", async () => {
+test("Barrier.wait() and CountDownLatch.wait() keep waiting after session expiry", async () => {
   const barrier = new Barrier(observer, `${path}-barrier`);
   const latch = new CountDownLatch(observer, path, { count: 1 });
   await barrier.set();
@@ -63,7 +63,7 @@ test("the session of one who waits expires: both pass when they may, and not bef
   await Promise.all(waiting);
 });
 
-test("the quorum is lost and comes back: nobody passes meanwhile, and everybody afterwards", async () => {
+test("Barrier.wait() and CountDownLatch.wait() keep waiting through a loss of quorum", async () => {
   const patient = await connect(scene.ensemble.connectString, { sessionTimeoutMs: 30_000 });
   try {
     const latch = new CountDownLatch(patient, `${path}-latch`, { count: 1 });

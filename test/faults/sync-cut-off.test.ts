@@ -15,11 +15,11 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-test("served by a member that is cut off from the leader: nothing old is told or built upon", async () => {
+test("values, counters and barriers never use stale data from a follower that is partitioned from the leader", async () => {
   const follower = await idOf(ensemble, "follower");
   const others = ensemble.members.filter(({ id }) => id !== follower).map((member) => member.connectString);
   await using fresh = await connect(others.join(","), { sessionTimeoutMs: 20_000 });
-  // Each by a client of its own: behind a `sync` that waits for the leader all else of its connection waits too.
+  // One client for each call: a `sync` that waits for the leader blocks all later requests on its connection.
   const cutOff = await Promise.all(
     Array.from({ length: 10 }, () => connect(ensemble.member(follower).connectString, { sessionTimeoutMs: 20_000 })),
   );
@@ -27,7 +27,7 @@ test("served by a member that is cut off from the leader: nothing old is told or
   const counter = (index: number): AtomicCounter => new AtomicCounter(cutOff[index] as Client, "/count");
   const latch = (index: number): CountDownLatch => new CountDownLatch(cutOff[index] as Client, "/latch", { count: 2 });
   const barrier = (index: number): Barrier => new Barrier(cutOff[index] as Client, "/barrier");
-  // Open before, and closed by the others afterwards.
+  // This latch is open before the partition, and is reset during it.
   const single = { count: 1 };
   const theirs = {
     value: new SharedValue<string>(fresh, "/value"),
@@ -41,7 +41,7 @@ test("served by a member that is cut off from the leader: nothing old is told or
   await theirs.latch.countDown();
   await new CountDownLatch(fresh, "/opened", single).countDown();
   await Promise.all(cutOff.map((client) => client.sync("/")));
-  // Free to go to the others, once the member notices.
+  // Let the clients fail over once the follower notices the partition.
   for (const client of cutOff) client.setServers(ensemble.connectString);
 
   await ensemble.partition([follower]);
@@ -49,23 +49,23 @@ test("served by a member that is cut off from the leader: nothing old is told or
   await theirs.counter.increment();
   await theirs.latch.countDown();
   await theirs.barrier.set();
-  // A reset by hand, for drivers without transactions.
+  // A manual reset, for drivers without transactions.
   for (const name of await fresh.children("/opened")) await fresh.delete(`/opened/${name}`);
-  const bounds = { timeoutMs: 60_000 };
-  const told = await Promise.all([
-    value(0).get(bounds),
-    value(1).compareAndSet(seen, "late", bounds),
-    value(2).set("newest", { ...bounds, version: after.version }),
-    counter(3).get(bounds),
-    counter(4).compareAndSet(1, 100, bounds),
-    latch(5).count(bounds),
-    barrier(6).isSet(bounds),
-    counter(7).compareAndSet(5, 6, bounds),
-    // Whoever sees the past passes at once.
+  const options = { timeoutMs: 60_000 };
+  const results = await Promise.all([
+    value(0).get(options),
+    value(1).compareAndSet(seen, "late", options),
+    value(2).set("newest", { ...options, version: after.version }),
+    counter(3).get(options),
+    counter(4).compareAndSet(1, 100, options),
+    latch(5).count(options),
+    barrier(6).isSet(options),
+    counter(7).compareAndSet(5, 6, options),
+    // A stale read would let these calls pass immediately.
     failureOf(barrier(8).wait({ timeoutMs: 5_000 })),
     failureOf(new CountDownLatch(cutOff[9] as Client, "/opened", single).wait({ timeoutMs: 5_000 })),
   ]);
-  expect(told).toMatchObject([
+  expect(results).toMatchObject([
     { value: expect.stringMatching(/^(older|newest)$/) },
     { swapped: false },
     { value: "newest", version: after.version + 1 },

@@ -18,62 +18,66 @@ setScene("sync-double-barrier", (arranged) => {
 
 const gateOf = (at: Client, id: string, members = 2): DoubleBarrier => new DoubleBarrier(at, path, { members, id });
 
-/** At the servers, `ready` aside. */
-async function seats(): Promise<readonly string[]> {
+/** The children of the path, except `ready`, as the servers have them. */
+async function memberNames(): Promise<readonly string[]> {
   await observer.sync(path);
   return (await observer.children(path).catch(() => [])).filter((name) => name !== "ready");
 }
 
-const standing = (count: number): Promise<unknown> => eventually(async () => (await seats()).length === count);
+const waitForChildren = (count: number): Promise<unknown> =>
+  eventually(async () => (await memberNames()).length === count);
 
-describe("a member dies inside", () => {
-  test.each(["expire", "cut"] as const)("%s: it is told, the others pass and are told who", async (how) => {
-    const [mine, theirs] = [gateOf(client, "mine"), gateOf(observer, "theirs")];
-    const [stay] = await Promise.all([mine.enter(), theirs.enter()]);
-    const leaving = theirs.leave();
-    if (how === "expire") await scene.expire();
-    else await scene.cut("lost");
-    await eventually(() => stay.signal.aborted);
-    expect(await leaving).toEqual({ members: 2, lost: ["mine"], unknown: [] });
-    expect(await failureOf(mine.leave())).toMatchObject({ code: "LEASE_LOST" });
-    expect(await seats()).toEqual([]);
-    scene.routes.mode = "pass";
-    await Promise.all([mine.enter(), theirs.enter()]);
-    expect(await Promise.all([mine.leave(), theirs.leave()])).toEqual(
-      [1, 2].map(() => ({ members: 2, lost: [], unknown: [] })),
-    );
-  });
+describe("a DoubleBarrier member that loses its session inside", () => {
+  test.each(["expire", "cut"] as const)(
+    "loses its lease, and the others leave and see it as lost (%s)",
+    async (how) => {
+      const [mine, theirs] = [gateOf(client, "mine"), gateOf(observer, "theirs")];
+      const [stay] = await Promise.all([mine.enter(), theirs.enter()]);
+      const leaving = theirs.leave();
+      if (how === "expire") await scene.expire();
+      else await scene.cut("lost");
+      await eventually(() => stay.signal.aborted);
+      expect(await leaving).toEqual({ members: 2, lost: ["mine"], unknown: [] });
+      expect(await failureOf(mine.leave())).toMatchObject({ code: "LEASE_LOST" });
+      expect(await memberNames()).toEqual([]);
+      scene.routes.mode = "pass";
+      await Promise.all([mine.enter(), theirs.enter()]);
+      expect(await Promise.all([mine.leave(), theirs.leave()])).toEqual(
+        [1, 2].map(() => ({ members: 2, lost: [], unknown: [] })),
+      );
+    },
+  );
 });
 
-describe("an answer is lost", () => {
-  test("to the create of a seat: one seat, counted once", async () => {
+describe("DoubleBarrier after a lost response", () => {
+  test("enter() creates one znode and is counted once", async () => {
     const drop = scene.routes.dropReply({ op: "create2" });
     const gate = gateOf(client, "mine");
     const entering = gate.enter();
     await drop.dropped;
     await eventually(() => client.state === "connected");
-    await standing(1);
+    await waitForChildren(1);
     const other = gateOf(observer, "theirs");
     await Promise.all([entering, other.enter()]);
-    expect(await seats()).toHaveLength(2);
+    expect(await memberNames()).toHaveLength(2);
     await Promise.all([gate.leave(), other.leave()]);
-    expect(await seats()).toEqual([]);
+    expect(await memberNames()).toEqual([]);
   });
 
-  test("to the create of a seat, and it gives up: no seat", async () => {
+  test("an aborted enter() leaves no znode", async () => {
     const controller = new AbortController();
     const drop = scene.routes.dropReply({ op: "create2" });
     const failure = failureOf(gateOf(client, "mine").enter({ signal: controller.signal }));
     await drop.dropped;
     controller.abort();
     expect(await failure).toMatchObject({ code: "ABORTED" });
-    await standing(0);
+    await waitForChildren(0);
   });
 
-  test("to the transaction that opens, and to one by which it leaves", async () => {
+  test("the transactions that open and leave a round take effect once", async () => {
     const [mine, theirs] = [gateOf(client, "mine"), gateOf(observer, "theirs")];
     const first = theirs.enter();
-    await standing(1);
+    await waitForChildren(1);
     const opening = scene.routes.dropReply({ op: "multi" });
     await Promise.all([mine.enter(), first, opening.dropped]);
     const leaving = theirs.leave();
@@ -86,14 +90,14 @@ describe("an answer is lost", () => {
   });
 });
 
-test("the session of one who waits expires: it stands there once, in the next session", async () => {
+test("DoubleBarrier.enter() has one znode in the next session after an expiry", async () => {
   const gate = gateOf(client, "mine");
   const entering = gate.enter();
-  await standing(1);
-  const [before] = await seats();
+  await waitForChildren(1);
+  const [before] = await memberNames();
   await scene.expire();
   await eventually(async () => {
-    const [now, ...more] = await seats();
+    const [now, ...more] = await memberNames();
     return more.length === 0 && now !== undefined && now !== before;
   });
   const other = gateOf(observer, "theirs");
@@ -103,13 +107,13 @@ test("the session of one who waits expires: it stands there once, in the next se
   );
 });
 
-test("the quorum is lost and comes back: nobody passes meanwhile, and everybody afterwards", async () => {
+test("DoubleBarrier.enter() keeps waiting through a loss of quorum", async () => {
   const patient = await connect(scene.ensemble.connectString, { sessionTimeoutMs: 30_000 });
   try {
     const gate = gateOf(patient, "mine");
     let passed = 0;
     const entering = gate.enter().then(() => passed++);
-    await standing(1);
+    await waitForChildren(1);
     await withoutQuorum(scene.ensemble, async () => {
       await eventually(() => patient.state !== "connected");
       expect(passed).toBe(0);

@@ -7,7 +7,7 @@ import { idOf } from "./support/server-view.ts";
 let ensemble: ZooKeeperEnsemble;
 
 beforeAll(async () => {
-  // The leader goes on for 30 s without its followers, and sessions last as long as they ask for.
+  // The leader continues for 30 s without its followers, and sessions get the timeout that they request.
   ensemble = await startEnsemble({ syncLimit: 60, config: { maxSessionTimeout: 60_000 } });
 });
 
@@ -15,7 +15,7 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-test("at the leader, with a write under way: a sync does not wait for it, one with a quorum does", async () => {
+test("on the leader, a quorum sync waits for a write in flight and a plain sync does not", async () => {
   const leader = await idOf(ensemble, "leader");
   const options = { sessionTimeoutMs: 40_000, operationTimeoutMs: 60_000 };
   const { connectString } = ensemble.member(leader);

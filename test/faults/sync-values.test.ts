@@ -19,13 +19,16 @@ setScene("sync-values", (arranged) => {
 
 const unknownLoss = { error: { code: "CONNECTION_LOSS", outcome: "unknown" } };
 
-/** By the servers' word. */
+/** The znode's data as the servers have it. */
 async function stored(at = path): Promise<Buffer> {
   await observer.sync(at);
   return Buffer.from((await observer.get(at)).data ?? []);
 }
 
-/** Changes that were told follow each other without an overlap, and the number says those and what is unknown at the most. */
+/**
+ * Asserts that confirmed increments are distinct, and that the total includes all of them and at most the unknown ones
+ * in addition.
+ */
 async function expectChained(endings: readonly Ending<CounterChange>[], number: bigint): Promise<void> {
   const told = endings.flatMap((each) => ("value" in each ? [each.value] : []));
   const unknown = endings.flatMap((each) => ("error" in each ? [each.error] : []));
@@ -38,8 +41,8 @@ async function expectChained(endings: readonly Ending<CounterChange>[], number: 
   expect(afters.at(-1) ?? 0n).toBeLessThanOrEqual(number);
 }
 
-describe("an answer is lost", () => {
-  test("to an increment: unknown, applied once", async () => {
+describe("after a lost response", () => {
+  test("increment() is applied once and reports an unknown outcome", async () => {
     const counter = new AtomicCounter(client, path);
     for (const [op, number] of [
       ["create2", 1n],
@@ -53,7 +56,7 @@ describe("an answer is lost", () => {
     expect(await counter.increment()).toMatchObject({ before: 2n, after: 3n });
   });
 
-  test("to a set: it is done when it resolves; to an update: unknown, applied once", async () => {
+  test("set() succeeds, and update() is applied once and reports an unknown outcome", async () => {
     const value = new SharedValue<number>(client, path);
     const creating = scene.routes.dropReply({ op: "create2" });
     expect(await value.set(1)).toMatchObject({ version: 0 });
@@ -68,7 +71,7 @@ describe("an answer is lost", () => {
     expect(await value.update((n) => n + 1)).toMatchObject({ after: { value: 4, version: 3 } });
   });
 
-  test("to a set that others have written over since: unknown", async () => {
+  test("set() reports an unknown outcome if another client has written since", async () => {
     const [mine, theirs] = [new SharedValue<string>(client, path), new SharedValue<string>(observer, path)];
     await mine.set("a");
     const drop = scene.routes.dropReply({ op: "setData" });
@@ -82,7 +85,7 @@ describe("an answer is lost", () => {
   });
 });
 
-test("the session expires: increments and updates go on in the next one, changes too", async () => {
+test("increment(), update() and watch() continue after session expiry", async () => {
   const counter = new AtomicCounter(client, `${path}-count`);
   const value = new SharedValue<number>(client, path, { initial: 0 });
   const { told, end } = followed(value);
@@ -103,7 +106,7 @@ test("the session expires: increments and updates go on in the next one, changes
   await end();
 });
 
-test("expired in the middle: the session's end is not the end of a counter", async () => {
+test("increment() stays consistent if the session expires while calls are in flight", async () => {
   const counter = new AtomicCounter(client, path);
   const endings: Ending<CounterChange>[] = [];
   for (let round = 0; round < 3; round++) {
@@ -115,7 +118,7 @@ test("expired in the middle: the session's end is not the end of a counter", asy
   await expectChained(endings, (await stored()).readBigInt64BE());
 });
 
-test("connections break all the time: of many contenders each is told the truth", async () => {
+test("increment() from four clients stays consistent under repeated connection loss", async () => {
   const others = await Promise.all([1, 2].map(() => connect(scene.routes.connectString, { sessionTimeoutMs: 20_000 })));
   try {
     const counters = [client, observer, ...others].map((each) => new AtomicCounter(each, `${path}/count`));
@@ -140,7 +143,7 @@ test("connections break all the time: of many contenders each is told the truth"
   }
 });
 
-test("the quorum is lost and comes back: nothing is lost or doubled, and changes go on", async () => {
+test("a loss of quorum neither drops nor duplicates a change, and watch() continues", async () => {
   const patient = await connect(scene.ensemble.connectString, { sessionTimeoutMs: 30_000 });
   try {
     const counter = new AtomicCounter(patient, `${path}-count`);

@@ -12,7 +12,7 @@ import { watchersBelow } from "../support/watched-paths.ts";
 
 const { members } = inject("zookeeper");
 
-/** Each at a member of its own. */
+/** Each client connects to one specific server. */
 let clients: Client[];
 let observer: Client;
 let root: string;
@@ -39,7 +39,7 @@ interface Settings {
   readonly n: number;
 }
 
-/** Of the value and nothing else: what schema libraries do is tested with the package. */
+/** A minimal schema. The package's own tests cover real schema libraries. */
 const schema = {
   "~standard": {
     version: 1,
@@ -57,8 +57,8 @@ async function stored(at: string = path): Promise<string> {
   return Buffer.from((await observer.get(at)).data ?? []).toString();
 }
 
-describe("a watcher", () => {
-  test("follows a change made through another member, from the znode's creation to its end and back", async () => {
+describe("ConfigWatcher", () => {
+  test("sees a znode being created, changed, deleted and recreated through another server", async () => {
     const client = await connectTo(1);
     const opening = ConfigWatcher.open(client, path, { schema });
     await observer.create(path, '{"n": 0}');
@@ -78,7 +78,7 @@ describe("a watcher", () => {
     ]);
   });
 
-  test("keeps the last good value over an invalid change, and shows nothing of that", async () => {
+  test("keeps the last valid value after an invalid change, and does not expose the invalid data", async () => {
     await observer.create(path, '{"n": 0}');
     await using config = await ConfigWatcher.open(await connectTo(1), path, { schema });
     const invalid: InvalidConfig[] = [];
@@ -90,7 +90,7 @@ describe("a watcher", () => {
     expect([config.value.n, config.stale]).toEqual([0, false]);
   });
 
-  test.each([undefined, 4])("writers at all members lose no update (history %s)", async (history) => {
+  test.each([undefined, 4])("update() through all servers loses no change (history: %s)", async (history) => {
     await observer.create(path, '{"n": 0}');
     const configs = await Promise.all(
       [0, 1, 2].map(async (member) => ConfigWatcher.open(await connectTo(member), path, { schema, history })),
@@ -104,7 +104,7 @@ describe("a watcher", () => {
     await Promise.all(configs.map((config) => config.close()));
   });
 
-  test("has what it wrote as soon as it was written", async () => {
+  test("has the written value as soon as update() resolves", async () => {
     await using config = await ConfigWatcher.open(await connectTo(1), `${path}/deep`, { schema, default: { n: 5 } });
     for (let n = 6; n < 26; n++) {
       const written = await config.update((draft) => ({ n: draft.n + 1 }));
@@ -113,7 +113,7 @@ describe("a watcher", () => {
     }
   });
 
-  test("leaves no watch behind", async () => {
+  test("close() removes all watches from the servers", async () => {
     await observer.create(path, '{"n": 0}');
     const client = await connectTo(1);
     const config = await ConfigWatcher.open(client, path, { schema, history: 2 });
@@ -124,7 +124,7 @@ describe("a watcher", () => {
     await eventually(async () => (await watchersBelow(members, root)).size === 0);
   });
 
-  test("a snapshot serves a start without ZooKeeper", async () => {
+  test("open() uses the snapshot file while ZooKeeper is unreachable", async () => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-config-"));
     const options = { schema, snapshotFile: join(directory, "app"), snapshotAfterMs: 100 };
     try {
@@ -146,8 +146,8 @@ describe("a watcher", () => {
   });
 });
 
-describe("the history", () => {
-  test("is written in the transaction of the value, bounded, and leads back", async () => {
+describe("the history of a ConfigWatcher", () => {
+  test("is written atomically with the value, is trimmed to its length, and supports rollback()", async () => {
     await observer.create(path, '{"n": 0}');
     await using config = await ConfigWatcher.open(await connectTo(1), path, { schema, history: 3, author: "ann" });
     await using other = await ConfigWatcher.open(await connectTo(2), path, { schema, history: 3, author: "bob" });
@@ -170,7 +170,7 @@ describe("the history", () => {
     await eventually(() => other.value.n === 1 && other.version.author === "ann");
   });
 
-  test("has the znode's ACL; where that is hidden it has to be given", async () => {
+  test("copies the znode's ACL, and requires the acl option if the server hides it", async () => {
     const client = await connectTo(1);
     const acl = [digestAcl("app", "secret")];
     await client.addAuth({ scheme: "digest", username: "app", password: "secret" });
@@ -181,7 +181,7 @@ describe("the history", () => {
     const [name] = await client.children(`${root}/.history/app`);
     await expect(observer.get(`${root}/.history/app/${name}`)).rejects.toMatchObject({ code: "NO_AUTH" });
 
-    // Everything but the right to see and change the ACL.
+    // All permissions except ADMIN.
     const writable = [digestAcl("app", "secret", 0b01111), digestAcl("admin", "secret")];
     await client.create(`${root}/written`, '{"n": 0}', { acl: writable });
     await using written = await ConfigWatcher.open(client, `${root}/written`, { schema, history: 3 });
@@ -192,8 +192,8 @@ describe("the history", () => {
   });
 });
 
-describe("a tree", () => {
-  test("sees each transaction whole, in all layers, while changes come in bursts", async () => {
+describe("ConfigTree", () => {
+  test("applies each transaction atomically across layers during bursts of changes", async () => {
     const [low, high] = [`${root}/low`, `${root}/high`];
     await observer.transaction().create(low).create(high).create(`${low}/a`, "0").create(`${low}/b`, "0").commit();
     await observer.create(`${high}/c`, "0");
@@ -210,7 +210,7 @@ describe("a tree", () => {
     for (const value of seen) expect([value["b"], value["c"]]).toEqual([value["a"], value["a"]]);
   });
 
-  test("tells changes key by key", async () => {
+  test("reports changes key by key", async () => {
     await observer.create(`${root}/t/db/host`, '"a"', { parents: true });
     await using tree = await ConfigTree.open(await connectTo(1), `${root}/t`);
     const seen: string[] = [];

@@ -11,7 +11,7 @@ import { watchersBelow } from "../support/watched-paths.ts";
 
 const { connectString, members } = inject("zookeeper");
 
-/** Spread over the members. */
+/** Spread across the servers. */
 let clients: Client[];
 let observer: Client;
 let root: string;
@@ -35,17 +35,17 @@ const there = async (path: string): Promise<readonly string[]> => {
   return (await observer.children(path).catch(() => [])).filter((name) => name !== "ready");
 };
 
-const standing = (path: string, count: number): Promise<unknown> =>
+const waitForChildren = (path: string, count: number): Promise<unknown> =>
   eventually(async () => (await there(path)).length === count);
 
-/** By the servers' word. */
+/** Waits until the servers report no watches below the root. */
 const unwatched = (): Promise<unknown> =>
   eventually(async () => {
     expect([...(await watchersBelow(members, root))]).toEqual([]);
     return true;
   });
 
-/** Where the driver can take a watch back. */
+/** Only if the driver can remove watches. */
 const unwatchedIfAble = async (): Promise<void> => {
   if (clients[0]?.capabilities.has("remove-watches") === true) await unwatched();
 };
@@ -56,8 +56,8 @@ const watched = (count: number): Promise<unknown> =>
     return new Set(sessions).size === count;
   });
 
-describe("a barrier", () => {
-  test("holds everyone up, at each member, until it is removed", async () => {
+describe("Barrier", () => {
+  test("wait() blocks clients of all servers until remove()", async () => {
     const barriers = clients.map((client) => new Barrier(client, `${root}/deep/barrier`));
     await barriers[0]?.set();
     await barriers[0]?.set();
@@ -81,7 +81,7 @@ describe("a barrier", () => {
     await unwatchedIfAble();
   });
 
-  test("given up: no watch at the servers", async () => {
+  test("wait() removes its watch from the server after a timeout", async () => {
     const barrier = new Barrier(clients[1] as Client, `${root}/barrier`);
     await barrier.set();
     expect(await failureOf(barrier.wait({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT", op: "wait" });
@@ -90,11 +90,11 @@ describe("a barrier", () => {
   });
 });
 
-describe("a double barrier", () => {
+describe("DoubleBarrier", () => {
   const gateOf = (client: Client, id: string, size: number): DoubleBarrier =>
     new DoubleBarrier(client, `${root}/gate`, { members: size, id });
 
-  test("round after round; nothing left but its own znode", async () => {
+  test("runs consecutive rounds and leaves no children or watches", async () => {
     const inside = Array.from({ length: 8 }, () => 0);
     const gates = clients.map((client, index) => gateOf(client, `${index}`, 3));
     await Promise.all(
@@ -110,28 +110,28 @@ describe("a double barrier", () => {
       }),
     );
     await observer.sync(`${root}/gate`, { quorum: true });
-    // The servers may have removed it, empty as it is.
+    // The servers may have deleted the empty container.
     expect((await ignoreNoNode(observer.children(`${root}/gate`))) ?? []).toEqual([]);
     await unwatched();
   });
 
-  test("given up while it waits: no znode, no watch", async () => {
+  test("a cancelled enter() leaves no znode or watch", async () => {
     const gate = gateOf(clients[2] as Client, "a", 2);
     expect(await failureOf(gate.enter({ timeoutMs: 100 }))).toMatchObject({ code: "TIMEOUT", op: "enter" });
-    await standing(`${root}/gate`, 0);
+    await waitForChildren(`${root}/gate`, 0);
     await unwatched();
     const controller = new AbortController();
     const entering = failureOf(gate.enter({ signal: controller.signal }));
-    await standing(`${root}/gate`, 1);
+    await waitForChildren(`${root}/gate`, 1);
     controller.abort();
     expect(await entering).toMatchObject({ code: "ABORTED" });
-    await standing(`${root}/gate`, 0);
+    await waitForChildren(`${root}/gate`, 0);
     await unwatched();
   });
 });
 
-describe("a countdown latch", () => {
-  test("opens for everyone with the last; an id counts once", async () => {
+describe("CountDownLatch", () => {
+  test("releases all waiters with the last countDown(), and counts each id once", async () => {
     const latches = clients.map((client) => new CountDownLatch(client, `${root}/latch`, { count: 3 }));
     const [a, b, c] = latches as [CountDownLatch, CountDownLatch, CountDownLatch];
     let passed = 0;
@@ -139,13 +139,13 @@ describe("a countdown latch", () => {
       await latch.wait();
       passed++;
     });
-    // By one-shot watches whoever comes once the latch is there follows its list alone, of which the servers do not tell.
+    // With one-shot watches, a client that finds the latch sets only a child watch, which the servers do not list.
     if (clients[0]?.capabilities.has("persistent-watches") === true) await watched(3);
     expect(await a.countDown({ id: "x" })).toEqual({ count: 2, repeated: false });
     await observer.sync(root, { quorum: true });
     expect(await a.countDown({ id: "x" })).toEqual({ count: 2, repeated: true });
     await b.countDown();
-    await standing(`${root}/latch`, 2);
+    await waitForChildren(`${root}/latch`, 2);
     expect(passed).toBe(0);
     await c.countDown();
     await Promise.all(waiting);
@@ -153,7 +153,7 @@ describe("a countdown latch", () => {
     await unwatchedIfAble();
   });
 
-  test("reset closes it again", async () => {
+  test("reset() closes an open latch", async () => {
     const latch = new CountDownLatch(clients[0] as Client, `${root}/latch`, { count: 1 });
     await latch.countDown();
     await latch.wait();

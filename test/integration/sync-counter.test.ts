@@ -8,7 +8,7 @@ import { ownPath } from "../support/own-path.ts";
 
 const { connectString, members } = inject("zookeeper");
 
-/** Spread over the members. */
+/** Spread across the servers. */
 let clients: Client[];
 let observer: Client;
 let path: string;
@@ -29,7 +29,7 @@ beforeEach(async () => {
 
 const sorted = (numbers: readonly bigint[]): readonly bigint[] => [...numbers].sort((a, b) => Number(a - b));
 
-test("of contenders at all members, each change is told its own number", async () => {
+test("increment() returns a unique number to each client across all servers", async () => {
   const counters = clients.map((client) => new AtomicCounter(client, path));
   const changes = await Promise.all(
     counters.map(async (counter) => {
@@ -51,7 +51,7 @@ test("of contenders at all members, each change is told its own number", async (
   expect(Buffer.from(data ?? []).readBigInt64BE()).toBe(60n);
 });
 
-test("of many who know the same number one replaces it", async () => {
+test("exactly one of several concurrent AtomicCounter.compareAndSet() calls succeeds", async () => {
   const counters = clients.map((client) => new AtomicCounter(client, path));
   await counters[0]?.set(7);
   const results = await Promise.all(counters.map((counter, index) => counter.compareAndSet(7, 100 + index)));
@@ -62,7 +62,7 @@ test("of many who know the same number one replaces it", async () => {
   for (const { swapped, before, after } of results) if (!swapped) expect([before, after]).not.toContain(7n);
 });
 
-test("what does not fit is refused, and what is no number is left as it is", async () => {
+test("increment() rejects on overflow and on data that is not a number, and writes nothing", async () => {
   const counter = new AtomicCounter(clients[0] as Client, path);
   await counter.set(2n ** 63n - 1n);
   expect(await failureOf(counter.increment())).toMatchObject({ code: "COUNTER_OVERFLOW" });

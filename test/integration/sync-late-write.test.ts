@@ -6,7 +6,9 @@ import { expect, inject, onTestFinished, test } from "vitest";
 import { beforeNextDelete } from "../support/before-next-delete.ts";
 import { ownPath } from "../support/own-path.ts";
 
-/** A network in which requests can hang. Unlike a FaultProxy, it keeps the server's side open when the client hangs up. */
+/**
+ * A relay that can delay requests. Unlike a FaultProxy, it keeps the server's side open when the client disconnects.
+ */
 async function hangingNetwork(member: string) {
   const { hostname, port } = new URL(`tcp://${member}`);
   const servers = new Set<Socket>();
@@ -27,7 +29,10 @@ async function hangingNetwork(member: string) {
   });
   return {
     connectString: `127.0.0.1:${(relay.address() as AddressInfo).port}`,
-    /** Holds requests back, and refuses connections until the signal aborts. The returned function delivers them and waits for the server. */
+    /**
+     * Holds back requests and refuses connections until the signal aborts. The returned function delivers the requests
+     * and waits for the server.
+     */
     hang(until: AbortSignal): () => Promise<unknown> {
       outage = until;
       const held = [...servers];
@@ -42,7 +47,7 @@ async function hangingNetwork(member: string) {
 }
 
 // test/simulation/found/late-writes.test.ts has the other cases. This one shows that real servers end a session within the wait.
-test("a late request of a barrier's remove() does not undo the set() after it", async () => {
+test("a delayed request from Barrier.remove() does not undo a later set()", async () => {
   const { connectString, members } = inject("zookeeper");
   const network = await hangingNetwork(members[0] as string);
   await using client = await connect(network.connectString, { sessionTimeoutMs: 6_000, operationTimeoutMs: 60_000 });

@@ -16,7 +16,7 @@ interface Routing {
   readonly n: number;
 }
 
-/** Spread over the members. */
+/** Spread across the servers. */
 let clients: Client[];
 let observer: Client;
 let path: string;
@@ -38,7 +38,7 @@ beforeEach(async () => {
 const shared = (): SharedValue<Routing>[] =>
   clients.map((client) => new SharedValue<Routing>(client, path, { initial: { zone: "a", n: 0 } }));
 
-test("updates at all members follow each other, and each is told its own", async () => {
+test("update() through all servers applies each change once and returns its own result", async () => {
   const updates = await Promise.all(
     shared().map(async (value) => {
       const mine: number[] = [];
@@ -55,7 +55,7 @@ test("updates at all members follow each other, and each is told its own", async
   expect(await seenBy(observer, path)).toMatchObject({ data: '{"zone":"a","n":60}', version: 59, owner: 0n });
 });
 
-test("what was written at one member is read at every other", async () => {
+test("get() on every server returns a value written through another server", async () => {
   const values = shared();
   for (let n = 1; n <= 10; n++) {
     const written = await values[n % values.length]?.set({ zone: "b", n });
@@ -64,7 +64,7 @@ test("what was written at one member is read at every other", async () => {
   }
 });
 
-test("one of those who compare and set wins", async () => {
+test("exactly one of several concurrent SharedValue.compareAndSet() calls succeeds", async () => {
   const values = shared();
   const seen = await (values[0] as SharedValue<Routing>).set({ zone: "a", n: 0 });
   const swaps = await Promise.all(values.map((value, n) => value.compareAndSet(seen, { zone: "c", n })));
@@ -79,28 +79,28 @@ test("one of those who compare and set wins", async () => {
   }
 });
 
-test("changes at every member end with the last one, in order; no watch is left", async () => {
+test("watch() on every server yields values in order up to the last, and removes its watch", async () => {
   const values = shared();
   const controller = new AbortController();
-  const told: number[][] = values.map(() => []);
+  const results: number[][] = values.map(() => []);
   const following = values.map(async (value, index) => {
     for await (const state of value.watch({ signal: controller.signal })) {
-      if (state.kind === "value") told[index]?.push(state.value.n);
+      if (state.kind === "value") results[index]?.push(state.value.n);
     }
   });
-  await eventually(() => told.every(({ length }) => length > 0));
+  await eventually(() => results.every(({ length }) => length > 0));
   for (let n = 1; n <= 30; n++) await values[n % values.length]?.set({ zone: "d", n });
-  await eventually(() => told.every((numbers) => numbers.at(-1) === 30));
-  for (const numbers of told) expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));
+  await eventually(() => results.every((numbers) => numbers.at(-1) === 30));
+  for (const numbers of results) expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));
   controller.abort();
   await Promise.all(following);
-  // A watch that fires once stays until it does, where the driver has no others.
+  // If the driver cannot remove watches, a one-shot watch stays until it fires.
   if (clients[0]?.capabilities.has("remove-watches") === true) {
     await eventually(async () => (await watchersBelow(members, path)).size === 0);
   }
 });
 
-test("what does not fit is left as it is", async () => {
+test("get() and update() reject invalid stored data and do not overwrite it", async () => {
   await observer.create(path, "{", { parents: true });
   await leaderCaughtUp(members, clients);
   const [value] = shared() as [SharedValue<Routing>];

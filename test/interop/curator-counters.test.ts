@@ -5,12 +5,12 @@ import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";
 
-const inVainMs = 100;
-const patientlyMs = 15_000;
+const shortWaitMs = 100;
+const longWaitMs = 15_000;
 
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
-  test("SharedCount: everyone follows it, and only who knew the newest value may set it", async () => {
+  test("SharedCount propagates changes to all clients, and stores 4 big-endian bytes", async () => {
     const { a, b } = curator;
     const path = `${await ownPath(server.client)}/count`;
 
@@ -26,7 +26,7 @@ describePeer("Apache Curator", (server) => {
     await b.call("count.close", path);
   });
 
-  test("DistributedAtomicLong: no addition is lost", async () => {
+  test("DistributedAtomicLong loses no concurrent addition", async () => {
     const { a, b } = curator;
     const path = `${await ownPath(server.client)}/long`;
 
@@ -36,30 +36,30 @@ describePeer("Apache Curator", (server) => {
     expect((await server.look.bytes(path)).readBigInt64BE()).toBe(60n);
   });
 
-  test("DistributedBarrier: holds until it is removed", async () => {
+  test("DistributedBarrier blocks waiters until it is removed", async () => {
     const { a, b } = curator;
     const path = `${await ownPath(server.client)}/barrier`;
 
     await a.call("barrier.set", path);
     await b.call("sync", path);
-    expect(await b.call("barrier.wait", path, inVainMs)).toBe(false);
-    const waiting = b.call("barrier.wait", path, patientlyMs);
+    expect(await b.call("barrier.wait", path, shortWaitMs)).toBe(false);
+    const waiting = b.call("barrier.wait", path, longWaitMs);
     await a.call("barrier.remove", path);
     expect(await waiting).toBe(true);
   });
 
-  test("DistributedDoubleBarrier: nobody enters before all are there, nobody leaves before all are done", async () => {
+  test("DistributedDoubleBarrier lets members enter and leave only together", async () => {
     const { a, b } = curator;
     const path = `${await ownPath(server.client)}/gate`;
 
-    const first = a.call("gate.enter", path, 2, patientlyMs);
+    const first = a.call("gate.enter", path, 2, longWaitMs);
     await eventually(async () => (await server.look.children(path)).length === 1);
-    expect(await b.call("gate.enter", path, 2, patientlyMs)).toBe(true);
+    expect(await b.call("gate.enter", path, 2, longWaitMs)).toBe(true);
     expect(await first).toBe(true);
     expect(await server.look.children(path)).toContain("ready");
 
-    const leaving = a.call("gate.leave", path, patientlyMs);
-    expect(await b.call("gate.leave", path, patientlyMs)).toBe(true);
+    const leaving = a.call("gate.leave", path, longWaitMs);
+    expect(await b.call("gate.leave", path, longWaitMs)).toBe(true);
     expect(await leaving).toBe(true);
     expect(await server.look.children(path)).toEqual([]);
   });

@@ -8,15 +8,15 @@ import { startKazoo } from "./support/kazoo.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";
 
-const patientlyMs = 15_000;
-const patientlySeconds = 15;
+const longWaitMs = 15_000;
+const longWaitSeconds = 15;
 
 const ten = Array.from({ length: 10 }, (_, index) => index);
 
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("one counter with DistributedAtomicLong: no addition of either is lost", async () => {
+  test("AtomicCounter and DistributedAtomicLong share a counter without losing an addition", async () => {
     const path = `${await ownPath(server.client)}/long`;
     const counter = new AtomicCounter(server.client, path);
     const theirs = ten.map(() => curator.a.call("long.add", path, 3));
@@ -27,7 +27,7 @@ describePeer("Apache Curator", (server) => {
     expect(await curator.b.call("long.add", path, 1)).toEqual(["-20", "-19"]);
   });
 
-  test("one number with SharedCount", async () => {
+  test("AtomicCounter with the int32 layout shares a counter with SharedCount", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/count`;
     const counter = new AtomicCounter(server.client, path, { layout: "int32" });
@@ -39,7 +39,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("count.close", path);
   });
 
-  test("one value with SharedValue: each sees the other's, and neither overwrites what it has not seen", async () => {
+  test("SharedValue sees Curator's writes, and compareAndSet() does not overwrite an unseen one", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/value`;
     const value = new SharedValue<string>(server.client, path, { codec: "text" });
@@ -62,36 +62,36 @@ describePeer("Apache Curator", (server) => {
     await end();
   });
 
-  test("one barrier, set and removed by either", async () => {
+  test("Barrier and DistributedBarrier release each other's waiters", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/barrier`;
     const barrier = new Barrier(server.client, path);
     await barrier.set();
-    const theirs = a.call("barrier.wait", path, patientlyMs);
+    const theirs = a.call("barrier.wait", path, longWaitMs);
     await barrier.remove();
     expect(await theirs).toBe(true);
     await a.call("barrier.set", path);
     expect(await barrier.isSet()).toBe(true);
-    const ours = barrier.wait({ timeoutMs: patientlyMs });
+    const ours = barrier.wait({ timeoutMs: longWaitMs });
     await a.call("barrier.remove", path);
     await ours;
   });
 
-  test.each(["ours", "Curator's"])("one round of a double barrier, the first in is %s", async (first) => {
+  test.each(["ours", "Curator's"])("DoubleBarrier shares a round with Curator (first to enter: %s)", async (first) => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/gate`;
     const gate = new DoubleBarrier(server.client, path, { members: 2, id: "ours" });
     const enter = {
-      ours: () => gate.enter({ timeoutMs: patientlyMs }),
-      "Curator's": () => a.call("gate.enter", path, 2, patientlyMs),
+      ours: () => gate.enter({ timeoutMs: longWaitMs }),
+      "Curator's": () => a.call("gate.enter", path, 2, longWaitMs),
     };
     const early = enter[first as keyof typeof enter]();
     await eventually(async () => (await server.look.children(path)).length === 1);
     const late = enter[first === "ours" ? "Curator's" : "ours"]();
     await Promise.all([early, late]);
 
-    const leaving = a.call("gate.leave", path, patientlyMs);
-    const round = await gate.leave({ timeoutMs: patientlyMs });
+    const leaving = a.call("gate.leave", path, longWaitMs);
+    const round = await gate.leave({ timeoutMs: longWaitMs });
     expect(await leaving).toBe(true);
     expect(round).toMatchObject({ members: 2, lost: [], unknown: [expect.any(String)] });
     expect(await server.look.children(path)).toEqual([]);
@@ -104,41 +104,44 @@ describePeer("kazoo", (server) => {
   test.each([
     ["text", "kazoo"],
     ["int32", "curator"],
-  ] satisfies [CounterLayout, string][])("one counter, its layout %s", async (layout, theirLayout) => {
-    const path = `${await ownPath(server.client)}/counter`;
-    const counter = new AtomicCounter(server.client, path, { layout });
-    await counter.set(100);
-    await kazoo.a.call("sync", path);
-    const theirs = ten.map(() => kazoo.a.call("counter.add", path, 3, theirLayout));
-    const ours = ten.map(() => counter.add(-5));
-    await Promise.all([...theirs, ...ours]);
-    expect(await counter.get()).toBe(80n);
-    expect(await kazoo.a.call("counter.add", path, 1, theirLayout)).toEqual([80, 81]);
-  });
+  ] satisfies [CounterLayout, string][])(
+    "AtomicCounter with the %s layout shares a counter with kazoo's Counter",
+    async (layout, theirLayout) => {
+      const path = `${await ownPath(server.client)}/counter`;
+      const counter = new AtomicCounter(server.client, path, { layout });
+      await counter.set(100);
+      await kazoo.a.call("sync", path);
+      const theirs = ten.map(() => kazoo.a.call("counter.add", path, 3, theirLayout));
+      const ours = ten.map(() => counter.add(-5));
+      await Promise.all([...theirs, ...ours]);
+      expect(await counter.get()).toBe(80n);
+      expect(await kazoo.a.call("counter.add", path, 1, theirLayout)).toEqual([80, 81]);
+    },
+  );
 
-  test("one barrier, set and removed by either", async () => {
+  test("Barrier and kazoo's Barrier release each other's waiters", async () => {
     const { a } = kazoo;
     const path = `${await ownPath(server.client)}/barrier`;
     const barrier = new Barrier(server.client, path);
     await barrier.set();
     await a.call("sync", path);
-    const theirs = a.call("barrier.wait", path, patientlySeconds);
+    const theirs = a.call("barrier.wait", path, longWaitSeconds);
     await barrier.remove();
     expect(await theirs).toBe(true);
     await a.call("barrier.create", path);
-    const ours = barrier.wait({ timeoutMs: patientlyMs });
+    const ours = barrier.wait({ timeoutMs: longWaitMs });
     expect(await a.call("barrier.remove", path)).toBe(true);
     await ours;
   });
 
-  test("one round of a double barrier", async () => {
+  test("DoubleBarrier shares a round with kazoo", async () => {
     const { a } = kazoo;
     const path = `${await ownPath(server.client)}/gate`;
     const gate = new DoubleBarrier(server.client, path, { members: 2, id: "ours" });
-    const [theirs] = await Promise.all([a.call("gate.enter", path, 2), gate.enter({ timeoutMs: patientlyMs })]);
+    const [theirs] = await Promise.all([a.call("gate.enter", path, 2), gate.enter({ timeoutMs: longWaitMs })]);
     expect(theirs).toBe(true);
     const leaving = a.call("gate.leave", path);
-    const round = await gate.leave({ timeoutMs: patientlyMs });
+    const round = await gate.leave({ timeoutMs: longWaitMs });
     await leaving;
     expect(round).toMatchObject({ members: 2, lost: [] });
     expect(await server.look.children(path)).toEqual([]);

@@ -5,7 +5,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf } from "../../../test/support/failures.ts";
 import { AtomicCounter, CounterDataError, type CounterLayout, CounterOverflowError } from "../src/index.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
 const most = 2n ** 63n - 1n;
@@ -22,8 +22,8 @@ async function bytesAt(client: Client): Promise<Buffer> {
   return Buffer.from((await client.get(path)).data ?? []);
 }
 
-describe("a counter", () => {
-  test("tells what was before and after each change, and is 8 bytes, big-endian", async ({ zookeeper }) => {
+describe("AtomicCounter", () => {
+  test("returns the values before and after each change, and stores 8 big-endian bytes", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     expect(await counter.increment()).toMatchObject({ before: 0n, after: 1n, version: 0 });
@@ -37,7 +37,7 @@ describe("a counter", () => {
     expect(await counter.get()).toBe(7n);
   });
 
-  test("starts with its initial number, which is written with the first change", async ({ zookeeper }) => {
+  test("starts at initial, and creates the znode only with the first change", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, `${path}/deep/count`, { initial: 40 });
     expect(await counter.get()).toBe(40n);
@@ -48,26 +48,26 @@ describe("a counter", () => {
     expect(await counter.get()).toBe(40n);
   });
 
-  test("is made by set(), be it with the number it has anyway", async ({ zookeeper }) => {
+  test("set() creates the znode even if the value equals initial", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     expect(await new AtomicCounter(client, path).set(0n)).toMatchObject({ before: 0n, after: 0n, version: 0 });
     expect(await bytesAt(client)).toEqual(Buffer.alloc(8));
   });
 
-  test("is set only if it is what was expected", async ({ zookeeper }) => {
+  test("compareAndSet() replaces the value only if it equals the expected one", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     expect(await counter.compareAndSet(0, 5)).toMatchObject({ swapped: true, before: 0n, after: 5n });
     expect(await counter.compareAndSet(0, 9)).toMatchObject({ swapped: false, before: 5n, after: 5n });
-    // What this client remembers is no answer.
+    // The value that this client last saw must not decide the result.
     await new AtomicCounter(other, path).set(6);
     expect(await counter.compareAndSet(5, 9)).toMatchObject({ swapped: false, before: 6n, after: 6n });
     expect(await counter.compareAndSet(6, 6)).toMatchObject({ swapped: true, before: 6n, after: 6n });
     expect(await new AtomicCounter(other, path).get()).toBe(6n);
   });
 
-  test("does not go round: what does not fit is refused, and what goes with it is not", async ({ zookeeper }) => {
+  test("rejects a change that would overflow, and applies the rest of its batch", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     await counter.set(most);
@@ -80,7 +80,7 @@ describe("a counter", () => {
     expect(await counter.get()).toBe(least);
   });
 
-  test("takes nothing else for a number, and leaves it as it is", async ({ zookeeper }) => {
+  test("rejects with COUNTER_DATA and does not overwrite data that is not a number", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path, "12");
     const counter = new AtomicCounter(client, path);
@@ -99,20 +99,23 @@ describe("a counter", () => {
     ["int64", Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xfe]), most],
     ["int32", Buffer.from([0xff, 0xff, 0xff, 0xfe]), 2n ** 31n - 1n],
     ["text", Buffer.from("-2"), most],
-  ] as [CounterLayout, Buffer, bigint][])("as %s", async ([layout, minusTwo, largest], { zookeeper }) => {
-    await using client = await zookeeper.connect();
-    const counter = new AtomicCounter(client, path, { layout });
-    await counter.add(-2);
-    expect(await bytesAt(client)).toEqual(minusTwo);
-    expect(await counter.get()).toBe(-2n);
-    await counter.set(largest);
-    expect(await counter.get()).toBe(largest);
-    expect(await failureOf(counter.increment())).toBeInstanceOf(CounterOverflowError);
-    expect(await failureOf(counter.set(largest + 1n))).toMatchObject({ code: "INVALID_ARGUMENT" });
-  });
+  ] as [CounterLayout, Buffer, bigint][])(
+    "stores negative numbers and detects overflow in the %s layout",
+    async ([layout, minusTwo, largest], { zookeeper }) => {
+      await using client = await zookeeper.connect();
+      const counter = new AtomicCounter(client, path, { layout });
+      await counter.add(-2);
+      expect(await bytesAt(client)).toEqual(minusTwo);
+      expect(await counter.get()).toBe(-2n);
+      await counter.set(largest);
+      expect(await counter.get()).toBe(largest);
+      expect(await failureOf(counter.increment())).toBeInstanceOf(CounterOverflowError);
+      expect(await failureOf(counter.set(largest + 1n))).toMatchObject({ code: "INVALID_ARGUMENT" });
+    },
+  );
 
   test.for(["5.0", "one", "", " 1", "9223372036854775808", "1".repeat(30)])(
-    "as text, %j is a number or is refused",
+    "get() in the text layout rejects %j unless it is empty",
     async (text, { zookeeper }) => {
       await using client = await zookeeper.connect();
       await client.create(path, text);
@@ -122,7 +125,7 @@ describe("a counter", () => {
     },
   );
 
-  test("refuses bad arguments before anything is sent", async ({ zookeeper }) => {
+  test("rejects invalid arguments before sending a request", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const invalid = { code: "INVALID_ARGUMENT" };
     expect(await failureOf(() => new AtomicCounter(client, "count"))).toMatchObject(invalid);
@@ -138,8 +141,8 @@ describe("a counter", () => {
   });
 });
 
-describe("round trips", () => {
-  test("what is asked for at once goes in one write", async ({ zookeeper }) => {
+describe("AtomicCounter round trips", () => {
+  test("concurrent increment() calls share one write", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     const changes = await Promise.all(Array.from({ length: 100 }, () => counter.increment()));
@@ -147,25 +150,25 @@ describe("round trips", () => {
     expect(new Set(changes.map(({ version }) => version))).toEqual(new Set([0]));
   });
 
-  test("nothing is read while nobody else writes", async ({ zookeeper }) => {
+  test("consecutive increment() calls need no read if no other client writes", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     await counter.increment();
     const read = zookeeper.server?.failNext({ when: "before", op: "getData" });
-    for (let turn = 0; turn < 5; turn++) await counter.increment();
+    for (let round = 0; round < 5; round++) await counter.increment();
     expect(read?.state).toBe("armed");
     read?.cancel();
   });
 });
 
-describe("contenders", () => {
-  test("neither lose nor double a change", async ({ zookeeper }) => {
+describe("AtomicCounter under contention", () => {
+  test("increment() from five clients neither loses nor duplicates a change", async ({ zookeeper }) => {
     const clients = await Promise.all(Array.from({ length: 5 }, () => zookeeper.connect()));
     const results = await Promise.all(
       clients.map(async (client) => {
         const counter = new AtomicCounter(client, path);
         const afters: bigint[] = [];
-        for (let turn = 0; turn < 20; turn++) afters.push((await counter.increment()).after);
+        for (let round = 0; round < 20; round++) afters.push((await counter.increment()).after);
         return afters;
       }),
     );
@@ -174,7 +177,7 @@ describe("contenders", () => {
     await Promise.all(clients.map((one) => one.close()));
   });
 
-  test("are told once that they take no turns any more, and count all the same", async ({ zookeeper }) => {
+  test("the deprecated promoteAfter and lockPath warn once and have no effect", async ({ zookeeper }) => {
     const warnings: unknown[] = [];
     const onWarning = (warning: Error & { readonly code?: string }): unknown => warnings.push(warning.code);
     process.on("warning", onWarning);
@@ -184,7 +187,7 @@ describe("contenders", () => {
     const options = { promoteAfter: 1, lockPath: `${path}-turns` };
     const counters = [client, other].map((who) => new AtomicCounter(who, path, options));
     const work = counters.map(async (counter) => {
-      for (let turn = 0; turn < 20; turn++) await counter.increment();
+      for (let round = 0; round < 20; round++) await counter.increment();
     });
     await Promise.all(work);
     expect(await counters[0]?.get()).toBe(40n);
@@ -193,15 +196,15 @@ describe("contenders", () => {
   });
 });
 
-describe("overtaken", () => {
-  test("what was asked first goes first all the same", async ({ zookeeper }) => {
+describe("AtomicCounter after a version conflict", () => {
+  test("a retried change is applied before later ones", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [mine, theirs] = [new AtomicCounter(client, path), new AtomicCounter(other, path)];
     await mine.increment();
     await theirs.increment();
     const first = mine.set(100);
-    // The write of the first is under way, over a version that is gone.
+    // The first write is now in flight with an outdated version.
     await Promise.resolve();
     await Promise.resolve();
     const then = mine.add(1);
@@ -211,7 +214,7 @@ describe("overtaken", () => {
     ]);
   });
 
-  test("what was known is not what decides", async ({ zookeeper }) => {
+  test("compareAndSet() and get() use the stored value, not the last one that they saw", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [mine, theirs] = [new AtomicCounter(client, path), new AtomicCounter(other, path)];
@@ -235,15 +238,15 @@ describe("overtaken", () => {
   });
 });
 
-describe("a lost answer", () => {
-  /** What each of the first three is sent as, and the number it leaves. */
+describe("AtomicCounter after a lost response", () => {
+  /** The request type of each of the first three increments, and the resulting value. */
   const firstChanges = [
     ["create2", 1n],
     ["setData", 2n],
     ["setData", 3n],
   ] as const;
 
-  test("of a write that was not applied: it is applied once", async ({ zookeeper }) => {
+  test("increment() retries a write that was not applied", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     for (const [op, after] of firstChanges) {
@@ -254,7 +257,9 @@ describe("a lost answer", () => {
     expect(await counter.get()).toBe(3n);
   });
 
-  test("of a write that was applied: it is told as unknown, and never applied again", async ({ zookeeper }) => {
+  test("increment() rejects with an unknown outcome and does not retry a write that was applied", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     for (const [op, after] of firstChanges) {
@@ -265,7 +270,7 @@ describe("a lost answer", () => {
     }
   });
 
-  test("of a read: it is read again", async ({ zookeeper }) => {
+  test("increment() retries a read", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const lost = zookeeper.server?.failNext({ when: "after", op: "getData" });
     expect(await new AtomicCounter(client, path).increment()).toMatchObject({ after: 1n });
@@ -273,7 +278,7 @@ describe("a lost answer", () => {
   });
 
   test.for(["before", "after"] as const)(
-    "%s others went on: what resolved was applied, and the rest is told as unknown",
+    "competing add() calls either apply or report an unknown outcome if the connection drops %s a write",
     async (when, { zookeeper }) => {
       await using client = await zookeeper.connect();
       await using other = await zookeeper.connect();
@@ -282,7 +287,7 @@ describe("a lost answer", () => {
       await theirs.set(0);
       let sure = 0;
       let unknown = 0;
-      for (let turn = 0; turn < 4; turn++) {
+      for (let round = 0; round < 4; round++) {
         const lost = zookeeper.server?.failNext({ when, op: "setData" });
         for (const one of await Promise.allSettled([mine.add(1), theirs.add(1_000)])) {
           if (one.status === "fulfilled") sure += Number(one.value.after - one.value.before);
@@ -301,8 +306,8 @@ describe("a lost answer", () => {
   );
 });
 
-describe("bounds", () => {
-  test("what was aborted before it was sent is not applied", async ({ zookeeper }) => {
+describe("AtomicCounter with signal and timeoutMs", () => {
+  test("a change that is aborted before it is sent is not applied", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     const controller = new AbortController();
@@ -315,7 +320,7 @@ describe("bounds", () => {
     expect(await counter.increment()).toMatchObject({ after: 2n });
   });
 
-  test("end the wait for a server that does not answer", async ({ zookeeper }) => {
+  test("increment() times out if the server does not respond", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     await counter.increment();
@@ -335,7 +340,9 @@ describe("bounds", () => {
     expect(await counter.increment()).toMatchObject({ before: 2n, after: 3n });
   });
 
-  test("with a time of its own it outlasts the wait for a server that others give up", async ({ zookeeper }) => {
+  test("increment() with its own timeoutMs keeps waiting for a server after other calls have failed", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect({ operationTimeoutMs: 100 });
     const counter = new AtomicCounter(client, path);
     await counter.increment();
@@ -352,19 +359,19 @@ describe("bounds", () => {
     server.thaw();
     expect(await patient).toMatchObject({ before: 1n, after: 2n });
 
-    // Sent and lost: it is looked for as long as anybody waits to know.
+    // If the write is lost, the counter keeps checking its outcome while any caller is waiting.
     await eventually(() => client.state === "connected");
     const lost = server.failNext({ when: "before", op: "setData" });
     void lost.settled.then(() => server.freeze());
-    const [told, looked] = [failureOf(counter.increment()), counter.increment({ timeoutMs: 60_000 })];
-    expect(await told).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
+    const [results, awaited] = [failureOf(counter.increment()), counter.increment({ timeoutMs: 60_000 })];
+    expect(await results).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
     server.thaw();
-    // Both went in one write, and the first was applied too.
-    expect(await looked).toMatchObject({ before: 3n, after: 4n });
+    // Both changes shared one write, so the first was applied too.
+    expect(await awaited).toMatchObject({ before: 3n, after: 4n });
     expect(await counter.increment()).toMatchObject({ before: 4n, after: 5n });
   });
 
-  test("a closed client is told", async ({ zookeeper }) => {
+  test("increment() and get() reject with CLOSED after the client is closed", async ({ zookeeper }) => {
     const client = await zookeeper.connect();
     const counter = new AtomicCounter(client, path);
     await counter.increment();

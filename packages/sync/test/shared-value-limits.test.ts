@@ -11,7 +11,7 @@ const nested = "[".repeat(5_000) + "]".repeat(5_000);
 test.for([
   ["depth", nested],
   ["decoded size", gzipSync(`[${"{},".repeat(5_000_000)}{}]`)],
-] as const)("a value beyond the limit of %s is invalid, and watch() continues", async ([, data], { zookeeper }) => {
+] as const)("a value that exceeds the %s limit is invalid, and watch() continues", async ([, data], { zookeeper }) => {
   await using client = await zookeeper.connect();
   const value = new SharedValue(client, `/limits-${data.length}`);
   await value.set(1);
@@ -26,7 +26,7 @@ test.for([
   await states.return?.();
 });
 
-test("set() rejects a value beyond the limit of depth and writes nothing", async ({ zookeeper }) => {
+test("set() rejects a value that exceeds the depth limit and writes nothing", async ({ zookeeper }) => {
   await using client = await zookeeper.connect();
   const value = new SharedValue(client, "/too-deep");
   expect(await failureOf(value.set(JSON.parse(nested)))).toMatchObject({ code: "SHARED_VALUE_INVALID" });

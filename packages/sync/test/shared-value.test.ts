@@ -6,7 +6,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { failureOf, shown } from "../../../test/support/failures.ts";
 import { type SharedState, SharedValue } from "../src/index.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
 const schema = z.object({ n: z.number() });
@@ -18,18 +18,18 @@ beforeEach(() => {
   path = `/value-${++tests}`;
 });
 
-/** What an iteration has brought so far, in words: the number, or the kind of what is none. */
-function wordsOf(states: AsyncIterable<SharedState<{ n: number }>>): { words: string[]; ended: Promise<void> } {
-  const words: string[] = [];
+/** Records each state of an iteration as a string: its number, or its kind if it has no value. */
+function recordStates(states: AsyncIterable<SharedState<{ n: number }>>): { recorded: string[]; ended: Promise<void> } {
+  const recorded: string[] = [];
   const ended = (async () => {
-    for await (const state of states) words.push(state.kind === "value" ? String(state.value.n) : state.kind);
+    for await (const state of states) recorded.push(state.kind === "value" ? String(state.value.n) : state.kind);
   })();
   ended.catch(() => {});
-  return { words, ended };
+  return { recorded, ended };
 }
 
-describe("a shared value", () => {
-  test("is made with its parents, and read with the write that made it", async ({ zookeeper }) => {
+describe("SharedValue", () => {
+  test("set() creates the znode and its parents, and get() returns the same version", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, `${path}/deep/value`, { schema });
     const made = await value.set({ n: 1 });
@@ -40,7 +40,7 @@ describe("a shared value", () => {
     expect(await value.set({ n: 2 })).toMatchObject({ value: { n: 2 }, version: 1 });
   });
 
-  test("is missing, or its initial value, while nothing is stored", async ({ zookeeper }) => {
+  test("get() returns initial while nothing is stored, and rejects with NO_NODE without it", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const none = new SharedValue(client, path, { schema });
     expect(await failureOf(none.get())).toMatchObject({ code: "NO_NODE", path });
@@ -54,13 +54,13 @@ describe("a shared value", () => {
     expect(await failureOf(bad.get())).toMatchObject({ code: "SHARED_VALUE_INVALID" });
   });
 
-  test("what does not fit is refused before anything is written, and shows no value", async ({ zookeeper }) => {
+  test("writes reject an invalid value before sending it, and the error does not quote it", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     const bad = { n: "secret" } as never;
     const seen = { version: -1, mzxid: 0n };
-    for (const refused of [value.set(bad), value.compareAndSet(seen, bad)]) {
-      const error = await failureOf(refused);
+    for (const call of [value.set(bad), value.compareAndSet(seen, bad)]) {
+      const error = await failureOf(call);
       expect(error).toMatchObject({ code: "SHARED_VALUE_INVALID", reason: "schema", path });
       expect(shown(error)).not.toContain("secret");
     }
@@ -70,13 +70,13 @@ describe("a shared value", () => {
     expect((await client.exists(path))?.version).toBe(0);
   });
 
-  test("what is stored and does not fit is told as that, and can be replaced", async ({ zookeeper }) => {
+  test("get() and update() reject invalid stored data, and compareAndSet() replaces it", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema, initial: { n: 0 } });
     for (const stored of ["{", '{"n":"secret"}']) {
       await client.create(path, stored).catch(() => client.set(path, stored));
-      for (const refused of [value.get(), value.update(({ n }) => ({ n }))]) {
-        const error = await failureOf(refused);
+      for (const call of [value.get(), value.update(({ n }) => ({ n }))]) {
+        const error = await failureOf(call);
         expect(error).toMatchObject({ code: "SHARED_VALUE_INVALID", path });
         expect(shown(error)).not.toContain("secret");
       }
@@ -87,7 +87,7 @@ describe("a shared value", () => {
     expect(await value.set({ n: 4 })).toMatchObject({ value: { n: 4 } });
   });
 
-  test("set over a version, and over no other", async ({ zookeeper }) => {
+  test("set() with a version writes only if the znode has that version", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     expect(await failureOf(value.set({ n: 1 }, { version: 0 }))).toMatchObject({ code: "BAD_VERSION" });
@@ -98,7 +98,7 @@ describe("a shared value", () => {
     expect(await value.get()).toMatchObject({ value: { n: 2 } });
   });
 
-  test("compared by the write, not by the bytes or the version alone", async ({ zookeeper }) => {
+  test("compareAndSet() fails on a recreated znode with the same data and version", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     const first = await value.compareAndSet({ version: -1, mzxid: 0n }, { n: 1 });
@@ -113,13 +113,13 @@ describe("a shared value", () => {
     expect(await value.get()).toMatchObject({ value: { n: 2 }, version: 1 });
   });
 
-  test("updates of contenders follow each other, none is lost", async ({ zookeeper }) => {
+  test("update() from four clients loses no change", async ({ zookeeper }) => {
     const clients = await Promise.all(Array.from({ length: 4 }, () => zookeeper.connect()));
-    const told = await Promise.all(
+    const results = await Promise.all(
       clients.map(async (client) => {
         const value = new SharedValue(client, path, { schema, initial: { n: 0 } });
         const mine: number[] = [];
-        for (let turn = 0; turn < 15; turn++) {
+        for (let round = 0; round < 15; round++) {
           const { before, after } = await value.update((draft) => {
             draft.n++;
             return draft;
@@ -131,12 +131,12 @@ describe("a shared value", () => {
         return mine;
       }),
     );
-    const all = told.flat().sort((a, b) => a - b);
+    const all = results.flat().sort((a, b) => a - b);
     expect(all).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
     await Promise.all(clients.map((client) => client.close()));
   });
 
-  test("an update may change its draft, or return another value in its place", async ({ zookeeper }) => {
+  test("update() writes a mutated draft or a returned value", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema, initial: { n: 1 } });
     const { before, after } = await value.update((draft) => {
@@ -146,7 +146,7 @@ describe("a shared value", () => {
     expect((await value.update(async ({ n }) => ({ n: n + 1 }))).after.value).toEqual({ n: 3 });
   });
 
-  test("an update that changes nothing writes nothing; one that throws writes nothing", async ({ zookeeper }) => {
+  test("update() writes nothing if the callback changes nothing or throws", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     const made = await value.set({ n: 1 });
@@ -160,7 +160,7 @@ describe("a shared value", () => {
     expect((await client.exists(path))?.version).toBe(0);
   });
 
-  test("codecs: text and bytes as they are", async ({ zookeeper }) => {
+  test("the text and bytes codecs store values unchanged", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await new SharedValue<string>(client, path, { codec: "text" }).set("grün");
     expect(Buffer.from((await client.get(path)).data ?? []).toString()).toBe("grün");
@@ -170,7 +170,7 @@ describe("a shared value", () => {
     expect([...(await raw.get()).value]).toEqual([0, 255]);
   });
 
-  test("a refused write is told though the same value stands there", async ({ zookeeper }) => {
+  test("set() rejects with NO_AUTH even if the znode already holds the value", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path, '{"n":1}', {
       acl: [{ id: { scheme: "world", id: "anyone" }, perms: Permission.read }],
@@ -179,7 +179,7 @@ describe("a shared value", () => {
     expect(await failureOf(value.set({ n: 1 }))).toMatchObject({ code: "NO_AUTH" });
   });
 
-  test("its ACL is that of the znode it makes", async ({ zookeeper }) => {
+  test("set() creates the znode with the acl option", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const acl = [digestAcl("jo", "pw"), { perms: Permission.read, id: { scheme: "world", id: "anyone" } }];
     const value = new SharedValue<number>(client, path, { acl });
@@ -189,7 +189,7 @@ describe("a shared value", () => {
     expect(await value.get()).toMatchObject({ value: 1 });
   });
 
-  test("bad arguments are refused", async ({ zookeeper }) => {
+  test("rejects an invalid path, codec, version or seen state", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     expect(() => new SharedValue(client, "no-slash")).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
     expect(() => new SharedValue(client, path, { codec: "odd" as never })).toThrow(
@@ -206,13 +206,13 @@ describe("a shared value", () => {
   });
 });
 
-describe("watch", () => {
-  test("begin with what is there, then tell each newer state, invalid and missing ones too", async ({ zookeeper }) => {
+describe("SharedValue.watch()", () => {
+  test("yields the current state and each later one, including invalid and missing states", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     const controller = new AbortController();
-    const { words, ended } = wordsOf(value.watch({ signal: controller.signal }));
+    const { recorded, ended } = recordStates(value.watch({ signal: controller.signal }));
     const steps = [
       ["missing", () => undefined],
       ["1", () => other.create(path, '{"n":1}')],
@@ -224,14 +224,14 @@ describe("watch", () => {
     ] as const;
     for (const [index, [, step]] of steps.entries()) {
       await step();
-      await eventually(() => words.length === index + 1);
+      await eventually(() => recorded.length === index + 1);
     }
-    expect(words).toEqual(steps.map(([word]) => word));
+    expect(recorded).toEqual(steps.map(([word]) => word));
     controller.abort();
     await ended;
   });
 
-  test("children and ACLs are no news; a slow reader gets the newest", async ({ zookeeper }) => {
+  test("ignores child and ACL changes, and skips to the latest value for a slow consumer", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
@@ -241,42 +241,42 @@ describe("watch", () => {
     await other.create(`${path}/child`);
     await other.setAcl(path, (await other.getAcl(path)).acl);
     for (let n = 1; n <= 20; n++) await other.set(path, `{"n":${n}}`);
-    const told: number[] = [];
-    while (told.at(-1) !== 20) {
+    const results: number[] = [];
+    while (results.at(-1) !== 20) {
       const { value: state } = await states.next();
-      if (state?.kind === "value") told.push(state.value.n);
+      if (state?.kind === "value") results.push(state.value.n);
     }
-    expect(told).toEqual([...new Set(told)].sort((a, b) => a - b));
-    expect(told.length).toBeLessThan(20);
+    expect(results).toEqual([...new Set(results)].sort((a, b) => a - b));
+    expect(results.length).toBeLessThan(20);
     await states.return?.();
   });
 
-  test("end with the signal, at once; and with the client", async ({ zookeeper }) => {
+  test("ends when the signal aborts or the client is closed", async ({ zookeeper }) => {
     const client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     expect(await value.watch({ signal: AbortSignal.abort() }).next()).toEqual({ done: true, value: undefined });
-    const { words, ended } = wordsOf(value.watch());
-    await eventually(() => words.length === 1);
+    const { recorded, ended } = recordStates(value.watch());
+    await eventually(() => recorded.length === 1);
     await client.close();
     await ended;
-    expect(words).toEqual(["missing"]);
+    expect(recorded).toEqual(["missing"]);
   });
 
-  test("a refusal is thrown", async ({ zookeeper }) => {
+  test("throws NO_AUTH without read permission", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(path, "1", { acl: [digestAcl("jo", "pw")] });
-    const { ended } = wordsOf(new SharedValue<{ n: number }>(client, path).watch());
+    const { ended } = recordStates(new SharedValue<{ n: number }>(client, path).watch());
     expect(await failureOf(ended)).toMatchObject({ code: "NO_AUTH" });
   });
 
-  test("go on over a lost connection, and tell nothing twice", async ({ zookeeper }) => {
+  test("continues after connection loss without repeating a state", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema });
     await value.set({ n: 1 });
     const controller = new AbortController();
-    const { words, ended } = wordsOf(value.watch({ signal: controller.signal }));
-    await eventually(() => words.length === 1);
+    const { recorded, ended } = recordStates(value.watch({ signal: controller.signal }));
+    await eventually(() => recorded.length === 1);
     const loseConnection = async (): Promise<void> => {
       const lost = zookeeper.server?.failNext({ when: "after", op: "exists" });
       await client.exists(path);
@@ -284,38 +284,38 @@ describe("watch", () => {
     };
     await loseConnection();
     await other.set(path, '{"n":2}');
-    await eventually(() => words.length === 2);
+    await eventually(() => recorded.length === 2);
     await other.delete(path);
-    await eventually(() => words.length === 3);
+    await eventually(() => recorded.length === 3);
     await loseConnection();
     await other.create(path, '{"n":3}');
-    await eventually(() => words.length === 4);
-    expect(words).toEqual(["1", "2", "missing", "3"]);
+    await eventually(() => recorded.length === 4);
+    expect(recorded).toEqual(["1", "2", "missing", "3"]);
     controller.abort();
     await ended;
   });
 
-  test("a server without a quorum cannot say that nothing is there", async ({ zookeeper }) => {
+  test("does not yield missing while connected to a read-only server", async ({ zookeeper }) => {
     const { server } = zookeeper;
     if (server === undefined) return;
     server.readOnly(true);
     const client = await zookeeper.connect({ readOnly: true });
-    const { words, ended } = wordsOf(new SharedValue(client, path, { schema }).watch());
-    // More round trips than it takes to arm the watch and to look.
+    const { recorded, ended } = recordStates(new SharedValue(client, path, { schema }).watch());
+    // More round trips than it takes to set the watch and read the znode.
     for (let trip = 0; trip < 10; trip++) {
       expect(await failureOf(client.sync(path))).toMatchObject({ code: "NOT_READ_ONLY" });
     }
-    expect(words).toEqual([]);
+    expect(recorded).toEqual([]);
     server.readOnly(false);
-    await eventually(() => words.length === 1);
-    expect(words).toEqual(["missing"]);
+    await eventually(() => recorded.length === 1);
+    expect(recorded).toEqual(["missing"]);
     await client.close();
     await ended;
   });
 });
 
-describe("a lost answer", () => {
-  test("of a write that was not applied: it is applied once", async ({ zookeeper }) => {
+describe("SharedValue after a lost response", () => {
+  test("retries a write that was not applied", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema, initial: { n: 0 } });
     const writes = [
@@ -333,7 +333,9 @@ describe("a lost answer", () => {
     }
   });
 
-  test("of a write that was applied: set() sees it; where that says nothing it is unknown", async ({ zookeeper }) => {
+  test("set() succeeds if its write was applied, and conditional writes report an unknown outcome", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema, initial: { n: 0 } });
     const { server } = zookeeper;
@@ -355,7 +357,7 @@ describe("a lost answer", () => {
     }
   });
 
-  test("of a write that was not applied, while another wrote: it goes over what the other wrote", async ({
+  test("update() retries on top of another client's write, and an overwritten set() reports an unknown outcome", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect();
@@ -377,10 +379,10 @@ describe("a lost answer", () => {
     expect(await value.get()).toMatchObject({ value: { n: 20 }, version: 4 });
   });
 
-  test("of a read: it is read again", async ({ zookeeper }) => {
+  test("get() retries a read", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue(client, path, { schema, initial: { n: 0 } });
-    // A sync with a quorum is a transaction that the server rejects.
+    // A quorum sync is a transaction that the server rejects.
     for (const op of ["multi", "getData"] as const) {
       const lost = zookeeper.server?.failNext({ when: "after", op });
       expect(await value.get()).toMatchObject({ value: { n: 0 } });
@@ -389,25 +391,27 @@ describe("a lost answer", () => {
   });
 });
 
-describe("bounds", () => {
-  test("aborted before it was sent: not applied", async ({ zookeeper }) => {
+describe("SharedValue with signal and timeoutMs", () => {
+  test("a call that is aborted before it is sent is not applied", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue<number>(client, path);
     const callOptions = { signal: AbortSignal.abort() };
-    for (const refused of [value.get(callOptions), value.set(1, callOptions), value.update(() => 1, callOptions)]) {
-      expect(await failureOf(refused)).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
+    for (const call of [value.get(callOptions), value.set(1, callOptions), value.update(() => 1, callOptions)]) {
+      expect(await failureOf(call)).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
     }
     expect(await client.exists(path)).toBeUndefined();
   });
 
-  test("what was sent may have been applied; what was overtaken was not", async ({ zookeeper }) => {
+  test("a cancelled update() is not-applied after a version conflict, and unknown with a write in flight", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const value = new SharedValue<number>(client, path, { initial: 0 });
     const controller = new AbortController();
     const { signal } = controller;
     let changes = 0;
-    const overtaken = value.update(
+    const conflicting = value.update(
       async (n) => {
         if (changes++ === 0) await new SharedValue(other, path).set(1);
         else controller.abort();
@@ -415,11 +419,11 @@ describe("bounds", () => {
       },
       { signal },
     );
-    expect(await failureOf(overtaken)).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
+    expect(await failureOf(conflicting)).toMatchObject({ code: "ABORTED", outcome: "not-applied" });
     expect(changes).toBe(2);
     const { server } = zookeeper;
     if (server === undefined) return;
-    // A stall of this process is no time then: it has to get as far as the write.
+    // With fake timers, a stall of this process cannot cause a timeout before the write is sent.
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
     onTestFinished(() => void vi.useRealTimers());
     const freezing = (n: number): number => {
@@ -437,7 +441,7 @@ describe("bounds", () => {
     }
   });
 
-  test("end the wait for a server that does not answer", async ({ zookeeper }) => {
+  test("get(), update() and watch() time out if the server does not respond", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const value = new SharedValue<number>(client, path);
     await value.set(1);

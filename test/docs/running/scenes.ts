@@ -110,7 +110,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^4\n\d+n? \{ poolSize: 4, features: \{\} \}\n/,
     isEndless: true,
   },
-  "docs/recipes/config.md#when-zookeeper-is-away": { before: poolSize, shows: /^$/ },
+  "docs/recipes/config.md#when-zookeeper-is-unreachable": { before: poolSize, shows: /^$/ },
   "docs/recipes/config.md#history": { before: poolSize, shows: /^1 \S+ deploy-bot\n/ },
   "docs/recipes/config.md#a-subtree": {
     before: async ({ client }) => {

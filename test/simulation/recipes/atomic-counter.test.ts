@@ -8,7 +8,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("every change of a counter that was confirmed counts once, and none that was refused", 40, async (world) => {
+scenario("AtomicCounter counts every confirmed increment exactly once", 40, async (world) => {
   const zookeeper = world.ensemble(quick);
   const after = new Set<bigint>();
   let attempts = 0;
@@ -34,7 +34,7 @@ scenario("every change of a counter that was confirmed counts once, and none tha
         newest = now;
       }
       ends.set(name, newest);
-      // Once everybody is done.
+      // Read again after all processes have finished.
       while (ends.size < names.length) await pause(500);
       ends.set(name, await counter.get());
     });

@@ -8,11 +8,11 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("nobody passes a barrier while it stands, and everybody once it is gone", 40, async (world) => {
+scenario("Barrier blocks all waiters while it is set, and releases them after it is removed", 40, async (world) => {
   const zookeeper = world.ensemble(quick);
-  /** When it surely stood: from the answer to `set()` until `remove()` was asked for. */
+  /** Set while the barrier certainly exists: from the response to `set()` until the call of `remove()`. */
   let standsSince: number | undefined;
-  /** After the faults. */
+  /** The processes that passed after the faults ended. */
   const passed = new Set<string>();
   let isOver = false;
   let isWriting = false;
@@ -26,7 +26,7 @@ scenario("nobody passes a barrier while it stands, and everybody once it is gone
     if (isWriting) await new Promise((resolve) => setTimeout(resolve, 6_000));
     await using client = await connected(zookeeper);
     const barrier = new Barrier(client, "/barrier");
-    // The process that restarts the job takes its barrier away.
+    // A restarted job first removes the barrier that it may have left.
     standsSince = undefined;
     await written(barrier.remove());
     while (!isOver) {
@@ -45,7 +45,7 @@ scenario("nobody passes a barrier while it stands, and everybody once it is gone
       while (!isOver) {
         const askedAt = world.now;
         await barrier.wait();
-        // It was open at some moment since it was asked for.
+        // The barrier must have been open at some time since the call.
         assert.ok(standsSince === undefined || standsSince > askedAt, "passed a barrier that stood");
         if (askedAt > storm.until) passed.add(name);
         await pause(700);

@@ -10,7 +10,7 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 for (const version of releases) {
   scenario(
-    `a configuration goes forward only, and ends with the newest everywhere, on ZooKeeper ${version}`,
+    `ConfigWatcher never goes back to an older value, and all readers converge, on ZooKeeper ${version}`,
     20,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });
@@ -31,7 +31,7 @@ for (const version of releases) {
       let isDone = false;
       world.process("writer", async () => {
         await using client = await connected(zookeeper);
-        // It is there already if the writer was started again.
+        // The znode already exists if the writer was restarted.
         await untilConfirmed(() => client.create("/config", "")).catch(() => {});
         for (; world.now < storm.until; await pause(1_500)) {
           await client.set("/config", JSON.stringify({ size: ++written })).catch(() => {});

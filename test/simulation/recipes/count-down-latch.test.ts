@@ -11,7 +11,7 @@ const waiters = ["v", "w"];
 
 for (const version of releases) {
   scenario(
-    `a latch opens once everything has been counted, and forgets no waiter, on ZooKeeper ${version}`,
+    `CountDownLatch opens only after all count-downs, and releases every waiter, on ZooKeeper ${version}`,
     30,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });
@@ -28,7 +28,7 @@ for (const version of releases) {
           const latch = new CountDownLatch(client, "/latch", { count: shards.length });
           await pause(storm.until);
           begun.add(name);
-          // A process that starts again counts again: an id counts once.
+          // A restarted process counts down again, but each id counts only once.
           await latch.countDown({ id: name });
           await wait(name, latch);
         });

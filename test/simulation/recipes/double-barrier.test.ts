@@ -9,11 +9,13 @@ import { eventually, storm, throughStorm } from "../support/storm.ts";
 
 const names = ["a", "b", "c"];
 
-scenario("members of a double barrier begin together, and go on round after round", 30, async (world) => {
+scenario("DoubleBarrier members enter together and keep completing rounds", 30, async (world) => {
   const zookeeper = world.ensemble(quick);
-  /** Processes, each start of one by itself: one that was killed as it waited counts until its session has ended. */
+  /**
+   * Each restart counts as a separate process: one that was killed while waiting is a member until its session ends.
+   */
   const asked = new Set<symbol>();
-  /** After the faults: how many rounds, of those in which nobody was lost. */
+  /** The number of rounds without lost members after the faults ended. */
   const rounds = new Map(names.map((name) => [name, 0]));
   let isOver = false;
   for (const name of names) {

@@ -11,7 +11,7 @@ const names = ["a", "b", "c"];
 
 for (const version of releases) {
   scenario(
-    `no confirmed update of a shared value is overwritten, and every follower ends with the newest, on ZooKeeper ${version}`,
+    `SharedValue loses no confirmed update, and all watchers converge, on ZooKeeper ${version}`,
     20,
     async (world) => {
       const zookeeper = world.ensemble({ ...quick, version });

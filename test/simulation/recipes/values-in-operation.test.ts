@@ -11,11 +11,11 @@ import { calmMs, eventually } from "../support/storm.ts";
 const names = ["a", "b", "c"];
 const path = "/values/total";
 
-/** A recipe as a number in one znode, stored as decimal digits. */
+/** Adapts a recipe to a number that is stored in one znode as decimal digits. */
 interface Total {
   /** @param change adds `delta`, for recipes that take a callback */
   add(delta: number, change: (total: unknown) => Promise<number> | number): Promise<unknown>;
-  /** The newest number that the process knows of. */
+  /** The latest number that the process has seen. */
   read(): Promise<number> | number;
 }
 

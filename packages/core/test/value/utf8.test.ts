@@ -8,13 +8,13 @@ const text = "Zürich ✓ 😀\r\n";
 const littleEndian = Buffer.from(`\ufeff${text}`, "utf16le");
 const bigEndian = Buffer.from(littleEndian).swap16();
 
-describe("bytes that are to be text", () => {
+describe("text decoding", () => {
   test.each([
     ["UTF-8", Buffer.from(text)],
     ["UTF-8 with a byte order mark", Buffer.from(`\ufeff${text}`)],
-    ["UTF-16 with one, little-endian", littleEndian],
-    ["UTF-16 with one, big-endian", bigEndian],
-  ])("are read where they are %s", (_encoding, data) => {
+    ["little-endian UTF-16 with a byte order mark", littleEndian],
+    ["big-endian UTF-16 with a byte order mark", bigEndian],
+  ])("utf8() and Format.read() decode %s", (_encoding, data) => {
     expect(utf8(data)).toBe(text);
     const format = new Format(codecOf("text", { op: "test", path: "/" }));
     for (const stored of [data, gzipSync(data)]) expect(format.read(stored)).toEqual({ kind: "value", value: text });
@@ -22,19 +22,19 @@ describe("bytes that are to be text", () => {
 
   test.each([
     ["at the first byte", Buffer.from("ü", "latin1"), "byte 1, line 1"],
-    ["behind lines of all kinds", Buffer.from("a\r\nb\nc\rZürich", "latin1"), "byte 9, line 4"],
-    ["behind the replacement character", Buffer.concat([Buffer.from("\ufffdü"), Buffer.of(0xff)]), "byte 6, line 1"],
-    ["in a character that is cut off", Buffer.from("1\n✓").subarray(0, 4), "byte 3, line 2"],
-    ["in the mark of UTF-32", Buffer.from("\ufeff\u0000a\u0000", "utf16le"), "byte 1, line 1"],
-  ])("tell where they are not UTF-8: %s", (_where, data, location) => {
+    ["after CRLF, LF and CR line endings", Buffer.from("a\r\nb\nc\rZürich", "latin1"), "byte 9, line 4"],
+    ["after a replacement character", Buffer.concat([Buffer.from("\ufffdü"), Buffer.of(0xff)]), "byte 6, line 1"],
+    ["in a truncated character", Buffer.from("1\n✓").subarray(0, 4), "byte 3, line 2"],
+    ["in a UTF-32 byte order mark", Buffer.from("\ufeff\u0000a\u0000", "utf16le"), "byte 1, line 1"],
+  ])("utf8() reports the position of invalid UTF-8 %s", (_where, data, location) => {
     expect(() => utf8(data)).toThrow(`is not UTF-8 at ${location}`);
   });
 
-  test("tell that they are half of UTF-16", () => {
+  test("utf8() rejects truncated UTF-16", () => {
     expect(() => utf8(littleEndian.subarray(0, 5))).toThrow("is not valid UTF-16");
   });
 
-  test("are invalid with the place as the reason, whatever the codec", () => {
+  test("Format.read() reports the position of invalid UTF-8 for json and text", () => {
     for (const codec of ["json", "text"] as const) {
       const format = new Format(codecOf(codec, { op: "test", path: "/" }));
       expect(format.read(Buffer.from('{\n"a": "ü"}', "latin1"))).toEqual({

@@ -5,7 +5,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { Barrier } from "../../src/barrier.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
 let path = "";
@@ -15,8 +15,8 @@ beforeEach(() => {
   path = `/gate-${++tests}`;
 });
 
-describe("a barrier", () => {
-  test("is a persistent znode; its missing parents become containers", async ({ zookeeper }) => {
+describe("Barrier", () => {
+  test("set() creates a persistent znode with container parents, and remove() deletes it", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const barrier = new Barrier(client, `/deep${path}/gate`);
     expect(await barrier.isSet()).toBe(false);
@@ -33,7 +33,7 @@ describe("a barrier", () => {
     expect(await client.exists("/deep")).toBeUndefined();
   });
 
-  test("holds everyone up until it is removed; who comes later passes", async ({ zookeeper }) => {
+  test("wait() blocks until remove(), and resolves immediately afterwards", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const barrier = new Barrier(client, path);
@@ -48,7 +48,7 @@ describe("a barrier", () => {
     await barrier.wait();
   });
 
-  test("is not passed on any other event than its removal", async ({ zookeeper }) => {
+  test("wait() ignores data changes, children and reconnects", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const states = statesOf(client);
@@ -63,7 +63,7 @@ describe("a barrier", () => {
       await other.set(path, `${change}`);
       await other.create(`${path}/${change}`);
       zookeeper.server?.dropConnections({ sessionId: client.session.id });
-      // By what it was, as it may be back before anybody looks.
+      // Count the recorded states, because the client may reconnect between two polls.
       await eventually(() => states.filter((state) => state === "suspended").length === change + 1);
       await client.whenConnected();
       await other.delete(`${path}/${change}`);
@@ -73,7 +73,7 @@ describe("a barrier", () => {
     await waiting;
   });
 
-  test("given up by time-out and by signal, at once, whatever the server does", async ({ zookeeper }) => {
+  test("calls reject promptly on timeout or abort, even if the server is frozen", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const barrier = new Barrier(client, path);
     await barrier.set();
@@ -100,7 +100,7 @@ describe("a barrier", () => {
     zookeeper.server?.thaw();
   });
 
-  test("what was given up is not sent later", async ({ zookeeper }) => {
+  test("set() that times out while disconnected is not sent after the reconnect", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     zookeeper.server?.freeze();
     zookeeper.server?.dropConnections();
@@ -111,7 +111,7 @@ describe("a barrier", () => {
     expect(await client.exists(path)).toBeUndefined();
   });
 
-  test("a wait ends with its client", async ({ zookeeper }) => {
+  test("wait() rejects with CLOSED when the client is closed", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const barrier = new Barrier(client, path);
     await barrier.set();
@@ -123,7 +123,7 @@ describe("a barrier", () => {
   });
 
   test.for(["before", "after"] as const)(
-    "set and remove, each once though a request is lost %s",
+    "set() and remove() succeed if the connection drops %s the write is applied",
     async (when, { zookeeper }) => {
       await using client = await zookeeper.connect();
       const barrier = new Barrier(client, path);
@@ -136,7 +136,7 @@ describe("a barrier", () => {
     },
   );
 
-  test("goes on in the next session", async ({ zookeeper }) => {
+  test("wait() continues in the next session after an expiry", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const barrier = new Barrier(other, path);
@@ -151,7 +151,7 @@ describe("a barrier", () => {
     await waiting;
   });
 
-  test("takes only what can be a path", () => {
+  test("the constructor rejects invalid arguments", () => {
     expect(() => new Barrier({} as never, "gate")).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
   });
 });

@@ -6,7 +6,7 @@ import { failureOf } from "../../../../test/support/failures.ts";
 import { CountDownLatch } from "../../src/count-down-latch.ts";
 import { beforeNextCommit } from "../support/meanwhile.ts";
 
-/** Watches left behind fail the test. */
+/** A leaked watch fails the test. */
 const test = zookeeperTest({ listen: false });
 
 let path = "";
@@ -18,8 +18,8 @@ beforeEach(() => {
 
 const latchOf = (client: Client, count = 2): CountDownLatch => new CountDownLatch(client, path, { count });
 
-describe("a latch", () => {
-  test("is made by whoever comes first, and opens with the last count-down, for good", async ({ zookeeper }) => {
+describe("CountDownLatch", () => {
+  test("is created on first use, opens with the last countDown(), and stays open", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const latch = latchOf(client);
@@ -35,7 +35,7 @@ describe("a latch", () => {
     expect(await latch.count()).toBe(0);
   });
 
-  test("counts an id once", async ({ zookeeper }) => {
+  test("countDown() counts each id once", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     expect(await latchOf(client, 3).countDown({ id: "a" })).toEqual({ count: 2, repeated: false });
@@ -44,20 +44,20 @@ describe("a latch", () => {
     expect((await client.children(path)).sort()).toEqual(["a", "b"]);
   });
 
-  test("tells who has another count, and counts nothing for it", async ({ zookeeper }) => {
+  test("calls reject with COUNT_MISMATCH if the stored count differs, until reset()", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await latchOf(client, 2).count();
-    const strange = latchOf(client, 3);
-    for (const call of [() => strange.count(), () => strange.wait(), () => strange.countDown()]) {
+    const mismatched = latchOf(client, 3);
+    for (const call of [() => mismatched.count(), () => mismatched.wait(), () => mismatched.countDown()]) {
       expect(await failureOf(call)).toMatchObject({ code: "COUNT_MISMATCH", path });
     }
-    await client.set(path, "not a number of anybody's");
-    expect((await failureOf(latchOf(client, 2).wait())).message).not.toContain("anybody");
-    await strange.reset();
-    expect([await strange.count(), await client.children(path)]).toEqual([3, []]);
+    await client.set(path, "secret, not a count");
+    expect((await failureOf(latchOf(client, 2).wait())).message).not.toContain("secret");
+    await mismatched.reset();
+    expect([await mismatched.count(), await client.children(path)]).toEqual([3, []]);
   });
 
-  test("reset: closed again, and the same ids count again", async ({ zookeeper }) => {
+  test("reset() closes the latch and lets the same ids count again", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const latch = latchOf(client);
     await latch.countDown({ id: "a" });
@@ -70,7 +70,7 @@ describe("a latch", () => {
     expect(await latch.count()).toBe(2);
   });
 
-  test("given up by time-out and by signal leaves no watch", async ({ zookeeper }) => {
+  test("wait() removes its watch after a timeout or an abort", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const latch = latchOf(client);
     expect(await failureOf(latch.wait({ timeoutMs: 5 }))).toMatchObject({ code: "TIMEOUT" });
@@ -85,7 +85,7 @@ describe("a latch", () => {
     expect(await closing).toMatchObject({ code: "CLOSED" });
   });
 
-  test("goes on over lost connections and sessions, and where it was deleted", async ({ zookeeper }) => {
+  test("wait() continues after connection loss, session expiry and deletion of the latch", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const waiting = latchOf(client, 3).wait();
@@ -117,7 +117,7 @@ describe("a latch", () => {
     ["after", "create2"],
     ["before", "getData"],
     ["after", "multi"],
-  ] as const)("counts once though a request is lost: %s, %s", async ([when, op], { zookeeper }) => {
+  ] as const)("countDown() counts once if the connection drops %s a %s request", async ([when, op], { zookeeper }) => {
     await using client = await zookeeper.connect();
     const latch = latchOf(client, 5);
     await latch.count();
@@ -132,26 +132,29 @@ describe("a latch", () => {
   test.for([
     ["reset", (other: Client) => latchOf(other, 5).reset()],
     [
-      "deleted and made anew",
+      "recreated",
       async (other: Client) => {
         const [child] = await other.children(path);
         await other.transaction().delete(`${path}/${child}`).delete(path).create(path, "5").commit();
       },
     ],
-  ] as const)("does not guess when it was %s while an answer was missing", async ([, change], { zookeeper }) => {
-    await using client = await zookeeper.connect();
-    await using other = await zookeeper.connect();
-    const latch = latchOf(client, 5);
-    await latch.count();
-    const drop = zookeeper.server?.failNext({ when: "after", op: "create2" });
-    const failure = failureOf(latch.countDown());
-    await drop?.settled;
-    await change(other);
-    expect(await failure).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
-    expect(await latch.count()).toBe(5);
-  });
+  ] as const)(
+    "countDown() rejects with an unknown outcome if its response is lost and the latch is %s",
+    async ([, change], { zookeeper }) => {
+      await using client = await zookeeper.connect();
+      await using other = await zookeeper.connect();
+      const latch = latchOf(client, 5);
+      await latch.count();
+      const drop = zookeeper.server?.failNext({ when: "after", op: "create2" });
+      const failure = failureOf(latch.countDown());
+      await drop?.settled;
+      await change(other);
+      expect(await failure).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
+      expect(await latch.count()).toBe(5);
+    },
+  );
 
-  test("does not guess when it is reset between the look for a lost count-down and its repetition", async ({
+  test("countDown() rejects with an unknown outcome if the latch is reset just before its retry", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect();
@@ -164,7 +167,7 @@ describe("a latch", () => {
     expect(await latch.count()).toBe(5);
   });
 
-  test("takes only what can be a path, a count and an id", async ({ zookeeper }) => {
+  test("rejects an invalid path, count or id", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const invalid = expect.objectContaining({ code: "INVALID_ARGUMENT" });
     for (const count of [0, -1, 1.5, Number.NaN, 10_001]) expect(() => latchOf(client, count)).toThrow(invalid);

@@ -7,7 +7,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { DoubleBarrier } from "../../src/double-barrier/double-barrier.ts";
 
-/** Watches and ephemeral znodes left behind fail the test. */
+/** A leaked watch or ephemeral znode fails the test. */
 const test = zookeeperTest({ listen: false });
 
 let path = "";
@@ -23,14 +23,14 @@ const memberOf = (client: Client, id: string, members = 2): DoubleBarrier =>
 const serverOf = ({ server }: { readonly server: EmbeddedServer | undefined }): EmbeddedServer =>
   server ?? expect.fail("no server");
 
-/** Sorted, with `ready`. */
+/** The barrier's sorted children, including `ready`. */
 const at = async (client: Client): Promise<readonly string[]> => (await client.children(path)).sort();
 
-async function standing(client: Client, count: number): Promise<void> {
+async function waitForChildren(client: Client, count: number): Promise<void> {
   await eventually(async () => (await client.children(path).catch(() => [])).length === count);
 }
 
-/** By what the members tell each other. */
+/** Waits until the roster lists this many members as leaving. */
 async function begunToLeave(client: Client, count: number): Promise<void> {
   await eventually(async () => {
     const { data } = await client.get(`${path}/ready`);
@@ -40,8 +40,8 @@ async function begunToLeave(client: Client, count: number): Promise<void> {
 
 const all = (left: number) => ({ members: left, lost: [], unknown: [] });
 
-describe("a double barrier", () => {
-  test("lets nobody pass before all are there, and nobody leave before all have", async ({ zookeeper }) => {
+describe("DoubleBarrier", () => {
+  test("enter() waits until all members have entered, and leave() until all have left", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [a, b, c] = [memberOf(client, "a", 3), memberOf(other, "b", 3), memberOf(client, "c", 3)];
@@ -52,7 +52,7 @@ describe("a double barrier", () => {
         return stay;
       }),
     );
-    await standing(client, 2);
+    await waitForChildren(client, 2);
     expect(entered).toBe(0);
     const stays = [...(await Promise.all([...entering, c.enter()]))];
     expect(stays.map(({ members }) => [...members].sort())).toEqual([1, 2, 3].map(() => ["a", "b", "c"]));
@@ -73,7 +73,7 @@ describe("a double barrier", () => {
     expect(await at(client)).toEqual([]);
   });
 
-  test("round after round with the same members, none mixed up with the one before", async ({ zookeeper }) => {
+  test("consecutive rounds with the same members do not overlap", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const counts = Array.from({ length: 20 }, () => 0);
@@ -83,7 +83,7 @@ describe("a double barrier", () => {
         for (let round = 0; round < counts.length; round++) {
           await member.enter();
           counts[round] = (counts[round] ?? 0) + 1;
-          // Nobody is in the next round yet, and everybody was in the one before.
+          // No member is in the next round yet, and all members were in the previous one.
           expect(counts[round + 1] ?? 0).toBe(0);
           if (round > 0) expect(counts[round - 1]).toBe(5);
           expect(await member.leave()).toEqual(all(5));
@@ -93,7 +93,7 @@ describe("a double barrier", () => {
     expect(await at(client)).toEqual([]);
   });
 
-  test("is not passed by whatever wakes who waits (Curator GH-1290)", async ({ zookeeper }) => {
+  test("enter() does not pass on unrelated events or reconnects (Curator GH-1290)", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const states = statesOf(client);
@@ -102,24 +102,24 @@ describe("a double barrier", () => {
     void entering.then(() => {
       passed = true;
     });
-    await standing(other, 1);
+    await waitForChildren(other, 1);
     for (let round = 0; round < 5; round++) {
       await other.set(path, `${round}`);
       serverOf(zookeeper).dropConnections({ sessionId: client.session.id });
-      // By what it was, as it may be back before anybody looks.
+      // Count the recorded states, because the client may reconnect between two polls.
       await eventually(() => states.filter((state) => state === "suspended").length === round + 1);
       await client.whenConnected();
     }
     expect(passed).toBe(false);
-    // As another client's member opens.
+    // Open the round as a Curator member would.
     await other.create(`${path}/ready`);
     await (await entering).release();
-    await standing(other, 0);
+    await waitForChildren(other, 0);
   });
 
-  test("given up, its znode is gone when it says so, not some time after", async ({ zookeeper }) => {
+  test("enter() deletes its znode before it rejects with a timeout", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
-    // A stall of this process is no time then.
+    // With fake timers, a stall of this process does not count towards the timeout.
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
     onTestFinished(() => void vi.useRealTimers());
     expect(await failureOf(memberOf(client, "a", 3).enter({ timeoutMs: 10 }))).toMatchObject({ code: "TIMEOUT" });
@@ -127,7 +127,7 @@ describe("a double barrier", () => {
     vi.useRealTimers();
   });
 
-  test("given up while it waits: no znode, no watch; the others go on waiting", async ({ zookeeper }) => {
+  test("a cancelled enter() leaves no znode or watch, and the other members keep waiting", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     expect(await failureOf(memberOf(client, "a", 3).enter({ timeoutMs: 10 }))).toMatchObject({
@@ -137,42 +137,44 @@ describe("a double barrier", () => {
     const controller = new AbortController();
     const a = memberOf(client, "a", 3);
     const failure = failureOf(a.enter({ signal: controller.signal }));
-    await standing(other, 1);
+    await waitForChildren(other, 1);
     const b = memberOf(other, "b", 3).enter();
-    await standing(other, 2);
+    await waitForChildren(other, 2);
     controller.abort(new Error("enough"));
     expect(await failure).toMatchObject({ code: "ABORTED", cause: new Error("enough") });
-    await standing(other, 1);
+    await waitForChildren(other, 1);
     await eventually(() =>
       serverOf(zookeeper)
         .leaks()
         .watches.every(({ sessionId }) => sessionId === other.session.id),
     );
     const again = a.enter();
-    await standing(other, 2);
+    await waitForChildren(other, 2);
     await memberOf(client, "c", 3)
       .enter()
       .then((stay) => stay.release());
     await Promise.all([again, b].map(async (stay) => (await stay).release()));
-    await standing(other, 0);
+    await waitForChildren(other, 0);
   });
 
-  test("given up while it leaves: it has left all the same, the lowest too", async ({ zookeeper }) => {
+  test("a member has left even if its leave() times out, including the lowest member", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const members = ["a", "b", "c"].map((id) => memberOf(client, id, 3));
     await Promise.all(members.map((member) => member.enter()));
     const [a, b, c] = members as [DoubleBarrier, DoubleBarrier, DoubleBarrier];
     expect(await failureOf(a.leave({ timeoutMs: 10 }))).toMatchObject({ code: "TIMEOUT", op: "leave" });
-    await standing(other, 3);
+    await waitForChildren(other, 3);
     expect(await failureOf(b.leave({ timeoutMs: 10 }))).toMatchObject({ code: "TIMEOUT" });
-    await standing(other, 2);
+    await waitForChildren(other, 2);
     expect(await c.leave()).toEqual(all(3));
     expect(await at(other)).toEqual([]);
     expect(await failureOf(a.leave())).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test("a member that dies inside is reported to the others, and told itself", async ({ zookeeper }) => {
+  test("a member whose session expires inside loses its lease, and the others see it as lost", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const a = memberOf(client, "a", 3);
@@ -188,13 +190,13 @@ describe("a double barrier", () => {
     expect(await c.leave()).toEqual({ members: 3, lost: ["a"], unknown: [] });
     expect(await first).toEqual({ members: 3, lost: ["a"], unknown: [] });
     expect(await at(other)).toEqual([]);
-    // And may enter again.
+    // The lost member can enter again.
     const next = await Promise.all([a, b, c].map((member) => member.enter()));
     for (const { release } of next) expect(release).toBeTypeOf("function");
     expect(await Promise.all([a, b, c].map((member) => member.leave()))).toEqual(Array(3).fill(all(3)));
   });
 
-  test("its znode deleted by hand: lost, and so reported", async ({ zookeeper }) => {
+  test("a member whose znode is deleted loses its lease, and the others see it as lost", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const [a, b] = [memberOf(client, "a"), memberOf(client, "b")];
     const [stay] = await Promise.all([a.enter(), b.enter()]);
@@ -204,12 +206,12 @@ describe("a double barrier", () => {
     expect(await b.leave()).toEqual({ members: 2, lost: ["a"], unknown: [] });
   });
 
-  test("a session lost while it waits at the gate: counted once, in the next one", async ({ zookeeper }) => {
+  test("enter() counts the member once if its session expires while it waits", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const a = memberOf(client, "a");
     const entering = a.enter();
-    await standing(other, 1);
+    await waitForChildren(other, 1);
     const [before] = await at(other);
     serverOf(zookeeper).expireSession(client.session.id);
     await eventually(async () => {
@@ -221,7 +223,7 @@ describe("a double barrier", () => {
     expect(await Promise.all([a.leave(), b.leave()])).toEqual(Array(2).fill(all(2)));
   });
 
-  test("a session lost while it waits for the others to leave: it had left", async ({ zookeeper }) => {
+  test("leave() succeeds if the session expires while it waits for the others", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const [a, b, c] = [memberOf(client, "a", 3), memberOf(client, "b", 3), memberOf(other, "c", 3)];
@@ -233,7 +235,7 @@ describe("a double barrier", () => {
     expect(await Promise.all(leaving)).toEqual(Array(2).fill(all(3)));
   });
 
-  test("a crashed round's ready holds nobody up and lets nobody pass", async ({ zookeeper }) => {
+  test("enter() deletes the ready znode of a crashed round and waits for a full new round", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using crashing = await zookeeper.connect();
     await Promise.all(["a", "b"].map((id) => memberOf(crashing, id).enter()));
@@ -255,7 +257,7 @@ describe("a double barrier", () => {
     expect(await Promise.all([c.leave(), d.leave()])).toEqual(Array(2).fill(all(2)));
   });
 
-  test("ready left by another client's crashed round lets nobody pass", async ({ zookeeper }) => {
+  test("enter() does not pass on a ready znode left by a crashed Curator round", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await client.create(`${path}/ready`, "10.0.0.1", { parents: true });
     const a = memberOf(client, "a");
@@ -265,14 +267,14 @@ describe("a double barrier", () => {
       passed = true;
     });
     await eventually(async () => !(await at(client)).includes("ready"));
-    await standing(client, 1);
+    await waitForChildren(client, 1);
     expect(passed).toBe(false);
     const b = memberOf(client, "b");
     await Promise.all([entering, b.enter()]);
     expect(await Promise.all([a.leave(), b.leave()])).toEqual(Array(2).fill(all(2)));
   });
 
-  test("one more than the number takes part; who comes while the round ends waits for the next", async ({
+  test("an extra member joins a running round, but waits for the next if the round is ending", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect();
@@ -297,13 +299,13 @@ describe("a double barrier", () => {
     await begunToLeave(other, 2);
     expect(passed).toBe(false);
     expect(await Promise.all([first, ...rest, c.leave()])).toEqual(Array(3).fill(all(3)));
-    await standing(other, 1);
+    await waitForChildren(other, 1);
     expect(passed).toBe(false);
     await Promise.all([late, a.enter()]);
     expect(await Promise.all([a.leave(), d.leave()])).toEqual(Array(2).fill(all(2)));
   });
 
-  test("given up by its own clock while the servers keep its session: the seat it had is not counted beside the new one", async ({
+  test("enter() deletes its znode from a session that the client gave up but the server still keeps", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect({ sessionTimeoutMs: 2_000 });
@@ -313,7 +315,7 @@ describe("a double barrier", () => {
     void entering.then(() => {
       passed = true;
     });
-    await standing(other, 1);
+    await waitForChildren(other, 1);
     const [before] = await at(other);
     const { id } = client.session;
     const server = serverOf(zookeeper);
@@ -329,10 +331,10 @@ describe("a double barrier", () => {
     expect(passed).toBe(false);
     const stays = await Promise.all([entering, b, memberOf(other, "c", 3).enter()]);
     await Promise.all(stays.map((stay) => stay.release()));
-    await standing(other, 0);
+    await waitForChildren(other, 0);
   });
 
-  test("a session lost while it says that it leaves: it is lost, and so reported, whoever ends the round", async ({
+  test("leave() rejects with LEASE_LOST if the session expires before it has recorded that it is leaving", async ({
     zookeeper,
   }) => {
     await using client = await zookeeper.connect();
@@ -352,18 +354,20 @@ describe("a double barrier", () => {
     }
   });
 
-  test("opened by others for another number: told, and out again", async ({ zookeeper }) => {
+  test("a waiting enter() rejects with COUNT_MISMATCH if the round opens with a different size", async ({
+    zookeeper,
+  }) => {
     await using client = await zookeeper.connect();
     const c = failureOf(memberOf(client, "c", 3).enter());
-    await standing(client, 1);
+    await waitForChildren(client, 1);
     const stay = await memberOf(client, "a").enter();
     expect(await c).toMatchObject({ code: "COUNT_MISMATCH", path });
-    await standing(client, 2);
+    await waitForChildren(client, 2);
     await stay.release();
-    await standing(client, 0);
+    await waitForChildren(client, 0);
   });
 
-  test("another number of members is told to who has it", async ({ zookeeper }) => {
+  test("enter() rejects with COUNT_MISMATCH if a running round has a different size", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const [a, b] = [memberOf(client, "a"), memberOf(client, "b")];
     await Promise.all([a.enter(), b.enter()]);
@@ -371,7 +375,7 @@ describe("a double barrier", () => {
     expect(await Promise.all([a.leave(), b.leave()])).toEqual(Array(2).fill(all(2)));
   });
 
-  test("an end without leave(): gone without waiting, and not lost", async ({ zookeeper }) => {
+  test("disposing of the lease leaves without waiting, and the member is not lost", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const b = memberOf(client, "b");
     {
@@ -383,7 +387,7 @@ describe("a double barrier", () => {
     expect(await at(client)).toEqual([]);
   });
 
-  test("one object is one member", async ({ zookeeper }) => {
+  test("enter() rejects while the member is inside, and leave() while it is not", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const a = memberOf(client, "a", 1);
     const stay = await a.enter();
@@ -394,7 +398,7 @@ describe("a double barrier", () => {
     expect(await failureOf(a.leave())).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 
-  test("takes only what can be a path, a number of members and an id", async ({ zookeeper }) => {
+  test("the constructor rejects an invalid path, members or id", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     const invalid = expect.objectContaining({ code: "INVALID_ARGUMENT" });
     for (const members of [0, 1.5, Number.NaN, 501]) {

@@ -48,7 +48,7 @@ describe("CountDownLatch.reset() after a lost response", () => {
     expect(await other.children(path)).toEqual(["a"]);
   });
 
-  test("resets again if another party's reset left an earlier count-down", async ({ zookeeper }) => {
+  test("resets again if another client's reset left an earlier count-down", async ({ zookeeper }) => {
     await using client = await zookeeper.connect();
     await using other = await zookeeper.connect();
     const latch = new CountDownLatch(client, path, { count: 2 });

@@ -10,29 +10,29 @@ import {
 const roster: Roster = { round: "r", size: 2, members: { a: "1@a" }, guests: { b: "b" }, left: ["a"] };
 const ending = { round: "r", size: 2, lost: { a: "1@a" }, unknown: {} };
 
-describe("what someone else has written", () => {
-  test("a roster is read as it was written", () => {
+describe("the stored state of a DoubleBarrier", () => {
+  test("decodeRoster() reverses encodeRoster()", () => {
     expect(decodeRoster(Buffer.from(encodeRoster(roster)))).toEqual(roster);
   });
 
   test.each([
-    ["nothing", null],
-    ["no JSON", "{"],
-    ["no object", "7"],
+    ["missing data", null],
+    ["invalid JSON", "{"],
+    ["a number", "7"],
     ["null", "null"],
-    ["no round", { ...roster, round: 1 }],
-    ["no size", { ...roster, size: "2" }],
-    ["members that are no names", { ...roster, members: { a: 7 } }],
-    ["no members", { ...roster, members: undefined }],
-    ["guests that are no names", { ...roster, guests: { b: null } }],
-    ["left that is no list", { ...roster, left: "a" }],
-    ["left with a number", { ...roster, left: ["a", 1] }],
-  ])("a roster with %s is none", (_what, written) => {
+    ["a non-string round", { ...roster, round: 1 }],
+    ["a non-numeric size", { ...roster, size: "2" }],
+    ["a non-string member id", { ...roster, members: { a: 7 } }],
+    ["missing members", { ...roster, members: undefined }],
+    ["a non-string guest id", { ...roster, guests: { b: null } }],
+    ["a non-array left", { ...roster, left: "a" }],
+    ["a number in left", { ...roster, left: ["a", 1] }],
+  ])("decodeRoster() returns undefined for %s", (_what, written) => {
     const text = typeof written === "string" ? written : JSON.stringify(written);
     expect(decodeRoster(written === null ? null : Buffer.from(text))).toBeUndefined();
   });
 
-  test("endings that are none are left out, also of what is written next", () => {
+  test("decodeEndings() drops invalid entries, so they are not written back", () => {
     const odd = [
       null,
       7,
@@ -48,13 +48,16 @@ describe("what someone else has written", () => {
     expect(decodeEndings(Buffer.from(encodeEndings(newest, decodeEndings(data))))).toEqual([newest, ending]);
   });
 
-  test("only the newest endings are kept", () => {
+  test("encodeEndings() keeps only the four newest rounds", () => {
     const older = Array.from({ length: 10 }, (_, age) => ({ ...ending, round: `${age}` }));
     const kept = decodeEndings(Buffer.from(encodeEndings({ ...ending, round: "newest" }, older)));
     expect(kept.map(({ round }) => round)).toEqual(["newest", "0", "1", "2"]);
   });
 
-  test.each(["", "[]", '{"endings":7}', '{"endings":{"0":{}}}'])("%j has no endings", (data) => {
-    expect(decodeEndings(Buffer.from(data))).toEqual([]);
-  });
+  test.each(["", "[]", '{"endings":7}', '{"endings":{"0":{}}}'])(
+    "decodeEndings() returns an empty list for %j",
+    (data) => {
+      expect(decodeEndings(Buffer.from(data))).toEqual([]);
+    },
+  );
 });

@@ -1,10 +1,10 @@
 import type { Client, Session } from "@quorate/core";
 import { vi } from "vitest";
 
-/** What happens between the look at the servers and the next transaction that is committed upon it. */
-export function beforeNextCommit(asked: Client | Session, happen: () => Promise<unknown>): void {
-  const begin = asked.transaction.bind(asked);
-  vi.spyOn(asked, "transaction").mockImplementationOnce(() => {
+/** Runs `happen` just before the next transaction is committed, after the reads that it is based on. */
+export function beforeNextCommit(target: Client | Session, happen: () => Promise<unknown>): void {
+  const begin = target.transaction.bind(target);
+  vi.spyOn(target, "transaction").mockImplementationOnce(() => {
     const transaction = begin();
     const commit = transaction.commit.bind(transaction);
     vi.spyOn(transaction, "commit").mockImplementationOnce(async (callOptions) => {

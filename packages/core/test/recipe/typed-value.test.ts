@@ -1,0 +1,18 @@
+/* oxlint-disable typescript/no-deprecated -- tests the deprecated names */
+import { expect, test } from "vitest";
+import { InvalidValueError, TypedValue } from "../../src/recipe/typed-value.ts";
+import { builtInCodecs } from "../../src/value/codecs.ts";
+import { Format } from "../../src/value/format.ts";
+
+class InvalidError extends InvalidValueError {
+  readonly code = "SHARED_VALUE_INVALID";
+}
+
+test("TypedValue still supports the deprecated standIn, written() and refusal()", async () => {
+  const format = new Format(builtInCodecs.json);
+  const typed = new TypedValue(undefined as never, "/a", { format, standIn: 5, InvalidError });
+  expect(await typed.read(undefined, "get")).toEqual({ kind: "value", value: 5, isStored: false });
+  expect(await typed.written(1, "set")).toMatchObject({ data: Buffer.from("1"), value: 1 });
+  const error = typed.refusal("the value is invalid", { kind: "invalid", reason: "schema", issues: [] }, "set");
+  expect(error).toMatchObject({ message: "set /a: the value is invalid", reason: "schema" });
+});
