@@ -73,6 +73,8 @@ interface Parts<Value> {
  *
  * @example
  * ```ts
+ * import * as z from "zod";
+ *
  * const schema = z.object({ rate: z.number() });
  * await using config = await ConfigWatcher.open(client, "/config/api", { schema, default: { rate: 100 } });
  * config.on("change", ({ value }) => console.log(value.rate));

@@ -23,7 +23,7 @@ scenario("AtomicCounter counts every confirmed increment exactly once", 40, asyn
         await unlessUnknown(async () => {
           const change = await counter.increment();
           assert.equal(change.after, change.before + 1n);
-          assert.ok(change.after > newest, "went back");
+          assert.ok(change.after > newest, "the count decreased");
           assert.ok(!after.has(change.after), "counted twice");
           after.add(change.after);
           newest = change.after;
@@ -45,6 +45,6 @@ scenario("AtomicCounter counts every confirmed increment exactly once", 40, asyn
     assert.equal(new Set(ends.values()).size, 1, "they read different counts");
   });
   const [count = 0n] = ends.values();
-  assert.ok(count >= after.size, "what was confirmed is missing");
-  assert.ok(count <= attempts, "something counted twice");
+  assert.ok(count >= after.size, "a confirmed increment is missing");
+  assert.ok(count <= attempts, "an increment was counted twice");
 });

@@ -11,7 +11,7 @@ const names = ["a", "b", "c"];
 scenario("Barrier blocks all waiters while it is set, and releases them after it is removed", 40, async (world) => {
   const zookeeper = world.ensemble(quick);
   /** Set while the barrier certainly exists: from the response to `set()` until the call of `remove()`. */
-  let standsSince: number | undefined;
+  let setSince: number | undefined;
   /** The processes that passed after the faults ended. */
   const passed = new Set<string>();
   let isOver = false;
@@ -27,14 +27,14 @@ scenario("Barrier blocks all waiters while it is set, and releases them after it
     await using client = await connected(zookeeper);
     const barrier = new Barrier(client, "/barrier");
     // A restarted job first removes the barrier that it may have left.
-    standsSince = undefined;
+    setSince = undefined;
     await written(barrier.remove());
     while (!isOver) {
       await pause(1_000);
       await written(barrier.set());
-      standsSince = world.now;
+      setSince = world.now;
       await pause(2_000);
-      standsSince = undefined;
+      setSince = undefined;
       await written(barrier.remove());
     }
   });
@@ -43,11 +43,11 @@ scenario("Barrier blocks all waiters while it is set, and releases them after it
       await using client = await connected(zookeeper);
       const barrier = new Barrier(client, "/barrier");
       while (!isOver) {
-        const askedAt = world.now;
+        const calledAt = world.now;
         await barrier.wait();
         // The barrier must have been open at some time since the call.
-        assert.ok(standsSince === undefined || standsSince > askedAt, "passed a barrier that stood");
-        if (askedAt > storm.until) passed.add(name);
+        assert.ok(setSince === undefined || setSince > calledAt, "passed a barrier that was set");
+        if (calledAt > storm.until) passed.add(name);
         await pause(700);
       }
     });

@@ -27,14 +27,14 @@ scenario("DoubleBarrier members enter together and keep completing rounds", 30, 
         asked.add(self);
         const stay = await gate.enter({ timeoutMs: 4_000 }).catch(unlessTimedOut);
         if (stay === undefined) continue;
-        assert.ok(asked.size >= names.length, "it began before everybody had come");
+        assert.ok(asked.size >= names.length, "entered before all members had arrived");
         await pause(700);
         try {
           stay.assertHeld();
           const { members, lost, unknown } = await gate.leave();
           assert.ok(members >= names.length, "too few members");
           assert.deepEqual(unknown, []);
-          for (const id of lost) assert.ok(names.includes(id), `${id} is no member`);
+          for (const id of lost) assert.ok(names.includes(id), `${id} is not a member`);
           if (world.now > storm.until && lost.length === 0) rounds.set(name, (rounds.get(name) ?? 0) + 1);
         } catch (error) {
           if (!QuorateError.isQuorateError(error) || error.code !== "LEASE_LOST") throw error;
@@ -44,7 +44,7 @@ scenario("DoubleBarrier members enter together and keep completing rounds", 30, 
   }
   await throughStorm(world);
   await eventually(world, () => {
-    for (const [name, count] of rounds) assert.ok(count >= 3, `${name} came through ${count} rounds`);
+    for (const [name, count] of rounds) assert.ok(count >= 3, `${name} completed ${count} rounds`);
   });
   isOver = true;
   await leavesBehind(world, zookeeper);
