@@ -39,5 +39,5 @@ test("a holder that may not be read is named by its znode", async () => {
   await one.create(path);
   await using _lease = await new Mutex(closed, path).acquire();
   const { message } = (await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }))) as Error;
-  expect(message).toMatch(/ is held by \/\S+-lock-\d{10}, which may not be read$/);
+  expect(message).toMatch(/ is held by \/\S+-lock-\d{10} \(no read permission\)$/);
 });

@@ -30,17 +30,15 @@ export { errorFromServer } from "./errors/server-errors.ts";
 export { quorumRead } from "./operations/quorum-read.ts";
 export { statAt } from "./operations/transaction.ts";
 export {
-  assertContendersFit,
   type ContenderNode,
   type EnqueueOptions,
   enqueue,
   isFirst,
   type ListedContenderNode,
-  type Position,
-  sharePosition,
   type WaitResult,
   waitUntilFirst,
 } from "./recipe/acquire.ts";
+export { assertContendersFit } from "./recipe/admission.ts";
 export { beforeClose } from "./recipe/before-close.ts";
 export { checkClient, describeType } from "./recipe/check-client.ts";
 export {
@@ -60,6 +58,7 @@ export {
   readOnOneConnection,
   requireCapability,
   seenZxid,
+  znodeExists,
 } from "./recipe/in-session.ts";
 export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/keep-alive/health-check.ts";
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
@@ -71,10 +70,12 @@ export {
   suspendedPolicy,
 } from "./recipe/lease.ts";
 export { LeaseLoss } from "./recipe/lease-loss.ts";
+export { sharePosition } from "./recipe/own-contenders.ts";
 export { transientRetryDelayMs } from "./recipe/retry.ts";
 export { checkSequence, nextSequence, sequenceLimits } from "./recipe/sequence-counter.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
 export { type InvalidValueDetails, type Present, type Write } from "./recipe/typed-value.ts";
+export { type Position } from "./recipe/wait-queue.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
 export { type BackoffOptions, backoffMs } from "./retry/backoff.ts";
 export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";
@@ -91,7 +92,6 @@ export { type DecodeResult, type EncodedValue, exceededLimit, Format } from "./v
 export { decompress } from "./value/gzip.ts";
 export { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "./value/issues.ts";
 export { findJsonIssue } from "./value/json-issue.ts";
-export { parseJson } from "./value/parse-json.ts";
 export { checkedSchema, type Schema, validate } from "./value/schema.ts";
 export { LimitError, TextError } from "./value/text-error.ts";
 export { utf8 } from "./value/utf8.ts";

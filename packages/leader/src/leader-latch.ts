@@ -1,4 +1,3 @@
-import { hostname } from "node:os";
 import {
   AbortedError,
   type Client,
@@ -6,38 +5,27 @@ import {
   type Data,
   InvalidArgumentError,
   LeaseLostError,
-  type Session,
-  SessionExpiredError,
+  type SuspendedPolicy,
 } from "@quorate/core";
 import {
   callOptionNames,
   checkClient,
   checkOptions,
   cleanupTimeoutMs,
+  defaultParticipantId,
   defineOptions,
-  type NodeLease,
+  invalidArgument,
   type OptionNames,
-  pause,
-  type SuspendedPolicy,
   signalOptionNames,
   stoppable,
   suspendedPolicy,
   validatePath,
 } from "@quorate/core/internal";
+import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
+import { type Campaign, winElection } from "./campaign.ts";
 import {
-  acquireLease,
-  type CallOptions,
-  isPermanentError,
-  retryAcrossSessions,
-  retryOnConnectionLoss,
-  type WaitQueue,
-  withDeadline,
-} from "@quorate/core/recipe";
-import {
-  candidateName,
-  isOutranked,
   type Leader,
-  lineOf,
+  latchQueue,
   observeLeader,
   type Participant,
   readLeader,
@@ -46,16 +34,20 @@ import {
 import { LatchTerm, type Term } from "./term.ts";
 
 export interface LeaderLatchOptions {
-  /** The name of this participant, for all to see: the data of its znode. Default `<host name>:<process id>`. */
+  /**
+   * Identifies this participant to other clients. It is stored as the data of its znode. Default:
+   * `<host name>:<process id>`.
+   */
   readonly id?: string | undefined;
   /**
-   * The policy for a term when the connection goes away while the session may live. Default `hold-until-deadline`: the term goes on up to
-   * `term.validUntil`.
+   * What happens to a term when the connection is lost but the session may still be alive. Default:
+   * `hold-until-deadline`, which continues the term until `term.validUntil`.
    */
   readonly onSuspended?: SuspendedPolicy | undefined;
   /**
-   * A whole number; the highest leads first. When the turn of a candidate with a priority comes, it lets waiting candidates with a higher one go
-   * first. A sitting leader stays. Default none: the candidate stands back for nobody, and counts as 0 to others.
+   * An integer; higher values are preferred. A candidate with a priority that reaches the front of the queue yields to
+   * waiting candidates with a higher one. The current leader is never preempted. Default: the candidate never yields,
+   * and other candidates treat its priority as 0.
    */
   readonly priority?: number | undefined;
 }
@@ -63,54 +55,65 @@ export interface LeaderLatchOptions {
 const latchOptions: OptionNames<LeaderLatchOptions> = defineOptions({ id: true, onSuspended: true, priority: true });
 
 /**
- * One candidate for leadership: at most one candidate of a path leads at a time. The layout is Curator's `LeaderLatch`:
- * `<path>/_c_<uuid>-latch-<sequence>`, ephemeral, its data the participant's id.
+ * A candidate in a leader election. Of all candidates with the same path, at most one leads at a time.
  *
- * It contends while `terms()` is iterated or `run()` runs, one of them at a time. It lines up again by itself whatever happens: after a lost
- * session, the deletion of its znode or of the whole path, or a refused create.
+ * Each candidate creates the ephemeral znode `<path>/_c_<uuid>-latch-<sequence>` with its id as data, as Curator's
+ * `LeaderLatch` does.
+ *
+ * The latch contends during one `terms()` loop or `run()` call at a time. It rejoins the election automatically after a
+ * lost session, the deletion of its znode or of the whole path, or a transient error.
+ *
+ * @example
+ * ```ts
+ * const latch = new LeaderLatch(client, "/leaders/scheduler", { id: "worker-1" });
+ * await latch.run(async (term) => {
+ *   await fetch("https://example.org/tick", { method: "POST", signal: term.signal });
+ * });
+ * ```
  */
 export class LeaderLatch {
-  /** The latch's directory. Made when needed, as a container if the servers support containers. */
+  /** The election's directory. It is created on demand, as a container if the servers support containers. */
   readonly path: string;
   readonly id: string;
   readonly #client: Client;
-  readonly #line: WaitQueue;
+  readonly #queue: WaitQueue;
   readonly #campaign: Campaign;
   #isContending = false;
   #term: LatchTerm | undefined;
 
-  /** @throws InvalidArgumentError on a bad path or option */
+  /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: LeaderLatchOptions = {}) {
     checkClient(client, { op: "new LeaderLatch", path });
     validatePath(path, "latch");
     checkOptions(options, latchOptions, { op: "new LeaderLatch", path });
-    const { id = `${hostname()}:${process.pid}`, priority } = options;
-    if (typeof id !== "string") throw refused(path, "id", id, "a string");
+    const { id = defaultParticipantId(), priority } = options;
+    if (typeof id !== "string") throw invalidArgument("id", "a string", id, { op: "latch", path });
     const onSuspended = suspendedPolicy(options.onSuspended, { op: "latch", path });
     if (priority !== undefined && !Number.isSafeInteger(priority)) {
-      throw refused(path, "priority", priority, "a whole number");
+      throw invalidArgument("priority", "an integer", priority, { op: "latch", path });
     }
     this.path = path;
     this.id = id;
     this.#client = client;
-    this.#line = lineOf(path);
-    this.#campaign = { client, line: this.#line, id, priority, onSuspended };
+    this.#queue = latchQueue(path);
+    this.#campaign = { client, queue: this.#queue, id, priority, onSuspended };
   }
 
-  /** Whether this latch leads right now. Looks at the clock itself. */
+  /** Whether this latch is the leader now. It checks the clock, so it is correct even after a blocked event loop. */
   get isLeader(): boolean {
     return this.#term !== undefined && this.#term.isHeld;
   }
 
   /**
-   * Contends, and gives one Term for each win. It contends for the next term when the reader asks for it and the one before is over: lost,
-   * resigned or released. So no two terms of a latch overlap, and the old term's work has ended before the new term if the loop's body waits for
-   * it.
+   * Joins the election, and yields a Term each time this latch becomes the leader. The latch contends again only after
+   * the previous term has ended and the loop requests the next one. So its terms never overlap, and work that the loop
+   * awaits ends before the next term starts.
    *
-   * Leaving the loop resigns and withdraws. So does `signal`: its abort finishes the iteration and ends the term at once. The iteration also
-   * finishes when the client is closed.
+   * Breaking out of the loop resigns and leaves the election. Aborting `signal` does the same, and ends the term
+   * immediately. The iteration also ends when the client is closed.
    *
-   * @throws InvalidArgumentError, from the iteration, if this latch contends already; a refusal that will not pass, such as NoAuthError
+   * @throws from the iteration: InvalidArgumentError if this latch is already contending; a permanent error, such as
+   *   NoAuthError
    */
   terms(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<Term, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "terms", path: this.path });
@@ -118,22 +121,24 @@ export class LeaderLatch {
   }
 
   /**
-   * Runs `body` as leader. Resolves with the body's result if it returned while it led. If the term is lost or resigned before, `term.signal`
-   * tells the body, and `run()` waits for it, drops its result or error, and runs it again in the next term. In the end it gives leadership up.
+   * Runs `callback` as the leader, and resigns afterwards. Resolves with the callback's result if it returns during its
+   * term. If the term is lost or resigned earlier, `term.signal` aborts. `run()` then waits for the callback, discards
+   * its result or error, and calls it again in the next term.
    *
-   * @param callOptions `timeoutMs` for each wait for leadership; `signal` for everything: its abort resigns the term
-   * @throws errors of the body while it leads; TimeoutError, AbortedError, ClosedError; as `terms()`
+   * @param options `timeoutMs` limits each wait for leadership; `signal` aborts the whole call and resigns the term
+   * @throws the callback's error if it fails during its term; TimeoutError, AbortedError, ClosedError; the errors of
+   *   `terms()`
    */
-  async run<T>(body: (term: Term) => Promise<T> | T, callOptions: CallOptions = {}): Promise<T> {
-    checkOptions(callOptions, callOptionNames, { op: "run", path: this.path });
-    const { signal, timeoutMs } = callOptions;
+  async run<T>(callback: (term: Term) => Promise<T> | T, options: CallOptions = {}): Promise<T> {
+    checkOptions(options, callOptionNames, { op: "run", path: this.path });
+    const { signal, timeoutMs } = options;
     for await (const term of stoppable(signal, (inner) => this.#terms(inner, timeoutMs))) {
       try {
-        const result = await body(term);
+        const result = await callback(term);
         if (!term.isLost) return result;
       } catch (error) {
         if (!term.isLost) throw error;
-        this.#client.logger.debug(`leadership ${this.path}: the body failed after its term`, { error });
+        this.#client.logger.debug(`leadership ${this.path}: the callback failed after its term had ended`, { error });
       }
     }
     const details = { op: "run", path: this.path };
@@ -141,53 +146,54 @@ export class LeaderLatch {
     throw new AbortedError(`run ${this.path}: aborted by the caller's signal`, { ...details, cause: signal.reason });
   }
 
-  /** The leader, after a plain `sync()`; undefined if nobody contends. */
-  leader(callOptions: CallOptions = {}): Promise<Leader | undefined> {
-    return withDeadline(callOptions, { op: "leader", path: this.path, options: callOptionNames }, (inner) =>
-      readLeader(this.#client, this.#line, inner),
+  /** Returns the leader after a plain `sync()`, or undefined if there are no participants. */
+  leader(options: CallOptions = {}): Promise<Leader | undefined> {
+    return withDeadline(options, { op: "leader", path: this.path, options: callOptionNames }, (inner) =>
+      readLeader(this.#client, this.#queue, inner),
     );
   }
 
-  /** All contenders in the order in which they stand in line: the leader first. */
-  participants(callOptions: CallOptions = {}): Promise<Participant[]> {
-    return withDeadline(callOptions, { op: "participants", path: this.path, options: callOptionNames }, (inner) =>
-      readParticipants(this.#client, this.#line, inner),
+  /** Returns all participants in queue order, starting with the leader. */
+  participants(options: CallOptions = {}): Promise<Participant[]> {
+    return withDeadline(options, { op: "participants", path: this.path, options: callOptionNames }, (inner) =>
+      readParticipants(this.#client, this.#queue, inner),
     );
   }
 
   /**
-   * Follows the leader without contending: gives the leader now, undefined while there is none, and then every newer leader or newer data. A
-   * slow reader misses states that newer ones have replaced. While no server is connected, the last known leader stands. Finishes when `signal`
-   * aborts or the client is closed.
+   * Watches the leader without contending. Yields the current leader, or undefined if there is none, and then each
+   * change of the leader or its data. A slow consumer skips intermediate states. During a disconnect it keeps the last
+   * known leader. It ends when `signal` aborts or the client is closed.
    *
-   * @throws NoAuthError, from the iteration, if the path may not be read
+   * @throws NoAuthError from the iteration if the client has no permission to read the path
    */
   observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncIterableIterator<Leader | undefined, void, undefined> {
     checkOptions(options, signalOptionNames, { op: "observe", path: this.path });
-    return stoppable(options.signal, (signal) => observeLeader(this.#client, this.#line, signal));
+    return stoppable(options.signal, (signal) => observeLeader(this.#client, this.#queue, signal));
   }
 
   /**
-   * Publishes data as the leader: `leader()` and `observe()` give it until the term ends. A fenced write: the servers apply it only while the
-   * term lasts.
+   * Publishes data as the leader. `leader()` and `observe()` return it until the term ends. The write is fenced: the
+   * servers apply it only during the term.
    *
-   * @throws LeaseLostError if this latch does not lead, nothing was written; ConnectionLossError (`outcome: "unknown"`); by its bounds
+   * @throws LeaseLostError if this latch is not the leader, and nothing was written; ConnectionLossError
+   *   (`outcome: "unknown"`); TimeoutError, AbortedError
    */
-  async proclaim(data: Data, callOptions?: CallOptions): Promise<void> {
+  async proclaim(data: Data, options?: CallOptions): Promise<void> {
     if (this.#term === undefined) {
       const message = `leadership ${this.path} is not held by this latch`;
       throw new LeaseLostError(message, { reason: "released", op: "proclaim", path: this.path });
     }
-    return this.#term.proclaim(data, callOptions);
+    return this.#term.proclaim(data, options);
   }
 
   /**
-   * Gives the current term up, if there is one: its signal aborts, then the next in line leads. If `terms()` is iterated or `run()` runs, this
-   * latch contends again, from the end of the line.
+   * Ends the current term, if there is one. Its signal aborts before the next candidate becomes the leader. If
+   * `terms()` or `run()` is active, this latch rejoins at the end of the queue.
    *
-   * @throws the server's refusal, such as NoAuthError
+   * @throws ServerError, such as NoAuthError
    */
   async resign(): Promise<void> {
     await this.#term?.resign();
@@ -195,7 +201,10 @@ export class LeaderLatch {
 
   async *#terms(signal: AbortSignal, timeoutMs: number | undefined): AsyncGenerator<LatchTerm, void, undefined> {
     if (this.#isContending) {
-      throw new InvalidArgumentError(`latch ${this.path} contends already: make another one`, { path: this.path });
+      throw new InvalidArgumentError(
+        `latch ${this.path} is already contending; create another LeaderLatch for a second candidate`,
+        { path: this.path },
+      );
     }
     this.#isContending = true;
     try {
@@ -221,89 +230,13 @@ export class LeaderLatch {
     }
   }
 
-  #win(callOptions: CallOptions): Promise<LatchTerm> {
+  #win(options: CallOptions): Promise<LatchTerm> {
     return withDeadline(
-      callOptions,
+      options,
       { op: "lead", path: this.path },
-      async ({ signal }) => new LatchTerm(await win(this.#campaign, signal), this.path),
+      async ({ signal }) => new LatchTerm(await winElection(this.#campaign, signal), this.path),
       (term) => term[Symbol.asyncDispose](),
       cleanupTimeoutMs(this.#client),
     );
   }
-}
-
-function refused(path: string, option: string, value: unknown, wanted: string): InvalidArgumentError {
-  return new InvalidArgumentError(`${option} ${JSON.stringify(value)} is not ${wanted}`, { op: "latch", path });
-}
-
-export interface Campaign {
-  readonly client: Client;
-  readonly line: WaitQueue;
-  readonly id: string;
-  /** Undefined for a candidate that stands back for nobody. */
-  readonly priority: number | undefined;
-  readonly onSuspended: SuspendedPolicy;
-}
-
-/** The wait before a candidate lines up again after a refusal, milliseconds. */
-const retryDelayMs = 500;
-
-/**
- * Contends until it leads: through lost sessions, deletion of its znode or of the whole directory, and refusals that may pass.
- *
- * @throws the signal's reason; a refusal that will not pass, such as NoAuthError; ClosedError
- */
-function win(campaign: Campaign, signal: AbortSignal | undefined): Promise<NodeLease> {
-  const { client, line } = campaign;
-  return retryAcrossSessions(client, signal, async (session) => {
-    try {
-      return await contend(campaign, session, signal);
-    } catch (error) {
-      const isSessionLost = session.signal.aborted || error instanceof SessionExpiredError;
-      if (isSessionLost || signal?.aborted === true || isPermanentError(error)) throw error;
-      client.logger.warn(`could not contend for leadership ${line.directory}; trying again`, { error });
-      await pause(retryDelayMs, signal);
-      return undefined;
-    }
-  });
-}
-
-/**
- * The first in line leads. Only this rule keeps two from leading at once, and Curator's participants know no other. So priority is a courtesy: a
- * candidate whose turn it is goes to the end of the line if a waiting one has a higher priority.
- *
- * @returns undefined if it has to line up again: its znode was deleted, or it stood back
- */
-async function contend(
-  { client, line, id, priority, onSuspended }: Campaign,
-  session: Session,
-  signal: AbortSignal | undefined,
-): Promise<NodeLease | undefined> {
-  const mustStandBack = (names: readonly string[]): boolean => isOutranked(priority ?? 0, names, line);
-  let standsBack: boolean | undefined;
-  const onFirst = (names: readonly string[]): void => {
-    standsBack = mustStandBack(names);
-  };
-  const lease = await acquireLease(session, line, {
-    name: candidateName(priority, line),
-    data: id,
-    subject: `leadership ${line.directory}`,
-    resource: { kind: "leadership", path: line.directory },
-    onSuspended,
-    logger: client.logger,
-    isLong: true,
-    signal,
-    onFirst: priority === undefined ? undefined : onFirst,
-  });
-  if (lease === undefined || priority === undefined) return lease;
-  try {
-    // Others may have lined up during the wait.
-    standsBack ??= mustStandBack(await retryOnConnectionLoss(() => session.children(line.directory)));
-    if (!standsBack) return lease;
-  } catch (error) {
-    await lease[Symbol.asyncDispose]();
-    throw error;
-  }
-  await lease[Symbol.asyncDispose]();
-  return undefined;
 }

@@ -3,33 +3,39 @@ import { catchNoAuth, joinPath, LatestValue } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 import { decodeProclamation } from "./term.ts";
 
-/** A contender for leadership, as the servers know it. */
+/** A candidate in an election, as stored on the servers. */
 export interface Participant {
-  /** The id option of its latch; Curator's participant id. The name of its znode if that may not be read. */
+  /**
+   * The `id` option of its latch, or Curator's participant id. The znode's name if the client has no permission to read
+   * the znode.
+   */
   readonly id: string;
-  /** The czxid of its znode: the fencing token of its present or future term. */
+  /** The czxid of its znode, which is the fencing token of its current or future term. */
   readonly fencingToken: bigint;
-  /** 0 for participants that give none, such as Curator's. */
+  /** 0 for participants without a priority, such as Curator's. */
   readonly priority: number;
   readonly isLeader: boolean;
-  /** Set if this client may not read its znode. Then only its name is known, and `fencingToken` is -1. */
+  /**
+   * Set if this client has no permission to read the znode. Only the znode's name is known then, and `fencingToken` is
+   * -1.
+   */
   readonly unreadable?: true;
 }
 
-/** The participant that leads. */
+/** The participant that is the leader. */
 export interface Leader {
   /** The id, as in `Participant`. */
   readonly id: string;
   /** The fencing token of its term. */
   readonly fencingToken: bigint;
-  /** The data that it proclaimed last in this term; null before that. */
+  /** The data that it last proclaimed in this term, or null. */
   readonly data: Uint8Array | null;
-  /** As in `Participant`. Its data is missing too, because nothing proves which leader proclaimed it. */
+  /** As in `Participant`. `data` is then null, because the proclamation cannot be matched to this leader's term. */
   readonly unreadable?: true;
 }
 
-/** The line of a latch, with the mark of Curator's `LeaderLatch`. */
-export function lineOf(path: string): WaitQueue {
+/** A latch's wait queue, with the marker of Curator's `LeaderLatch`. */
+export function latchQueue(path: string): WaitQueue {
   return { directory: path, marker: "latch-" };
 }
 
@@ -44,12 +50,12 @@ export function priorityOf(name: string): number {
   return Number(priorityPattern.exec(name)?.[1] ?? 0);
 }
 
-/** Whether a contender in line has a higher priority than this. */
+/** Whether any contender has a higher priority than `priority`. */
 export function isOutranked(priority: number, names: readonly string[], { marker }: WaitQueue): boolean {
   return sortContenders(names, marker).some(({ name }) => priorityOf(name) > priority);
 }
 
-/** The participant behind a znode. Only its name is known if the znode may not be read. */
+/** Parses a participant from its znode. Only the name is known if the znode is unreadable. */
 function identityOf(name: string, node: Znode | "unreadable"): Pick<Participant, "id" | "fencingToken" | "unreadable"> {
   if (node === "unreadable") return { id: name, fencingToken: -1n, unreadable: true };
   return { id: idOf(node.data), fencingToken: node.stat.czxid };
@@ -59,16 +65,12 @@ export function idOf(data: Uint8Array | null): string {
   return data === null ? "" : Buffer.from(data).toString("utf8");
 }
 
-/** The participants in the order in which they would lead. Leaves out participants that go away during the read. */
-export async function readParticipants(
-  client: Client,
-  line: WaitQueue,
-  callOptions: CallOptions,
-): Promise<Participant[]> {
-  const names = await readNames(client, line, callOptions);
+/** Reads the participants in queue order. Omits participants that are deleted during the read. */
+export async function readParticipants(client: Client, queue: WaitQueue, options: CallOptions): Promise<Participant[]> {
+  const names = await readNames(client, queue, options);
   const found = await Promise.all(
     names.map(async (name) => {
-      const node = await readContender(client, joinPath(line.directory, name), callOptions);
+      const node = await readContender(client, joinPath(queue.directory, name), options);
       return node && { ...identityOf(name, node), priority: priorityOf(name) };
     }),
   );
@@ -77,17 +79,13 @@ export async function readParticipants(
     .map((participant, index) => ({ ...participant, isLeader: index === 0 }));
 }
 
-export async function readLeader(
-  client: Client,
-  line: WaitQueue,
-  callOptions: CallOptions,
-): Promise<Leader | undefined> {
+export async function readLeader(client: Client, queue: WaitQueue, options: CallOptions): Promise<Leader | undefined> {
   for (;;) {
-    const [first] = await readNames(client, line, callOptions);
+    const [first] = await readNames(client, queue, options);
     if (first === undefined) return undefined;
     const [leader, directory] = await Promise.all([
-      readContender(client, joinPath(line.directory, first), callOptions),
-      ignoreNoNode(client.get(line.directory, callOptions)),
+      readContender(client, joinPath(queue.directory, first), options),
+      ignoreNoNode(client.get(queue.directory, options)),
     ]);
     if (leader === undefined) continue;
     const identity = identityOf(first, leader);
@@ -95,55 +93,55 @@ export async function readLeader(
   }
 }
 
-function readContender(
-  client: Client,
-  path: string,
-  callOptions: CallOptions,
-): Promise<Znode | "unreadable" | undefined> {
-  return ignoreNoNode(catchNoAuth(client.get(path, callOptions)));
+function readContender(client: Client, path: string, options: CallOptions): Promise<Znode | "unreadable" | undefined> {
+  return ignoreNoNode(catchNoAuth(client.get(path, options)));
 }
 
-async function readNames(
-  client: Client,
-  { directory, marker }: WaitQueue,
-  callOptions: CallOptions,
-): Promise<string[]> {
-  // The connected server may lag behind: without this, the list might miss a leader that was just elected.
-  await client.sync(directory, callOptions);
-  const names = (await ignoreNoNode(client.children(directory, callOptions))) ?? [];
+async function readNames(client: Client, { directory, marker }: WaitQueue, options: CallOptions): Promise<string[]> {
+  // The connected server may lag. Without the sync, the listing could miss a newly elected leader.
+  await client.sync(directory, options);
+  const names = (await ignoreNoNode(client.children(directory, options))) ?? [];
   return sortContenders(names, marker).map(({ name }) => name);
 }
 
-/** Gives the leader now, undefined while there is none, and then every newer one. A slow reader misses states that newer ones have replaced. */
+/**
+ * Yields the current leader, or undefined if there is none, and then each change. A slow consumer skips intermediate
+ * states.
+ */
 export async function* observeLeader(
   client: Client,
-  line: WaitQueue,
+  queue: WaitQueue,
   signal: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
-  await using word = await client.cache(line.directory, { mode: "node", signal });
-  // These are two caches, because one watch of both reports no contenders that may not be read. The list of children does.
-  await using contenders = await client.cache(line.directory, { mode: "children", unreadable: true, signal });
-  const leader = new LatestValue(leaderIn(contenders, word, line));
+  await using proclamation = await client.cache(queue.directory, { mode: "node", signal });
+  // Two caches are needed: a single watch on the subtree would omit unreadable contenders, but the list of children
+  // includes them.
+  await using contenders = await client.cache(queue.directory, { mode: "children", unreadable: true, signal });
+  const leader = new LatestValue(leaderIn(contenders, proclamation, queue));
   const follow = async (cache: ChildrenCache | NodeCache): Promise<void> => {
     for await (const _ of cache.changes({ signal })) {
       // After a new session the cache reads znodes one by one, and may show a later contender first.
       await contenders.settled();
-      const now = leaderIn(contenders, word, line);
+      const now = leaderIn(contenders, proclamation, queue);
       if (!isSame(now, leader.value)) leader.set(now);
     }
   };
-  const following = Promise.all([follow(contenders), follow(word)]).finally(() => leader.end());
+  const following = Promise.all([follow(contenders), follow(proclamation)]).finally(() => leader.end());
   following.catch(() => {});
   yield* leader.follow(signal);
   await following;
 }
 
-function leaderIn(contenders: ChildrenCache, word: NodeCache, { directory, marker }: WaitQueue): Leader | undefined {
+function leaderIn(
+  contenders: ChildrenCache,
+  proclamation: NodeCache,
+  { directory, marker }: WaitQueue,
+): Leader | undefined {
   const [first] = sortContenders(contenders.children(directory), marker);
   const node = first && contenders.get(joinPath(directory, first.name));
   if (first === undefined || node === undefined) return undefined;
   const identity = identityOf(first.name, node.unreadable === true ? "unreadable" : node);
-  return { ...identity, data: decodeProclamation(word.get(directory)?.data ?? null, identity.fencingToken) };
+  return { ...identity, data: decodeProclamation(proclamation.get(directory)?.data ?? null, identity.fencingToken) };
 }
 
 function isSame(a: Leader | undefined, b: Leader | undefined): boolean {

@@ -3,18 +3,19 @@ import { bytesOf, LeaseLoss, type NodeLease } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 
 /**
- * One win of the election, from its beginning to its end: a lease on leadership. As with any lease, `signal` aborts with a LeaseLostError when
- * it is lost. Here it also aborts when the term is resigned, before anybody else can lead. `release()` ends the term without an abort.
+ * One period of leadership, as a lease. As with any lease, `signal` aborts with a LeaseLostError when the term is lost.
+ * It also aborts on `resign()`, before another candidate can lead. `release()` ends the term without aborting the
+ * signal.
  */
 export interface Term extends Lease {
-  /** Resolves when the term is over, for any reason. Never rejects. */
+  /** Resolves when the term ends for any reason. Never rejects. */
   readonly ended: Promise<void>;
-  /** As `LeaderLatch.proclaim()`, for this term. */
-  proclaim(data: Data, callOptions?: CallOptions): Promise<void>;
+  /** Like `LeaderLatch.proclaim()`, for this term. */
+  proclaim(data: Data, options?: CallOptions): Promise<void>;
   /**
-   * Aborts `signal` first, with a LeaseLostError of the reason `"released"`, and then gives leadership up. Idempotent.
+   * Aborts `signal` with a LeaseLostError whose reason is `"released"`, and then gives up leadership. Idempotent.
    *
-   * @throws the server's refusal to delete the znode, such as NoAuthError
+   * @throws ServerError, such as NoAuthError, if the znode cannot be deleted
    */
   resign(): Promise<void>;
 }
@@ -47,15 +48,15 @@ export class LatchTerm implements Term {
     return this.#lease.validUntil;
   }
 
-  /** Looks at the clock itself. */
+  /** Checks the clock, like `assertHeld()`. */
   get isHeld(): boolean {
-    return this.#offence() === undefined;
+    return this.#heldError() === undefined;
   }
 
-  /** Whether the term ended in another way than by its holder's `release()`. Looks at the clock itself. */
+  /** Whether the term ended for a reason other than `release()`. Checks the clock, like `assertHeld()`. */
   get isLost(): boolean {
-    const offence = this.#offence();
-    return this.#loss.error !== undefined || (offence !== undefined && offence.reason !== "released");
+    const heldError = this.#heldError();
+    return this.#loss.error !== undefined || (heldError !== undefined && heldError.reason !== "released");
   }
 
   assertHeld(): void {
@@ -67,10 +68,10 @@ export class LatchTerm implements Term {
     return this.#lease.transaction();
   }
 
-  async proclaim(data: Data, callOptions?: CallOptions): Promise<void> {
+  async proclaim(data: Data, options?: CallOptions): Promise<void> {
     const bytes = bytesOf(data, { op: "proclaim", path: this.#directory });
     const proclamation = encodeProclamation(this.fencingToken, bytes);
-    await this.transaction().set(this.#directory, proclamation).commit(callOptions);
+    await this.transaction().set(this.#directory, proclamation).commit(options);
   }
 
   release(): Promise<void> {
@@ -89,13 +90,13 @@ export class LatchTerm implements Term {
     return this.release();
   }
 
-  /** As `release()`, but a failure is logged instead of thrown. */
+  /** Like `release()`, but logs a failure instead of throwing it. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#end();
     await this.#lease[Symbol.asyncDispose]();
   }
 
-  #offence(): LeaseLostError | undefined {
+  #heldError(): LeaseLostError | undefined {
     try {
       this.assertHeld();
       return undefined;
@@ -110,14 +111,19 @@ export class LatchTerm implements Term {
 }
 
 /**
- * The latch's directory keeps the leader's proclamation, behind the token of its term: 16 hexadecimal digits and a line feed. The leader's own
- * znode keeps only its id, for Curator. The token keeps readers from taking an earlier leader's data for the next one's.
+ * The proclamation is stored in the latch's directory, because Curator expects only the id in the leader's own znode.
+ * It is prefixed with the term's fencing token (16 hexadecimal digits and a line feed), so that readers never attribute
+ * an earlier leader's data to the next leader.
  */
 export function encodeProclamation(fencingToken: bigint, data: Uint8Array | null): Uint8Array {
   return Buffer.concat([Buffer.from(header(fencingToken)), data ?? new Uint8Array()]);
 }
 
-/** @returns null unless the term with this token proclaimed it */
+/**
+ * Extracts the proclaimed data from the data of a latch's directory.
+ *
+ * @returns null unless the term with this fencing token proclaimed it
+ */
 export function decodeProclamation(stored: Uint8Array | null, fencingToken: bigint): Uint8Array | null {
   if (stored === null || fencingToken < 0n) return null;
   const expected = Buffer.from(header(fencingToken));

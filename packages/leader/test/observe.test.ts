@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import { expect, it } from "vitest";
 import { stat } from "../../core/test/support/stat.ts";
-import { lineOf, observeLeader } from "../src/participants.ts";
+import { latchQueue, observeLeader } from "../src/participants.ts";
 
 it("judges contenders once all are read: a later one never leads for a moment", async () => {
   const contenders: string[] = [];
@@ -26,7 +26,7 @@ it("judges contenders once all are read: a later one never leads for a moment", 
   };
   const word = { ...cache, get: () => undefined, changes: async function* () {} };
   const client = { cache: async (_: string, { mode }: { mode: string }) => (mode === "node" ? word : cache) };
-  const leaders = observeLeader(client as unknown as Client, lineOf("/l"), new AbortController().signal);
+  const leaders = observeLeader(client as unknown as Client, latchQueue("/l"), new AbortController().signal);
   expect((await leaders.next()).value).toBeUndefined();
   const next = leaders.next();
   await new Promise((resolve) => setTimeout(resolve));

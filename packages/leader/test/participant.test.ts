@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { candidateName, idOf, isOutranked, lineOf, priorityOf } from "../src/participants.ts";
+import { candidateName, idOf, isOutranked, latchQueue, priorityOf } from "../src/participants.ts";
 
-const line = lineOf("/l");
+const line = latchQueue("/l");
 const uuid = "_c_0b4bd7f4-5d3c-4c5b-8f0a-3a2f5d1c9e77-";
 
 describe("a candidate's name", () => {

@@ -3,9 +3,9 @@ import { ErrorCode } from "@quorate/protocol";
 import { beforeEach, describe, expect, it } from "vitest";
 import { errorFromServer } from "../../core/src/errors/server-errors.ts";
 import { stat } from "../../core/test/support/stat.ts";
-import { lineOf, readLeader, readParticipants } from "../src/participants.ts";
+import { latchQueue, readLeader, readParticipants } from "../src/participants.ts";
 
-const line = lineOf("/l");
+const line = latchQueue("/l");
 
 /** What is asked, in order. */
 let log: string[];

@@ -1,99 +1,113 @@
 import { hostname } from "node:os";
-import { pid } from "node:process";
-import { type Client, InvalidArgumentError, type Znode } from "@quorate/core";
-import { callOptionNames, catchNoAuth, describeValue, hex, joinPath } from "@quorate/core/internal";
+import { type Client, type Znode } from "@quorate/core";
+import {
+  callOptionNames,
+  catchNoAuth,
+  defaultContenderId,
+  describeValue,
+  hex,
+  invalidArgument,
+  joinPath,
+} from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue, withDeadline } from "@quorate/core/recipe";
 
 /** A process that holds a lock or waits for it. */
 export interface LockContender {
   /** The path of its znode. */
   readonly path: string;
-  /** The `id` option of its lock, or kazoo's identifier. Undefined if its znode has none, and after somebody asked it to hand the lock over. */
+  /**
+   * The `id` option of its lock, or kazoo's identifier. Undefined if the znode has none, or after `revoke()` has
+   * overwritten it.
+   */
   readonly id: string | undefined;
-  /** The name of its host; for Curator, the address. */
+  /** Its host name, or its IP address for Curator. */
   readonly host: string | undefined;
-  /** The session that its znode belongs to. */
+  /** The session that owns its znode. */
   readonly sessionId: bigint;
-  /** The token of its present or future lease. With `handOffs`, the token of the first task. */
+  /** The fencing token of its current or future lease. With `handOffs`, the token of the first task. */
   readonly fencingToken: bigint;
-  /** The time at which it lined up, milliseconds since 1970 by the server's clock: for people to read. */
+  /** When it joined the wait queue, in milliseconds since the epoch by the server's clock. For display only. */
   readonly since: number;
-  /** Set if this client may not read its znode. Then only its presence is known, and its numbers are -1. */
+  /**
+   * Set if this client has no permission to read the znode. Only `path` is known then, and the numeric fields are -1.
+   */
   readonly unreadable?: true;
 }
 
-/** Curator's request to hand a lock over, as written to the holder's znode. */
+/** The data that requests a revocation when it is written to the holder's znode. Curator uses the same string. */
 export const revokeMessage = "__REVOKE__";
 
 /**
- * The data of a contender's znode, which names the contender.
+ * The data of a contender's znode: its id and host as JSON.
  *
  * @throws InvalidArgumentError
  */
-export function contenderData(id: string = `${pid}@${hostname()}`): string {
-  if (typeof id !== "string" || id === "") throw new InvalidArgumentError("id is not a text", { op: "lock" });
+export function contenderData(id: string = defaultContenderId()): string {
+  if (typeof id !== "string" || id === "") throw invalidArgument("id", "a non-empty string", id, { op: "lock" });
   return JSON.stringify({ id, host: hostname() });
 }
 
-/** All contenders in line, the first one first. Leaves out contenders that go away during the read. */
-export function contendersIn(client: Client, line: WaitQueue, callOptions: CallOptions): Promise<LockContender[]> {
-  return withDeadline(callOptions, { op: "queue", path: line.directory, options: callOptionNames }, async (inner) => {
-    const found = (await namesIn(client, line, inner)).map((name) => contenderAt(client, line, name, inner));
+/** Reads all contenders in queue order. Omits contenders that are deleted during the read. */
+export function readContenders(client: Client, queue: WaitQueue, options: CallOptions): Promise<LockContender[]> {
+  return withDeadline(options, { op: "queue", path: queue.directory, options: callOptionNames }, async (inner) => {
+    const found = (await readNames(client, queue, inner)).map((name) => readContender(client, queue, name, inner));
     return (await Promise.all(found)).filter((contender) => contender !== undefined);
   });
 }
 
-/** The first contender in line. */
-export async function firstIn(
+/** Reads the first contender, or returns undefined if the queue is empty. */
+export async function readFirstContender(
   client: Client,
-  line: WaitQueue,
-  callOptions: CallOptions,
+  queue: WaitQueue,
+  options: CallOptions,
 ): Promise<LockContender | undefined> {
   for (;;) {
-    const [first] = await namesIn(client, line, callOptions);
+    const [first] = await readNames(client, queue, options);
     if (first === undefined) return undefined;
-    const contender = await contenderAt(client, line, first, callOptions);
+    const contender = await readContender(client, queue, first, options);
     if (contender !== undefined) return contender;
   }
 }
 
-/** The names of the contenders in line, the first one first. */
-async function namesIn(
+/** The contenders' names in queue order. */
+async function readNames(
   client: Client,
   { directory, marker, others = [] }: WaitQueue,
-  callOptions: CallOptions,
+  options: CallOptions,
 ): Promise<string[]> {
-  const names = (await ignoreNoNode(client.children(directory, callOptions))) ?? [];
+  const names = (await ignoreNoNode(client.children(directory, options))) ?? [];
   return sortContenders(names, marker, ...others).map(({ name }) => name);
 }
 
-async function contenderAt(
+async function readContender(
   client: Client,
   { directory }: WaitQueue,
   name: string,
-  callOptions: CallOptions,
+  options: CallOptions,
 ): Promise<LockContender | undefined> {
   const path = joinPath(directory, name);
-  const znode = await ignoreNoNode(catchNoAuth(client.get(path, callOptions)));
+  const znode = await ignoreNoNode(catchNoAuth(client.get(path, options)));
   return znode === undefined ? undefined : contenderOf(path, znode);
 }
 
-/** The contender behind a znode that the caller has read already, such as a cache that follows many locks. */
+/**
+ * Parses a contender from a znode that the caller has already read, for example from a cache that covers many locks.
+ */
 export function contenderOf(path: string, znode: Pick<Znode, "data" | "stat"> | "unreadable"): LockContender {
   if (znode === "unreadable") {
     return { path, id: undefined, host: undefined, sessionId: -1n, fencingToken: -1n, since: -1, unreadable: true };
   }
   const { ephemeralOwner: sessionId, czxid: fencingToken, ctime } = znode.stat;
-  return { path, ...identity(znode.data), sessionId, fencingToken, since: Number(ctime) };
+  return { path, ...parseIdentity(znode.data), sessionId, fencingToken, since: Number(ctime) };
 }
 
-/** Reads the data that our locks write, Curator's (its address) and kazoo's (its identifier). */
-function identity(data: Uint8Array | null): Pick<LockContender, "id" | "host"> {
+/** Parses the znode data of Quorate (JSON), Curator (an IP address) and kazoo (an identifier). */
+function parseIdentity(data: Uint8Array | null): Pick<LockContender, "id" | "host"> {
   const text = data === null ? "" : Buffer.from(data).toString();
   if (text === "" || text === revokeMessage) return { id: undefined, host: undefined };
   try {
-    const told = JSON.parse(text) as { readonly id?: unknown; readonly host?: unknown } | null;
-    if (typeof told?.id === "string" && typeof told.host === "string") return { id: told.id, host: told.host };
+    const parsed = JSON.parse(text) as { readonly id?: unknown; readonly host?: unknown } | null;
+    if (typeof parsed?.id === "string" && typeof parsed.host === "string") return { id: parsed.id, host: parsed.host };
   } catch {
     // Plain text.
   }
@@ -101,18 +115,21 @@ function identity(data: Uint8Array | null): Pick<LockContender, "id" | "host"> {
   return isAddress ? { id: undefined, host: text } : { id: text, host: undefined };
 }
 
-/** Describes the holder of one of these lines for people. Undefined if there is none, or if none is found in time. */
-export async function holderIn(
+/**
+ * Describes the holder of one of these queues for an error message. Returns undefined if there is no holder or the
+ * lookup times out.
+ */
+export async function describeHolder(
   client: Client,
-  lines: readonly WaitQueue[],
+  queues: readonly WaitQueue[],
   timeoutMs: number,
 ): Promise<string | undefined> {
-  const looking = lines.map(async (line) => {
-    const context = { op: "holder", path: line.directory };
-    const holder = await withDeadline({ timeoutMs }, context, () => sharedFirstIn(client, line, timeoutMs));
-    return holder && `${line.directory} is held by ${nameOf(holder)}`;
+  const descriptions = queues.map(async (queue) => {
+    const context = { op: "holder", path: queue.directory };
+    const holder = await withDeadline({ timeoutMs }, context, () => sharedHolderLookup(client, queue, timeoutMs));
+    return holder && `${queue.directory} is held by ${describeContender(holder)}`;
   });
-  const found = await Promise.allSettled(looking);
+  const found = await Promise.allSettled(descriptions);
   return found.flatMap((each) => (each.status === "fulfilled" && each.value) || [])[0];
 }
 
@@ -120,23 +137,23 @@ export async function holderIn(
 const lookups = new WeakMap<Client, Map<string, Promise<LockContender | undefined>>>();
 
 /** Waiters that time out together share one listing. */
-function sharedFirstIn(client: Client, line: WaitQueue, timeoutMs: number): Promise<LockContender | undefined> {
-  const key = JSON.stringify([line.directory, line.marker, line.others]);
+function sharedHolderLookup(client: Client, queue: WaitQueue, timeoutMs: number): Promise<LockContender | undefined> {
+  const key = JSON.stringify([queue.directory, queue.marker, queue.others]);
   const inFlight = lookups.get(client) ?? new Map<string, Promise<LockContender | undefined>>();
   const lookup =
     inFlight.get(key) ??
-    withDeadline({ timeoutMs }, { op: "holder", path: line.directory }, (inner) =>
-      firstIn(client, line, inner),
+    withDeadline({ timeoutMs }, { op: "holder", path: queue.directory }, (inner) =>
+      readFirstContender(client, queue, inner),
     ).finally(() => inFlight.delete(key));
   lookups.set(client, inFlight.set(key, lookup));
   return lookup;
 }
 
-function nameOf({ path, id, host, sessionId, since, unreadable }: LockContender): string {
-  if (unreadable) return `${path}, which may not be read`;
+function describeContender({ path, id, host, sessionId, since, unreadable }: LockContender): string {
+  if (unreadable) return `${path} (no read permission)`;
   const name = id ?? host;
   const session = `session ${hex(sessionId)}`;
-  // oxlint-disable-next-line no-restricted-globals -- for people to read
+  // oxlint-disable-next-queue no-restricted-globals -- for people to read
   const time = new Date(since).toISOString();
   return `${name === undefined ? session : `${describeValue(name)} (${session})`} since ${time}`;
 }

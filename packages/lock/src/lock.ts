@@ -21,15 +21,15 @@ import {
   waitChannel,
 } from "@quorate/core/internal";
 import { type CallOptions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
-import { holderIn } from "./contender.ts";
+import { describeHolder } from "./contender.ts";
 
 export interface LockOptions {
   /**
-   * The policy for a held lock when the connection goes away while the session may live. Default `hold-until-deadline`: held up to
-   * `lease.validUntil`.
+   * What happens to a held lock when the connection is lost but the session may still be alive. Default: `hold-until-deadline`, which keeps the lock
+   * until `lease.validUntil`.
    */
   readonly onSuspended?: SuspendedPolicy | undefined;
-  /** The name of this contender, for clients that look at the lock. Default `<pid>@<host name>`. */
+  /** Identifies this contender to clients that inspect the lock. Default: `<pid>@<host name>`. */
   readonly id?: string | undefined;
 }
 
@@ -37,86 +37,63 @@ export const lockOptions: OptionNames<LockOptions> = defineOptions({ onSuspended
 
 /** The methods that all locks share. */
 export abstract class Lock<Options extends CallOptions = CallOptions, Held extends Lease = Lease> {
-  /** The directory of the lock's znodes. Made when needed, as a container if the servers support containers. */
+  /** The directory of the lock's znodes. It is created on demand, as a container if the servers support containers. */
   readonly path: string;
   protected readonly client: Client;
   protected readonly onSuspended: SuspendedPolicy;
-  /** For diagnostics. */
+  /** Identifies the lock on the diagnostics channels. */
   protected readonly resource: LeasedResource;
-  readonly #options: OptionNames<Options>;
+  readonly #optionNames: OptionNames<Options>;
 
   /**
-   * @param taken the options that `acquire()` takes
-   * @throws InvalidArgumentError on a bad path or option
+   * @param optionNames the options that `acquire()` accepts
+   * @throws InvalidArgumentError if the path or an option is invalid
    */
-  constructor(client: Client, path: string, { onSuspended }: LockOptions, taken: OptionNames<Options>, kind = "lock") {
+  constructor(
+    client: Client,
+    path: string,
+    { onSuspended }: LockOptions,
+    optionNames: OptionNames<Options>,
+    kind = "lock",
+  ) {
     checkClient(client, { op: "lock", path });
     validatePath(path, "lock");
     this.path = path;
     this.client = client;
     this.onSuspended = suspendedPolicy(onSuspended, { op: "lock", path });
     this.resource = { kind, path };
-    this.#options = taken;
+    this.#optionNames = optionNames;
   }
 
   /**
-   * Waits until this contender holds the lock. It lines up again if the session is lost meanwhile, or if somebody else deletes its znode. After
-   * a rejection, whatever the reason, no contender is left: the rejection waits for that, half a second at most. If the servers do not answer in
-   * time, the contender is removed in the background, at the latest by the end of the session.
+   * Waits until the lock is acquired. If the session expires or another client deletes the contender's znode, the contender enqueues again.
    *
-   * @throws TimeoutError, which names a holder if one is found in that time; AbortedError; InvalidArgumentError; ServerError such as
+   * A failed call deletes its znode before it rejects, and waits up to 500 ms for that. If the servers do not respond in time, the znode is deleted in
+   * the background, or when the session ends.
+   *
+   * @throws TimeoutError, which names the holder if it can be read within those 500 ms; AbortedError; InvalidArgumentError; ServerError such as
    *   NoAuthError; ClosedError
    */
-  acquire(options: Options = {} as Options): Promise<Held> {
-    if (!waitChannel.hasSubscribers) return this.#acquire(options);
-    const message: WaitTrace = { ...this.resource, client: this.client };
-    return traced(waitChannel, message, () => this.#acquire(options));
-  }
-
-  #acquire(options: Options): Promise<Held> {
-    const context = { op: "acquire", path: this.path, options: this.#options };
-    const tidyMs = cleanupTimeoutMs(this.client);
-    const acquiring = withDeadline(options, context, ({ signal }) => this.take(options, signal), discard, tidyMs);
-    if (options.timeoutMs === undefined) return acquiring;
-    const endsAt = timers.performance.now() + options.timeoutMs;
-    return acquiring.catch(async (error: Error) => {
-      if (!(error instanceof TimeoutError)) throw error;
-      const leftMs = endsAt + tidyMs() - timers.performance.now();
-      const holder = leftMs > 0 ? await holderIn(this.client, this.lines, leftMs) : undefined;
-      if (holder === undefined) throw error;
-      const { op, path, outcome } = error;
-      throw new TimeoutError(`${error.message}; ${holder}`, { op, path, outcome });
-    });
-  }
+  abstract acquire(options?: Options): Promise<Held>;
 
   /**
-   * Takes the lock if nobody is in the way. Never waits for another holder, only for the servers: for a connection, and over connection loss.
+   * Acquires the lock only if that needs no wait for another contender. It does wait for a connection, and retries on connection loss.
    *
-   * @returns undefined if the lock is taken; no contender is left then
-   * @throws as `acquire()`; SessionExpiredError if the session is lost meanwhile
+   * @returns undefined if the lock is taken; the call then leaves no znode behind
+   * @throws the errors of `acquire()`; SessionExpiredError if the session expires during the call
    */
-  tryAcquire(options: Options = {} as Options): Promise<Held | undefined> {
-    const context = { op: "tryAcquire", path: this.path, options: this.#options };
-    return withDeadline(
-      options,
-      context,
-      ({ signal }) => this.tryTake(options, signal),
-      discard,
-      cleanupTimeoutMs(this.client),
-    );
-  }
+  abstract tryAcquire(options?: Options): Promise<Held | undefined>;
 
   /**
-   * Runs `body` while it holds the lock, and gives the lock back afterwards. It waits for the body in any case; `lease.signal` tells the body of
-   * a loss.
+   * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost, `lease.signal` aborts.
    *
-   * @param options its bounds are for the wait, not for the body
-   * @throws errors of the body; LeaseLostError if the lock was lost before the body ended; as `acquire()`
+   * @param options `timeoutMs` and `signal` apply to the wait for the lock, not to the callback
+   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of `acquire()`
    */
-  async run<T>(body: (lease: Held) => Promise<T> | T, options: Options = {} as Options): Promise<T> {
+  async run<T>(callback: (lease: Held) => Promise<T> | T, options: Options = {} as Options): Promise<T> {
     const lease = await this.acquire(options);
     try {
-      const result = await body(lease);
+      const result = await callback(lease);
       lease.assertHeld();
       return result;
     } finally {
@@ -124,27 +101,58 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
     }
   }
 
-  /** The lines of this lock. A holder is first in one of them. */
-  protected abstract get lines(): readonly WaitQueue[];
-  protected abstract take(options: Options, signal: AbortSignal | undefined): Promise<Held>;
-  protected abstract tryTake(options: Options, signal: AbortSignal | undefined): Promise<Held | undefined>;
+  /** The wait queues whose first contenders hold this lock. */
+  protected abstract get holderQueues(): readonly WaitQueue[];
+
+  /** Applies the caller's timeout and signal to an `acquire()`, and publishes the wait on the diagnostics channel. */
+  protected acquireWithDeadline(options: Options, acquire: (inner: CallOptions) => Promise<Held>): Promise<Held> {
+    if (!waitChannel.hasSubscribers) return this.#acquire(options, acquire);
+    const message: WaitTrace = { ...this.resource, client: this.client };
+    return traced(waitChannel, message, () => this.#acquire(options, acquire));
+  }
+
+  /** Applies the caller's timeout and signal to a `tryAcquire()`. */
+  protected tryWithDeadline(
+    options: Options,
+    tryAcquire: (inner: CallOptions) => Promise<Held | undefined>,
+  ): Promise<Held | undefined> {
+    const context = { op: "tryAcquire", path: this.path, options: this.#optionNames };
+    return withDeadline(options, context, tryAcquire, discard, cleanupTimeoutMs(this.client));
+  }
+
+  #acquire(options: Options, acquire: (inner: CallOptions) => Promise<Held>): Promise<Held> {
+    const context = { op: "acquire", path: this.path, options: this.#optionNames };
+    const cleanupMs = cleanupTimeoutMs(this.client);
+    const acquiring = withDeadline(options, context, acquire, discard, cleanupMs);
+    if (options.timeoutMs === undefined) return acquiring;
+    const deadline = timers.performance.now() + options.timeoutMs;
+    // After a timeout, use the rest of the cleanup time to add the holder to the message.
+    return acquiring.catch(async (error: Error) => {
+      if (!(error instanceof TimeoutError)) throw error;
+      const remainingMs = deadline + cleanupMs() - timers.performance.now();
+      const holder = remainingMs > 0 ? await describeHolder(this.client, this.holderQueues, remainingMs) : undefined;
+      if (holder === undefined) throw error;
+      const { op, path, outcome } = error;
+      throw new TimeoutError(`${error.message}; ${holder}`, { op, path, outcome });
+    });
+  }
 }
 
-/** Gives a lease back that arrived after its caller had given up. */
+/** Releases a lease that was granted after the caller's timeout or abort. */
 async function discard(lease: Lease | undefined): Promise<void> {
   await lease?.[Symbol.asyncDispose]();
 }
 
 /**
- * Explains the loss of a lease that its own recipe still worked under, before any caller had it.
+ * Classifies an error that occurred while a recipe held a lease internally, before the caller received it.
  *
- * @returns whether somebody took the lease away while the session lives: then the recipe must ask for a new one
- * @throws the session's end, if that was the cause
+ * @returns true if the lease was lost while the session is still alive; the recipe must then enqueue again
+ * @throws the error that ended the session, if that caused the loss
  */
-export function isLostOnTheWay(error: unknown, session: Session): boolean {
+export function wasEvicted(error: unknown, session: Session): boolean {
   if (!(error instanceof LeaseLostError)) return false;
   if (session.signal.aborted) throw session.signal.reason;
   if (error.reason !== "deadline-passed" && error.reason !== "session-ended") return true;
-  // The lease looked at the clock itself. The session's own timer, which tells all others, is due.
+  // assertHeld() read the clock and noticed the deadline before the session's own timer fired.
   throw new SessionExpiredError(error.message, { endedBy: "deadline", outcome: "not-applied", cause: error });
 }

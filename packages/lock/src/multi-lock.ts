@@ -3,6 +3,7 @@ import {
   assertContendersFit,
   callOptionNames,
   checkOptions,
+  describeValue,
   type NodeLease,
   onAbort,
   onceAborted,
@@ -10,76 +11,95 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, CompositeLease, retryAcrossSessions, type WaitQueue } from "@quorate/core/recipe";
 import { Lock } from "./lock.ts";
-import { type LineOptions, lineOptions, MutexLine } from "./mutex-line.ts";
+import type { Attempt } from "./mutex/layers.ts";
+import { type ExclusiveLockOptions, exclusiveLockOptions, mutexQueue } from "./mutex/options.ts";
+import { mutexAttempt } from "./mutex.ts";
 
 /**
- * Several locks as one lease: its signal aborts as soon as one of them is lost, its transactions check every holder's znode. `fencingToken` is
- * the greatest of the locks'; it grows among the contenders that take the same locks.
+ * One lease for several locks. Its signal aborts as soon as any lock is lost, and its transactions check every holder
+ * znode. `fencingToken` is the highest of the locks' tokens, and increases among contenders that acquire the same set
+ * of locks.
  */
 export interface MultiLease extends Lease {
-  /** The token of each lock by its path, for resources that only one of the locks guards. */
+  /** Each lock's fencing token by path, for resources that only one of the locks guards. */
   readonly fencingTokens: ReadonlyMap<string, bigint>;
 }
 
 /**
- * Several mutexes held together: all or none. This takes them one after the other in the order of their paths, whatever the order of the
- * arguments, so that no two of these wait for each other. It shares its locks with `Mutex` and also takes the options `admit` and `lockDelayMs`
- * of `Mutex`, which apply to each of the locks.
+ * Acquires several mutexes together: all or none. It always acquires them in sorted path order, so two multi-locks
+ * cannot deadlock. It excludes any `Mutex` on the same paths. `extraLockPatterns` and `lockDelayMs` apply to each lock.
+ *
+ * @example
+ * ```ts
+ * const transfer = new MultiLock(client, ["/locks/account-3", "/locks/account-7"]);
+ * await transfer.run((lease) => lease.transaction().set("/accounts/3", "0").set("/accounts/7", "100").commit());
+ * ```
  */
 export class MultiLock extends Lock<CallOptions, MultiLease> {
-  /** The paths in the order in which the locks are taken. */
+  /** The paths in the order of acquisition. */
   readonly paths: readonly string[];
-  readonly #locks: readonly MutexLine[];
+  readonly #queues: readonly WaitQueue[];
+  readonly #attempts: readonly Attempt[];
 
-  /** @throws InvalidArgumentError on no path, the same one twice, a bad path or option */
-  constructor(client: Client, paths: readonly string[], options: LineOptions = {}) {
+  /** @throws InvalidArgumentError if `paths` is empty or has a duplicate, or if a path or an option is invalid */
+  constructor(client: Client, paths: readonly string[], options: ExclusiveLockOptions = {}) {
     const [first, ...others] = [...paths].sort();
-    if (first === undefined) throw new InvalidArgumentError("no paths to lock", { op: "lock" });
+    if (first === undefined)
+      throw new InvalidArgumentError("paths must contain at least one path, got none", { op: "lock" });
     super(client, first, options, callOptionNames);
-    checkOptions(options, lineOptions, { op: "new MultiLock", path: first });
+    checkOptions(options, exclusiveLockOptions, { op: "new MultiLock", path: first });
     this.paths = [first, ...others];
-    const { onSuspended } = this;
-    this.#locks = this.paths.map((path, index) => {
-      if (path === this.paths[index + 1]) throw new InvalidArgumentError("the same lock twice", { op: "lock", path });
+    this.#queues = this.paths.map((path, index) => {
+      if (path === this.paths[index + 1]) {
+        throw new InvalidArgumentError(`paths must be distinct, got ${describeValue(path)} twice`, {
+          op: "lock",
+          path,
+        });
+      }
       validatePath(path, "lock");
-      return new MutexLine(client, path, { ...options, onSuspended });
+      return mutexQueue(path, options);
     });
+    this.#attempts = this.#queues.map((queue) => mutexAttempt(client, queue, options, this.onSuspended));
   }
 
-  protected override get lines(): readonly WaitQueue[] {
-    return this.#locks.map(({ line }) => line);
+  override acquire(options: CallOptions = {}): Promise<MultiLease> {
+    return this.acquireWithDeadline(options, ({ signal }) =>
+      retryAcrossSessions(this.client, signal, (session) => this.#lockAll(session, signal, true)),
+    );
   }
 
-  protected override take(_options: CallOptions, signal: AbortSignal | undefined): Promise<MultiLease> {
-    return retryAcrossSessions(this.client, signal, (session) => this.#holdAll(session, signal, true));
+  override tryAcquire(options: CallOptions = {}): Promise<MultiLease | undefined> {
+    return this.tryWithDeadline(options, async ({ signal }) =>
+      this.#lockAll(await this.client.whenConnected({ signal }), signal, false),
+    );
   }
 
-  protected override async tryTake(
-    _options: CallOptions,
-    signal: AbortSignal | undefined,
-  ): Promise<MultiLease | undefined> {
-    return this.#holdAll(await this.client.whenConnected({ signal }), signal, false);
+  protected override get holderQueues(): readonly WaitQueue[] {
+    return this.#queues;
   }
 
-  /** @returns undefined if one of them is taken and `waits` is false, or if one was lost during the wait for another; none is held then */
-  async #holdAll(session: Session, signal: AbortSignal | undefined, waits: boolean): Promise<MultiLease | undefined> {
-    assertContendersFit(session, this.lines);
+  /**
+   * @returns undefined, with no lock held, if a lock is taken and `waits` is false, or if one lock was lost while
+   *   waiting for another
+   */
+  async #lockAll(session: Session, signal: AbortSignal | undefined, waits: boolean): Promise<MultiLease | undefined> {
+    assertContendersFit(session, this.#queues);
     const held: NodeLease[] = [];
-    const ending = new AbortController();
-    const offs = [onAbort(signal, () => ending.abort(signal?.reason))];
-    const isLost = (): boolean => ending.signal.aborted && held.some((lease) => lease.signal.aborted);
+    const controller = new AbortController();
+    const offs = [onAbort(signal, () => controller.abort(signal?.reason))];
+    const isLost = (): boolean => controller.signal.aborted && held.some((lease) => lease.signal.aborted);
     try {
       signal?.throwIfAborted();
-      for (const lock of this.#locks) {
-        const lease = isLost() ? undefined : await lock.hold(session, { signal: ending.signal, waits });
-        if (lease === undefined) return await givenBack(held);
+      for (const attempt of this.#attempts) {
+        const lease = isLost() ? undefined : await attempt(session, { signal: controller.signal, waits });
+        if (lease === undefined) return await releaseAll(held);
         held.push(lease);
-        offs.push(onceAborted(lease.signal, () => ending.abort(lease.signal.reason)));
+        offs.push(onceAborted(lease.signal, () => controller.abort(lease.signal.reason)));
       }
-      if (isLost()) return await givenBack(held);
+      if (isLost()) return await releaseAll(held);
     } catch (error) {
       const isEvicted = isLost() && !session.signal.aborted && signal?.aborted !== true;
-      await givenBack(held);
+      await releaseAll(held);
       if (isEvicted) return undefined;
       throw error;
     } finally {
@@ -90,8 +110,8 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
   }
 }
 
-/** Gives back the last lock first. Logs failures, because the caller must see the first error. */
-async function givenBack(held: readonly NodeLease[]): Promise<undefined> {
+/** Releases the locks in reverse order. Failures are only logged, so that the caller sees the original error. */
+async function releaseAll(held: readonly NodeLease[]): Promise<undefined> {
   await Promise.all(held.toReversed().map((lease) => lease[Symbol.asyncDispose]()));
   return undefined;
 }

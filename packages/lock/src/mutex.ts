@@ -1,147 +1,169 @@
-import { type Client, InvalidArgumentError, type Lease, NoNodeError } from "@quorate/core";
+import type { Client, Lease, SuspendedPolicy } from "@quorate/core";
+import { callOptionNames, checkOptions } from "@quorate/core/internal";
 import {
-  callOptionNames,
-  checkOptions,
-  defineCallOptions,
-  defineOptions,
-  describeValue,
-  type OptionNames,
-} from "@quorate/core/internal";
-import { type CallOptions, retryAcrossSessions, type WaitQueue, withDeadline } from "@quorate/core/recipe";
-import { contendersIn, firstIn, type LockContender, revokeMessage } from "./contender.ts";
-import { HandOffs } from "./hand-offs.ts";
+  acquireLease,
+  type CallOptions,
+  deleteOwnNode,
+  retryAcrossSessions,
+  type WaitQueue,
+  withDeadline,
+} from "@quorate/core/recipe";
+import { contenderData, type LockContender, readContenders, readFirstContender } from "./contender.ts";
 import { Lock } from "./lock.ts";
-import { type LineOptions, lineOptions, MutexLine } from "./mutex-line.ts";
-import { Holds, OwnerScope, withOwner } from "./owner.ts";
-
-export interface MutexOptions extends LineOptions {
-  /**
-   * Whether an owner that holds the lock acquires it again at once. The owner is the `owner` option of `acquire()`, or else the owner that the
-   * code runs as: in the callback of this mutex's `run()` until it settles, and in `runAsOwner()`. Counts per Mutex object. Default false: a second `acquire()` waits for the first
-   * like any other.
-   */
-  readonly reentrant?: boolean | undefined;
-  /**
-   * The number of tasks that hold the lock one after the other before other contenders have their turn. The tasks that use this Mutex object
-   * line up with one common znode and hand it on without a request. Tokens grow as ever; read them while you hold the lock. Default none: each
-   * acquisition lines up by itself.
-   */
-  readonly handOffs?: number | undefined;
-}
-
-export const mutexOptions: OptionNames<MutexOptions> = defineOptions({
-  ...lineOptions.names,
-  reentrant: true,
-  handOffs: true,
-});
-
-export interface AcquireOptions extends CallOptions {
-  /** The owner that acquires, with `reentrant`; compared by identity. Default the owner that the code runs as: see `runAsOwner()`. */
-  readonly owner?: unknown;
-  /**
-   * Called once when somebody asks the holder to hand the lock over, see `revoke()`. The holder is free to ignore it; to comply, it finishes its
-   * work and releases. Default none. With `reentrant`, the owner's first acquisition counts.
-   */
-  readonly onRevoke?: ((lease: Lease) => unknown) | undefined;
-}
-
-const acquireOptions: OptionNames<AcquireOptions> = defineCallOptions({
-  owner: true,
-  onRevoke: true,
-  signal: true,
-  timeoutMs: true,
-});
+import { HandOffs } from "./mutex/hand-offs.ts";
+import type { Acquirer, Attempt } from "./mutex/layers.ts";
+import { withLockDelay } from "./mutex/lock-delay.ts";
+import {
+  type AcquireOptions,
+  acquireOptions,
+  type ExclusiveLockOptions,
+  type MutexOptions,
+  mutexOptions,
+  mutexQueue,
+} from "./mutex/options.ts";
+import { Reentrancy } from "./mutex/reentrancy.ts";
+import { revokeHolder, withRevocation } from "./mutex/revocation.ts";
+import { OwnerScope, withOwner } from "./owner.ts";
 
 /**
- * A distributed lock: at most one holder at a time, first come first served, among all clients that use the same path on the same ensemble. The
- * layout is Curator's `InterProcessMutex`: `<path>/_c_<uuid>-lock-<sequence>`, ephemeral.
+ * A fair distributed lock. Of all clients that use the same path on the same ensemble, at most one holds it at a time.
+ *
+ * Each contender creates the ephemeral znode `<path>/_c_<uuid>-lock-<sequence>`, and the lowest sequence number holds the lock. This layout is
+ * compatible with Curator's `InterProcessMutex`.
+ *
+ * @example
+ * ```ts
+ * const mutex = new Mutex(client, "/locks/orders");
+ * await mutex.run(async (lease) => {
+ *   await lease.transaction().set("/orders/last", "42").commit();
+ * });
+ * ```
  */
 export class Mutex extends Lock<AcquireOptions> {
-  readonly #lock: MutexLine;
-  /** Undefined unless reentrant. */
-  readonly #holds: Holds | undefined;
-  readonly #owners = new OwnerScope();
-  /** Undefined unless tasks hand the lock on within the process. */
-  readonly #handOffs: HandOffs | undefined;
+  readonly #queue: WaitQueue;
+  readonly #acquirer: Acquirer;
+  /** Undefined unless the mutex is reentrant. */
+  readonly #owners: OwnerScope | undefined;
 
-  /** @throws InvalidArgumentError on a bad path or option */
+  /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: MutexOptions = {}) {
     super(client, path, options, acquireOptions);
     checkOptions(options, mutexOptions, { op: "new Mutex", path });
-    this.#holds = options.reentrant === true ? new Holds() : undefined;
-    this.#lock = new MutexLine(client, path, { ...options, onSuspended: this.onSuspended });
-    const { handOffs } = options;
-    if (handOffs === undefined) return;
-    if (!Number.isSafeInteger(handOffs) || handOffs < 1) {
-      const message = `handOffs ${describeValue(handOffs)} is not a whole number from 1 up`;
-      throw new InvalidArgumentError(message, { op: "lock", path });
-    }
-    this.#handOffs = new HandOffs(client, this.#lock, handOffs);
+    const { handOffs, reentrant } = options;
+    this.#queue = mutexQueue(path, options);
+    this.#owners = reentrant === true ? new OwnerScope() : undefined;
+
+    const attempt = mutexAttempt(client, this.#queue, options, this.onSuspended);
+    const acquirer =
+      handOffs === undefined
+        ? new BasicAcquirer(client, attempt)
+        : new HandOffs(client, this.#queue, attempt, handOffs);
+    this.#acquirer = this.#owners === undefined ? acquirer : new Reentrancy(acquirer, this.#owners);
   }
 
-  /** With `reentrant`, the body is the owner of this mutex until it settles. */
-  override run<T>(body: (lease: Lease) => Promise<T> | T, options: AcquireOptions = {}): Promise<T> {
-    if (this.#holds === undefined) return super.run(body, options);
-    const owner = this.#owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
-    return super.run((lease) => this.#owners.run(owner, () => body(lease)), withOwner(options, owner));
+  override acquire(options: AcquireOptions = {}): Promise<Lease> {
+    return this.acquireWithDeadline(options, ({ signal }) => this.#acquirer.acquire(options, signal));
   }
 
-  /** The holder, by the state of the connected server. Undefined if nobody holds the lock. */
-  holder(callOptions: CallOptions = {}): Promise<LockContender | undefined> {
-    return withDeadline(callOptions, { op: "holder", path: this.path, options: callOptionNames }, (inner) =>
-      firstIn(this.client, this.#lock.line, inner),
-    );
-  }
-
-  /** The contenders that wait for the lock, the next one first, without the holder. Reads each contender's znode. */
-  async queue(callOptions: CallOptions = {}): Promise<LockContender[]> {
-    return (await contendersIn(this.client, this.#lock.line, callOptions)).slice(1);
+  override tryAcquire(options: AcquireOptions = {}): Promise<Lease | undefined> {
+    return this.tryWithDeadline(options, ({ signal }) => this.#acquirer.tryAcquire(options, signal));
   }
 
   /**
-   * Asks the holder to hand the lock over. Like Curator's `Revoker`, it writes `__REVOKE__` to the holder's znode. It takes nothing away: the
-   * holder learns of it if it listens, and may ignore it.
+   * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost, `lease.signal` aborts. With
+   * `reentrant`, the callback owns this mutex until it settles.
    *
-   * @returns whether there was a holder to ask
+   * @param options `timeoutMs` and `signal` apply to the wait for the lock, not to the callback
+   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of `acquire()`
    */
-  revoke(callOptions: CallOptions = {}): Promise<boolean> {
-    return withDeadline(callOptions, { op: "revoke", path: this.path, options: callOptionNames }, async (inner) => {
-      for (;;) {
-        const holder = await firstIn(this.client, this.#lock.line, inner);
-        if (holder === undefined) return false;
-        try {
-          await this.client.set(holder.path, revokeMessage, inner);
-          return true;
-        } catch (error) {
-          if (!(error instanceof NoNodeError)) throw error;
-        }
-      }
+  override run<T>(callback: (lease: Lease) => Promise<T> | T, options: AcquireOptions = {}): Promise<T> {
+    const owners = this.#owners;
+    if (owners === undefined) return super.run(callback, options);
+    const owner = owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
+    return super.run((lease) => owners.run(owner, () => callback(lease)), withOwner(options, owner));
+  }
+
+  /** Returns the holder according to the connected server, or undefined if the lock is free. */
+  holder(options: CallOptions = {}): Promise<LockContender | undefined> {
+    return withDeadline(options, { op: "holder", path: this.path, options: callOptionNames }, (inner) =>
+      readFirstContender(this.client, this.#queue, inner),
+    );
+  }
+
+  /** Returns the waiting contenders in order, without the holder. It reads each contender's znode. */
+  async queue(options: CallOptions = {}): Promise<LockContender[]> {
+    return (await readContenders(this.client, this.#queue, options)).slice(1);
+  }
+
+  /**
+   * Asks the holder to release the lock. Like Curator's `Revoker`, it writes `__REVOKE__` to the holder's znode. Revocation is cooperative: the holder
+   * is notified only if it passed `onRevoke`, and it may ignore the request.
+   *
+   * @returns false if the lock has no holder
+   */
+  revoke(options: CallOptions = {}): Promise<boolean> {
+    return withDeadline(options, { op: "revoke", path: this.path, options: callOptionNames }, (inner) =>
+      revokeHolder(this.client, this.#queue, inner),
+    );
+  }
+
+  protected override get holderQueues(): readonly WaitQueue[] {
+    return [this.#queue];
+  }
+}
+
+/** Acquires the lock with one znode for each call. */
+class BasicAcquirer implements Acquirer {
+  readonly #client: Client;
+  readonly #attempt: Attempt;
+
+  constructor(client: Client, attempt: Attempt) {
+    this.#client = client;
+    this.#attempt = attempt;
+  }
+
+  /** A waiter's znode is lost if its session expires or another client deletes it. The waiter then enqueues again. */
+  acquire({ onRevoke }: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
+    return retryAcrossSessions(this.#client, signal, (session) =>
+      this.#attempt(session, { signal, waits: true, onRevoke }),
+    );
+  }
+
+  async tryAcquire({ onRevoke }: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
+    const session = await this.#client.whenConnected({ signal });
+    return this.#attempt(session, { signal, waits: false, onRevoke });
+  }
+}
+
+/**
+ * Builds the attempt to lock a mutex in one session. `acquireLease()` creates the znode and waits until it has the lowest sequence number, and
+ * deleting the znode releases the lock.
+ *
+ * @throws InvalidArgumentError, UnsupportedError
+ */
+export function mutexAttempt(
+  client: Client,
+  queue: WaitQueue,
+  { id, lockDelayMs }: ExclusiveLockOptions,
+  onSuspended: SuspendedPolicy,
+): Attempt {
+  const path = queue.directory;
+  const data = Buffer.from(contenderData(id));
+  const subject = `lock ${path}`;
+  const resource = { kind: "lock", path };
+  const attempt: Attempt = (session, { signal, waits, onListing, release = deleteOwnNode }) =>
+    acquireLease(session, queue, {
+      data,
+      subject,
+      resource,
+      onSuspended,
+      logger: client.logger,
+      signal,
+      waits,
+      onListing,
+      release,
     });
-  }
 
-  protected override get lines(): readonly WaitQueue[] {
-    return [this.#lock.line];
-  }
-
-  protected override take(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
-    const { onRevoke } = options;
-    const acquire = (): Promise<Lease> =>
-      this.#handOffs?.acquire(signal, onRevoke) ??
-      retryAcrossSessions(this.client, signal, (session) =>
-        this.#lock.hold(session, { signal, waits: true, onRevoke }),
-      );
-    if (this.#holds === undefined) return acquire();
-    const owner = this.#owners.ownerOf(options);
-    return owner === undefined ? acquire() : this.#holds.enter(owner, signal, acquire);
-  }
-
-  protected override tryTake(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
-    const { onRevoke } = options;
-    const acquire = async (): Promise<Lease | undefined> =>
-      this.#handOffs?.tryAcquire(signal, onRevoke) ??
-      this.#lock.hold(await this.client.whenConnected({ signal }), { signal, waits: false, onRevoke });
-    if (this.#holds === undefined) return acquire();
-    const owner = this.#owners.ownerOf(options);
-    return owner === undefined ? acquire() : this.#holds.tryEnter(owner, signal, acquire);
-  }
+  const revocable = withRevocation(attempt, client);
+  return lockDelayMs === undefined ? revocable : withLockDelay(revocable, client, path, lockDelayMs);
 }

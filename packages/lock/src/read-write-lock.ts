@@ -1,6 +1,5 @@
 import { type Client, type Lease, NoNodeError, QuorateError, type Session, type SuspendedPolicy } from "@quorate/core";
 import {
-  catchNoAuth,
   checkOptions,
   checkSequence,
   confirmSession,
@@ -14,16 +13,16 @@ import {
   type OptionNames,
   onAbort,
   sharePosition,
+  znodeExists,
 } from "@quorate/core/internal";
 import {
   acquireLease,
   type CallOptions,
   retryAcrossSessions,
-  retryOnConnectionLoss,
   sortContenders,
   type WaitQueue,
 } from "@quorate/core/recipe";
-import { contenderData, contendersIn, type LockContender } from "./contender.ts";
+import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, lockOptions } from "./lock.ts";
 import { OwnerScope, withOwner } from "./owner.ts";
 
@@ -33,20 +32,30 @@ export interface ReadWriteContender extends LockContender {
 }
 
 /**
- * A lock that many may hold for reading or one for writing, first come first served: a reader that comes after a waiting writer waits for that
- * writer. The layout is Curator's `InterProcessReadWriteLock`: `<path>/_c_<uuid>-__READ__<sequence>` and `-__WRIT__<sequence>`, ephemeral.
+ * A fair distributed lock for many readers or one writer. A reader that arrives after a waiting writer waits for that
+ * writer.
  *
- * An owner (the `owner` option, or the callback of this lock's `run()` until it settles) that holds a side may take it again, and a writer may also read. An owner that only
- * reads and asks to write gets an UpgradeRefusedError.
+ * Contenders are the ephemeral znodes `<path>/_c_<uuid>-__READ__<sequence>` and `-__WRIT__<sequence>`, as in Curator's
+ * `InterProcessReadWriteLock`.
+ *
+ * Both locks are reentrant for an owner: the `owner` option, or the callback of this lock's `run()` until it settles. A
+ * writer may also acquire the read lock. A reader that tries to acquire the write lock gets an UpgradeRefusedError.
+ *
+ * @example
+ * ```ts
+ * const lock = new ReadWriteLock(client, "/locks/catalogue");
+ * const { data } = await lock.read.run(() => client.get("/catalogue"));
+ * await lock.write.run((lease) => lease.transaction().set("/catalogue", "new").commit());
+ * ```
  */
 export class ReadWriteLock {
-  /** The directory of the lock's znodes. Made when needed, as a container if the servers support containers. */
+  /** The directory of the lock's znodes. It is created on demand, as a container if the servers support containers. */
   readonly path: string;
   readonly read: ReadLock;
   readonly write: WriteLock;
   readonly #client: Client;
 
-  /** @throws InvalidArgumentError on a bad path or option */
+  /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: LockOptions = {}) {
     checkOptions(options, lockOptions, { op: "new ReadWriteLock", path });
     this.path = path;
@@ -55,20 +64,20 @@ export class ReadWriteLock {
     this.read = new ReadLock(client, path, options, this.write);
   }
 
-  /** The holders, by the state of the connected server: readers, or one writer. */
-  async holders(callOptions: CallOptions = {}): Promise<ReadWriteContender[]> {
-    const contenders = await this.#contenders(callOptions);
+  /** Returns the holders according to the connected server: any number of readers, or one writer. */
+  async holders(options: CallOptions = {}): Promise<ReadWriteContender[]> {
+    const contenders = await this.#contenders(options);
     return contenders.slice(0, holderCount(contenders));
   }
 
-  /** The contenders that wait for the lock, the next one first. */
-  async queue(callOptions: CallOptions = {}): Promise<ReadWriteContender[]> {
-    const contenders = await this.#contenders(callOptions);
+  /** Returns the waiting contenders in order. */
+  async queue(options: CallOptions = {}): Promise<ReadWriteContender[]> {
+    const contenders = await this.#contenders(options);
     return contenders.slice(holderCount(contenders));
   }
 
-  async #contenders(callOptions: CallOptions): Promise<ReadWriteContender[]> {
-    const contenders = await contendersIn(this.#client, writerLine(this.path), callOptions);
+  async #contenders(options: CallOptions): Promise<ReadWriteContender[]> {
+    const contenders = await readContenders(this.#client, writerQueue(this.path), options);
     return contenders.map((contender) => ({
       ...contender,
       mode: contender.path.includes(writeMarker, contender.path.lastIndexOf("/")) ? "write" : "read",
@@ -76,84 +85,97 @@ export class ReadWriteLock {
   }
 }
 
-/** Counts the contenders before the first writer. If a writer is first, counts it and its owner's further holds, which stand right behind it. */
+/**
+ * Counts the contenders before the first writer. If a writer is first, counts it and the nested holds that directly
+ * follow it.
+ */
 function holderCount(contenders: readonly ReadWriteContender[]): number {
   const firstWriter = contenders.findIndex(({ mode }) => mode === "write");
   if (firstWriter !== 0) return firstWriter === -1 ? contenders.length : firstWriter;
-  const others = contenders.slice(1).findIndex(({ path }) => !isBehind(path, contenders[0]?.path ?? ""));
+  const others = contenders.slice(1).findIndex(({ path }) => !hasSameSequence(path, contenders[0]?.path ?? ""));
   return others === -1 ? contenders.length : others + 1;
 }
 
-function isBehind(other: string, writer: string): boolean {
-  return placeOf(other) === placeOf(writer);
+function hasSameSequence(other: string, writer: string): boolean {
+  return sequenceOf(other) === sequenceOf(writer);
 }
 
-export interface SideOptions extends CallOptions {
+export interface ReadWriteAcquireOptions extends CallOptions {
   /**
-   * The owner that acquires; compared by identity. An owner that holds a side may hold it again, the owner of the write lock may also read, and
-   * an owner that only reads may not write. Default the owner that the code runs as: see `runAsOwner()`.
+   * The owner that acquires the lock, compared by identity. An owner may acquire a lock that it already holds, and a
+   * writer may also read. A reader may not upgrade to the write lock. Default: the current owner; see `runAsOwner()`.
    */
   readonly owner?: unknown;
 }
 
-const sideOptions: OptionNames<SideOptions> = defineCallOptions({ owner: true, signal: true, timeoutMs: true });
+const acquireOptions: OptionNames<ReadWriteAcquireOptions> = defineCallOptions({
+  owner: true,
+  signal: true,
+  timeoutMs: true,
+});
 
-/** The readers' or the writers' side of a read-write lock. */
-export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions, Held> {
-  /** The holds of this side by owner. */
+/** The base class of the read lock and the write lock. */
+export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWriteAcquireOptions, Held> {
+  /** The holds in this mode, by owner. */
   readonly holds: OwnedHolds = new OwnedHolds();
-  /** Shared by both sides. */
+  /** Shared by the read lock and the write lock. */
   readonly owners: OwnerScope;
-  readonly #line: WaitQueue;
+  readonly #queue: WaitQueue;
   readonly #subject: string;
   readonly #data: string;
 
-  constructor(client: Client, line: WaitQueue, mode: "read" | "write", options: LockOptions, owners: OwnerScope) {
-    super(client, line.directory, options, sideOptions, `${mode}-lock`);
+  constructor(client: Client, queue: WaitQueue, mode: "read" | "write", options: LockOptions, owners: OwnerScope) {
+    super(client, queue.directory, options, acquireOptions, `${mode}-lock`);
     this.owners = owners;
-    this.#line = line;
-    this.#subject = `${mode} lock ${line.directory}`;
+    this.#queue = queue;
+    this.#subject = `${mode} lock ${queue.directory}`;
     this.#data = contenderData(options.id);
   }
 
-  /** The body is the owner of this read-write lock until it settles. */
-  override run<T>(body: (lease: Held) => Promise<T> | T, options: SideOptions = {}): Promise<T> {
-    const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
-    return super.run((lease) => this.owners.run(owner, () => body(lease)), withOwner(options, owner));
+  override acquire(options: ReadWriteAcquireOptions = {}): Promise<Held> {
+    return this.acquireWithDeadline(options, ({ signal }) => {
+      const owner = this.owners.ownerOf(options);
+      return retryAcrossSessions(this.client, signal, (session) =>
+        this.attempt(session, { owner, signal, waits: true }),
+      );
+    });
   }
 
-  /** Takes a hold of this side right behind another hold of the same owner, on this side or the other one. */
+  override tryAcquire(options: ReadWriteAcquireOptions = {}): Promise<Held | undefined> {
+    return this.tryWithDeadline(options, async ({ signal }) => {
+      const owner = this.owners.ownerOf(options);
+      return this.attempt(await this.client.whenConnected({ signal }), { owner, signal, waits: false });
+    });
+  }
+
+  /** Like `Lock.run()`. The callback owns this read-write lock until it settles. */
+  override run<T>(callback: (lease: Held) => Promise<T> | T, options: ReadWriteAcquireOptions = {}): Promise<T> {
+    const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
+    return super.run((lease) => this.owners.run(owner, () => callback(lease)), withOwner(options, owner));
+  }
+
+  /** Creates a nested hold in this mode, directly after a hold of the same owner in either mode. */
   async holdBehind(own: SessionHold, owner: unknown): Promise<NodeLease> {
     const { client, onSuspended, resource } = this;
     const onRelease = (): void => this.holds.remove(owner, lease);
-    const [line, subject, data] = [this.#line, this.#subject, this.#data];
-    const lease = await standBehind(own, { client, line, subject, resource, data, onSuspended, onRelease });
+    const [queue, subject, data] = [this.#queue, this.#subject, this.#data];
+    const lease = await createNestedHold(own, { client, queue, subject, resource, data, onSuspended, onRelease });
     this.holds.add(owner, { session: own.session, lease });
     return lease;
   }
 
-  protected override get lines(): readonly WaitQueue[] {
-    return [writerLine(this.path)];
+  protected override get holderQueues(): readonly WaitQueue[] {
+    return [writerQueue(this.path)];
   }
 
-  protected override take(options: SideOptions, signal: AbortSignal | undefined): Promise<Held> {
-    const owner = this.owners.ownerOf(options);
-    return retryAcrossSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true }));
-  }
+  /** @returns undefined if the lock is taken and `waits` is false, or if another client deleted the znode */
+  protected abstract attempt(session: Session, options: ModeAttemptOptions): Promise<Held | undefined>;
 
-  protected override async tryTake(options: SideOptions, signal: AbortSignal | undefined): Promise<Held | undefined> {
-    const owner = this.owners.ownerOf(options);
-    return this.hold(await this.client.whenConnected({ signal }), { owner, signal, waits: false });
-  }
-
-  /** @returns undefined if this side is taken and the caller does not wait, or if our znode was deleted meanwhile */
-  protected abstract hold(session: Session, options: SideHoldOptions): Promise<Held | undefined>;
-
-  protected async holdInLine(session: Session, options: SideHoldOptions): Promise<NodeLease | undefined> {
+  protected async enqueueAndWait(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
     const { owner, signal, waits } = options;
     const { onSuspended } = this;
     let lease: NodeLease | undefined;
-    lease = await acquireLease(session, this.#line, {
+    lease = await acquireLease(session, this.#queue, {
       data: this.#data,
       subject: this.#subject,
       resource: this.resource,
@@ -161,7 +183,7 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
       logger: this.client.logger,
       signal,
       waits,
-      giveBack: (path) => {
+      release: (_, path) => {
         if (lease !== undefined) this.holds.remove(owner, lease);
         return deleteOwnNode(session, path);
       },
@@ -171,65 +193,66 @@ export abstract class Side<Held extends Lease = Lease> extends Lock<SideOptions,
   }
 }
 
-export interface SideHoldOptions {
+export interface ModeAttemptOptions {
   readonly owner: unknown;
   readonly signal: AbortSignal | undefined;
   readonly waits: boolean;
 }
 
 /**
- * The readers' side. Any number read together; a reader waits for the writers that lined up before it. The owner of the write lock may also
- * read, and may go on reading after it releases the write lock. An owner that reads may read again, even while others wait.
+ * The read lock. Any number of readers hold it together, and a reader waits only for earlier writers. The owner of the
+ * write lock may also read, and may continue to read after it releases the write lock. A reader may acquire the read
+ * lock again even while writers are waiting.
  */
-export class ReadLock extends Side {
+export class ReadLock extends ModeLock {
   readonly #write: WriteLock;
 
   constructor(client: Client, path: string, options: LockOptions, write: WriteLock) {
-    super(client, readerLine(path), "read", options, write.owners);
+    super(client, readerQueue(path), "read", options, write.owners);
     this.#write = write;
   }
 
-  protected override async hold(session: Session, options: SideHoldOptions): Promise<Lease | undefined> {
+  protected override async attempt(session: Session, options: ModeAttemptOptions): Promise<Lease | undefined> {
     const { owner } = options;
     const own = this.#write.holds.of(owner) ?? this.holds.of(owner);
-    return own?.session === session ? this.holdBehind(own, owner) : this.holdInLine(session, options);
+    return own?.session === session ? this.holdBehind(own, owner) : this.enqueueAndWait(session, options);
   }
 }
 
 /** The lease of a writer. */
 export interface WriteLease extends Lease {
   /**
-   * Becomes a reader and lets no writer in between. Readers that wait only for this writer come in, and writers go on waiting. This releases the
-   * write lease. The reader gets the writer's token.
+   * Atomically exchanges the write lock for a read lock, and releases this lease. Readers that were waiting only for
+   * this writer proceed, and other writers keep waiting. The read lease has the same fencing token.
    *
-   * @throws LeaseLostError, ServerError; the write lease stays as it is then
+   * @throws LeaseLostError, ServerError; the write lease is then unchanged
    */
   downgrade(): Promise<Lease>;
 }
 
 /**
- * The writers' side. One writes at a time, and nobody reads meanwhile; a writer waits for all contenders that lined up before it. The owner of
- * the write lock may take it again.
+ * The write lock. It excludes all other writers and readers, and a writer waits for all earlier contenders. Its owner
+ * may acquire it again.
  */
-export class WriteLock extends Side<WriteLease> {
-  readonly #read: () => Side;
+export class WriteLock extends ModeLock<WriteLease> {
+  readonly #read: () => ModeLock;
 
-  /** @param read the other side */
-  constructor(client: Client, path: string, options: LockOptions, read: () => Side) {
-    super(client, writerLine(path), "write", options, new OwnerScope());
+  /** @param read returns the read lock, which is constructed later */
+  constructor(client: Client, path: string, options: LockOptions, read: () => ModeLock) {
+    super(client, writerQueue(path), "write", options, new OwnerScope());
     this.#read = read;
   }
 
   /** @throws UpgradeRefusedError */
-  protected override async hold(session: Session, options: SideHoldOptions): Promise<WriteLease | undefined> {
+  protected override async attempt(session: Session, options: ModeAttemptOptions): Promise<WriteLease | undefined> {
     const { owner } = options;
     const own = this.holds.of(owner);
     if (own?.session === session) return this.#writeLease(session, await this.holdBehind(own, owner), owner);
     if (this.#read().holds.of(owner) !== undefined) {
-      const message = `the owner of a read lock ${this.path} asked to write: it would wait for itself`;
+      const message = `cannot acquire the write lock ${this.path} while the same owner holds the read lock: it would deadlock`;
       throw new UpgradeRefusedError(message, { op: "acquire", path: this.path });
     }
-    const lease = await this.holdInLine(session, options);
+    const lease = await this.enqueueAndWait(session, options);
     return lease && this.#writeLease(session, lease, owner);
   }
 
@@ -243,13 +266,13 @@ export class WriteLock extends Side<WriteLease> {
   }
 }
 
-/** A lease and the session it was taken in. */
+/** A lease and the session that it belongs to. */
 export interface SessionHold {
   readonly session: Session;
   readonly lease: NodeLease;
 }
 
-/** The holds of one side of a lock by owner. */
+/** The holds on a read lock or a write lock, by owner. */
 export class OwnedHolds {
   readonly #holds = new Map<unknown, LinkedQueue<SessionHold>>();
   readonly #byLease = new WeakMap<NodeLease, SessionHold>();
@@ -276,42 +299,42 @@ export class OwnedHolds {
   }
 }
 
-export interface BehindOptions {
+export interface NestedHoldOptions {
   readonly client: Client;
-  /** The line of the new hold's side. */
-  readonly line: WaitQueue;
+  /** The wait queue for the new hold's mode. */
+  readonly queue: WaitQueue;
   readonly subject: string;
   readonly resource: LeasedResource;
   readonly data: string;
   readonly onSuspended: SuspendedPolicy;
-  /** Called when the hold is given back. */
+  /** Called when the hold is released. */
   readonly onRelease: () => void;
 }
 
 /**
- * Takes a hold right behind another of the same owner and session, before all waiting contenders. The owner holds it at once, because nobody
- * stands between the two. It shares the other's token as it shares the place: contenders behind have greater ones.
+ * Creates a znode that sorts directly after another hold of the same owner and session, ahead of all waiters. No
+ * contender is between the two, so the new hold is granted immediately. It shares the other hold's position and fencing
+ * token, so later contenders still have higher tokens.
  *
- * @throws LeaseLostError if the other hold was gone before this one existed
+ * @throws LeaseLostError if the other hold was lost before the new znode was created
  */
-async function standBehind(own: SessionHold, options: BehindOptions): Promise<NodeLease> {
-  const { client, line, subject, resource, data, onSuspended, onRelease } = options;
+async function createNestedHold(own: SessionHold, options: NestedHoldOptions): Promise<NodeLease> {
+  const { client, queue, subject, resource, data, onSuspended, onRelease } = options;
   const { session, lease } = own;
   lease.assertHeld();
-  const place = placeOf(lease.path);
-  const prefix = line.marker + formatSequence(place);
-  const unshare = sharePosition(session, line, place);
+  const sequence = sequenceOf(lease.path);
+  const prefix = queue.marker + formatSequence(sequence);
+  const unshare = sharePosition(session, queue, sequence);
   const { path, stat } = await session
-    .create(joinPath(line.directory, prefix), data, { mode: "ephemeral-sequential", protected: true })
+    .create(joinPath(queue.directory, prefix), data, { mode: "ephemeral-sequential", protected: true })
     .catch((error: unknown) => {
       unshare();
       throw error instanceof NoNodeError ? lease.fence.gone(error) : error;
     });
   const remove = (): Promise<void> => deleteOwnNode(session, path).then(unshare);
   try {
-    // This read follows the create, which proves that the other hold still existed by then.
-    if ((await catchNoAuth(retryOnConnectionLoss(() => session.exists(lease.path)))) === undefined)
-      throw lease.fence.gone();
+    // This read follows the create, so it proves that the other hold still existed at that point.
+    if (!(await znodeExists(session, lease.path))) throw lease.fence.gone();
     await checkSequence(session, { path, sequence: Number(path.slice(path.lastIndexOf(prefix) + prefix.length)) });
     await confirmSession(session);
   } catch (error) {
@@ -327,38 +350,42 @@ async function standBehind(own: SessionHold, options: BehindOptions): Promise<No
     resource,
     onSuspended,
     logger: client.logger,
-    giveBack: () => {
+    release: () => {
       onRelease();
       return remove();
     },
   });
 }
 
-/** Curator's marks of readers and writers, which stand in one line. */
+/** Curator's markers for readers and writers, which share one wait queue. */
 const readMarker = "__READ__";
 const writeMarker = "__WRIT__";
 
-/** A reader waits for the last writer before it. */
-function readerLine(directory: string): WaitQueue {
-  return { ...writerLine(directory), marker: readMarker, others: [writeMarker], waitsFor: writeMarker };
+/** A reader waits for the nearest earlier writer. */
+function readerQueue(directory: string): WaitQueue {
+  return { ...writerQueue(directory), marker: readMarker, others: [writeMarker], waitsFor: writeMarker };
 }
 
-/** A writer waits for the contender right before it. */
-function writerLine(directory: string): WaitQueue {
-  return { directory, marker: writeMarker, others: [readMarker], handsPlacesOn: true, reportsSharedPlaces: true };
+/** A writer waits for its immediate predecessor. */
+function writerQueue(directory: string): WaitQueue {
+  return { directory, marker: writeMarker, others: [readMarker], sharesPositions: true, reportsSharedPositions: true };
 }
 
-/** The sequence number that orders a contender. A further hold of an owner has the number of the first hold, as in Curator. */
-function placeOf(path: string): number {
+/**
+ * The sequence number that orders a contender. A nested hold has the number of its owner's first hold, as in Curator.
+ */
+function sequenceOf(path: string): number {
   return sortContenders([nodeName(path)], readMarker, writeMarker)[0]?.sequence ?? 0;
 }
 
-/** As the server does, with `%010d`. */
+/** Formats the number as the server does, with `%010d`. */
 function formatSequence(sequence: number): string {
   return sequence < 0 ? `-${String(-sequence).padStart(9, "0")}` : String(sequence).padStart(10, "0");
 }
 
-/** The owner holds the lock for reading and asked to write, so it would wait for itself. Release the read lock first. */
+/**
+ * An owner that holds the read lock tried to acquire the write lock, which would deadlock. Release the read lock first.
+ */
 export class UpgradeRefusedError extends QuorateError {
   static override readonly name: string = "UpgradeRefusedError";
   readonly code = "UPGRADE_REFUSED";

@@ -1,11 +1,19 @@
 import { deprecate } from "node:util";
-import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
-import { checkClient, checkOptions, defineOptions, joinPath, type OptionNames } from "@quorate/core/internal";
+import { type Client, type Lease } from "@quorate/core";
+import {
+  checkClient,
+  checkInteger,
+  checkOptions,
+  defineOptions,
+  joinPath,
+  type OptionNames,
+} from "@quorate/core/internal";
 import { MultiLock } from "./multi-lock.ts";
-import { type AcquireOptions, Mutex, type MutexOptions, mutexOptions } from "./mutex.ts";
+import { type AcquireOptions, type MutexOptions, mutexOptions } from "./mutex/options.ts";
+import { Mutex } from "./mutex.ts";
 
 export interface StripedLockOptions extends MutexOptions {
-  /** The number of locks, 1 to 1,000,000. All clients that use the path must give the same number. */
+  /** The number of mutexes, from 1 to 1,000,000. All clients that use the path must pass the same number. */
   readonly stripes: number;
 }
 
@@ -14,17 +22,18 @@ const stripedOptions: OptionNames<StripedLockOptions> = defineOptions({ ...mutex
 const maxStripes = 1_000_000;
 
 /** Node.js prints this warning once per process. */
-const warnOfStripes = deprecate(
+const warnDeprecated = deprecate(
   () => {},
-  "StripedLock is retired: use one Mutex for each key, in all processes at once. Servers remove the directories of unused locks.",
+  "StripedLock is deprecated: use one Mutex per key, and switch all processes together. Servers delete the directories of unused locks.",
   "QUORATE_STRIPED_LOCK",
 );
 
 /**
- * A fixed number of mutexes for any number of keys: each key always has the same mutex, below `<path>/<number>`. Different keys may share one
- * and then wait for each other.
+ * Maps any number of keys onto a fixed number of mutexes at `<path>/<number>`. A key always maps to the same mutex.
+ * Different keys may share a mutex, and then block each other.
  *
- * Retired: use one `Mutex` for each key, in all processes at once. Servers remove the directories of unused locks.
+ * @deprecated Use one `Mutex` per key, and switch all processes together. Servers delete the directories of unused
+ *   locks.
  */
 export class StripedLock {
   readonly path: string;
@@ -34,48 +43,48 @@ export class StripedLock {
   /** The mutexes used so far, by number. */
   readonly #locks = new Map<number, Mutex>();
 
-  /** @throws InvalidArgumentError on a bad path or option */
+  /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: StripedLockOptions) {
     checkClient(client, { op: "new StripedLock", path });
-    warnOfStripes();
+    warnDeprecated();
     checkOptions(options, stripedOptions, { op: "new StripedLock", path });
     const { stripes, ...others } = options;
-    if (!Number.isInteger(stripes) || stripes < 1 || stripes > maxStripes) {
-      const message = `stripes ${String(stripes)} is not a whole number within 1..${maxStripes}`;
-      throw new InvalidArgumentError(message, { op: "lock", path });
-    }
+    checkInteger("stripes", stripes, { min: 1, max: maxStripes }, { op: "lock", path });
     this.path = path;
     this.stripes = stripes;
     this.#client = client;
     this.#options = others;
-    // This reports a bad path or option at once.
+    // Creating the first mutex validates the path and the options.
     this.#lockAt(0);
   }
 
-  /** The mutex of this key. */
+  /** Returns the mutex for this key. */
   of(key: string): Mutex {
     return this.#lockAt(stripeOf(key, this.stripes));
   }
 
-  /** The mutexes of all these keys together, each one once. Not reentrant: an owner that holds one of them waits for itself. */
+  /**
+   * Returns a multi-lock over the distinct mutexes of these keys. It is not reentrant: an owner that already holds one
+   * of them deadlocks.
+   */
   ofAll(keys: readonly string[]): MultiLock {
     const { reentrant: _, handOffs: __, ...options } = this.#options;
     return new MultiLock(this.#client, [...new Set(keys.map((key) => this.of(key).path))], options);
   }
 
-  /** As `of(key).acquire()`. */
+  /** Short for `of(key).acquire()`. */
   acquire(key: string, options?: AcquireOptions): Promise<Lease> {
     return this.of(key).acquire(options);
   }
 
-  /** As `of(key).tryAcquire()`. */
+  /** Short for `of(key).tryAcquire()`. */
   tryAcquire(key: string, options?: AcquireOptions): Promise<Lease | undefined> {
     return this.of(key).tryAcquire(options);
   }
 
-  /** As `of(key).run()`. */
-  run<T>(key: string, body: (lease: Lease) => Promise<T> | T, options?: AcquireOptions): Promise<T> {
-    return this.of(key).run(body, options);
+  /** Short for `of(key).run()`. */
+  run<T>(key: string, callback: (lease: Lease) => Promise<T> | T, options?: AcquireOptions): Promise<T> {
+    return this.of(key).run(callback, options);
   }
 
   #lockAt(stripe: number): Mutex {
@@ -88,7 +97,9 @@ export class StripedLock {
   }
 }
 
-/** FNV-1a over UTF-8, 32 bits. All versions and languages must compute the same number for ever. */
+/**
+ * 32-bit FNV-1a over UTF-8. This must never change, because all versions and languages must compute the same stripe.
+ */
 function stripeOf(key: string, stripes: number): number {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(key)) hash = Math.imul(hash ^ byte, 0x01000193);

@@ -2,11 +2,11 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { Inject } from "@nestjs/common";
 import { type Client, InvalidArgumentError, type Lease } from "@quorate/core";
 import { checkOptions, defineOptions, type OptionNames, validatePath } from "@quorate/core/internal";
-import { type LineOptions, Mutex } from "@quorate/lock";
+import { type ExclusiveLockOptions, Mutex } from "@quorate/lock";
 import { eagerResult, instanceMethod, methodName } from "./method.ts";
 import { RunningCalls } from "./running-calls.ts";
 
-export interface WithLockOptions extends LineOptions {
+export interface WithLockOptions extends ExclusiveLockOptions {
   /**
    * Milliseconds that a call waits for the lock before it rejects with TimeoutError. It does not limit the method
    * itself. Default: no timeout.
@@ -19,6 +19,7 @@ const withLockOptions: OptionNames<WithLockOptions> = defineOptions({
   id: true,
   onSuspended: true,
   lockDelayMs: true,
+  extraLockPatterns: true,
   admit: true,
 });
 

@@ -1,66 +1,118 @@
 import { onAbort } from "../async/abort.ts";
 import { LinkedQueue } from "../async/linked-queue.ts";
-import type { EphemeralLedger } from "../session/ephemeral-ledger.ts";
+import { type EphemeralLedger, ephemeralBytes } from "../session/ephemeral-ledger.ts";
 import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../time/timers.ts";
+import { queueKey, type WaitQueue } from "./wait-queue.ts";
 
-/** The shares of the session's limit on ephemeral paths up to which contenders get a znode. The rest is for other creates. */
-export const admissionShares: Readonly<Record<"follower" | "contender" | "reserve", number>> = {
-  /** A contender that would wait for another one of this session in any case. */
+/** The fractions of the session's limit on ephemeral paths up to which contenders are admitted. The rest is left for other creates. */
+const shares = {
+  /** For a contender that would have to wait for another contender of this session anyway. */
   follower: 0.5,
   contender: 0.8,
-  /** A contender that may be the nested lock of a holder. */
+  /** For a contender that may be a holder's nested lock. */
   reserve: 0.95,
 };
 
-/** How long the local queue may stall before new contenders get the reserve, milliseconds. */
+/** How long the local queue may stall before new contenders may use the reserve, in milliseconds. */
 const stallMs = 500;
 
-export interface AdmissionRequest {
-  /** Identifies the wait queue. */
-  readonly key: string;
-  /** The bytes of the contender's path. */
-  readonly bytes: number;
-  /** Whether the contender may hold together with earlier ones, as a reader does. */
-  readonly isShared: boolean;
+/**
+ * Admits a contender, immediately unless the session is near its limit on ephemeral paths.
+ *
+ * @returns undefined if `waits` is false and other contenders for this queue are waiting locally
+ * @throws the signal's reason; the error that ended the session
+ */
+export function admit(
+  session: Session,
+  queue: WaitQueue,
+  options: {
+    readonly name?: string | undefined;
+    readonly waits?: boolean | undefined;
+    readonly signal?: AbortSignal | undefined;
+  },
+): Slot | Promise<Slot> | undefined {
+  let admission = admissions.get(session);
+  if (admission === undefined) admissions.set(session, (admission = new Admission(session)));
+  const bytes = contenderBytes(session, queue.directory, options.name ?? queue.marker);
+  if (options.waits === false) return admission.tryEnter(queueKey(queue), bytes);
+  const isShared = queue.waitsFor !== undefined || queue.blocker !== undefined;
+  return admission.enter(queueKey(queue), bytes, isShared, options.signal);
 }
 
-/** The permission to create one contender. */
-export interface Slot {
-  /** Call it once, after the create has succeeded or failed. */
-  settled(): void;
-  /** Call it once, after the znode is deleted or the create has failed. */
-  release(): void;
+/**
+ * For recipes that need a contender in each of these queues at the same time.
+ *
+ * @throws EphemeralLimitError if they could never all be admitted
+ */
+export function assertContendersFit(session: Session, queues: readonly WaitQueue[]): void {
+  const { ephemerals } = coreOf(session);
+  const bytes = queues.reduce((sum, { directory, marker }) => sum + contenderBytes(session, directory, marker), 0);
+  const maxBytes = Math.floor(ephemerals.limitBytes * shares.reserve);
+  if (bytes > maxBytes) throw ephemerals.limitError(bytes, "acquire", queues[0]?.directory, maxBytes);
+}
+
+const protectionBytes = "/_c_00000000-0000-0000-0000-000000000000-".length;
+
+function contenderBytes({ chroot }: Session, directory: string, name: string): number {
+  return ephemeralBytes(directory, true) + Buffer.byteLength(chroot.prefix) + protectionBytes + Buffer.byteLength(name);
+}
+
+/** The permission to create one contender's znode. */
+export class Slot {
+  readonly #admission: Admission;
+  readonly #lane: Lane;
+  readonly #bytes: number;
+
+  constructor(admission: Admission, lane: Lane, bytes: number) {
+    this.#admission = admission;
+    this.#lane = lane;
+    this.#bytes = bytes;
+  }
+
+  /** Call it once, after the create has succeeded. */
+  created(): void {
+    this.#admission.settle(this.#bytes);
+  }
+
+  /** Call it once, after the create has failed. */
+  failed(): void {
+    this.#admission.settle(this.#bytes);
+    this.release();
+  }
+
+  /** Call it once, after the znode is deleted. */
+  release(): void {
+    this.#admission.release(this.#lane);
+  }
 }
 
 /** This session's contenders for one wait queue. */
 interface Lane {
   readonly key: string;
   slots: number;
-  readonly waiters: LinkedQueue<Waiter>;
+  /** Allocated on demand: most lanes never have a local waiter. */
+  waiters: LinkedQueue<Waiter> | undefined;
 }
 
 interface Waiter {
   readonly lane: Lane;
-  readonly request: AdmissionRequest;
+  /** The size of the contender's path. */
+  readonly bytes: number;
+  /** Whether the contender may hold the lock together with earlier ones, as a reader does. */
+  readonly isShared: boolean;
   settle(slot: Slot | undefined): void;
 }
 
 const admissions = new WeakMap<Session, Admission>();
 
-export function admissionOf(session: Session): Admission {
-  let admission = admissions.get(session);
-  if (admission === undefined) admissions.set(session, (admission = new Admission(session)));
-  return admission;
-}
-
 /**
  * Makes contenders wait locally while the session's ephemeral paths are near their limit. The contenders of one lock are admitted in order, and
- * different locks take turns. Three rules keep holders from waiting for contenders that wait for them:
+ * different locks are served round-robin. Three rules prevent a deadlock between a holder that needs a nested lock and the contenders waiting for it:
  *
- * - Many waiters for few locks use only half of the limit.
- * - The last znode of a lock passes its capacity to the next waiter for that lock.
- * - If the local queue stalls, the newest contenders get half of the remaining reserve: a nested lock is requested after the outer one.
+ * - Additional waiters for a lock may use only half of the limit.
+ * - When the session's last znode for a lock is deleted, its capacity goes to the next waiter for that lock.
+ * - If the local queue stalls, the newest contenders get half of the remaining reserve, because a nested lock is requested after the outer one.
  */
 class Admission {
   readonly #session: Session;
@@ -72,7 +124,7 @@ class Admission {
   readonly #arrivals = new Set<Waiter>();
   /** The bytes of admitted contenders whose creates have not settled. */
   #admittedBytes = 0;
-  /** The least use since the reserve was last opened. A lower one is progress. */
+  /** The lowest usage since the reserve was last opened. A new low counts as progress. */
   #lowestBytes = 0;
   #progressAt = Number.NEGATIVE_INFINITY;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -83,31 +135,48 @@ class Admission {
     this.#ledger.onFreed = () => this.#drain();
     onAbort(session.signal, () => {
       timers.clearTimeout(this.#timer);
-      for (const { waiters } of [...this.#lanes.values()]) for (const waiter of [...waiters]) waiter.settle(undefined);
+      for (const { waiters = [] } of [...this.#lanes.values()])
+        for (const waiter of [...waiters]) waiter.settle(undefined);
     });
   }
 
-  /** For a contender that does not wait. Undefined if contenders for the same lock wait locally. */
-  tryEnter(request: AdmissionRequest): Slot | undefined {
-    const lane = this.#laneOf(request.key);
-    return lane.waiters.size > 0 ? undefined : this.#slot(lane, request.bytes);
+  tryEnter(key: string, bytes: number): Slot | undefined {
+    const lane = this.#laneOf(key);
+    return lane.waiters?.first === undefined ? this.#slot(lane, bytes) : undefined;
   }
 
-  /** @throws the signal's reason, or the session's end */
-  enter(request: AdmissionRequest, signal: AbortSignal | undefined): Slot | Promise<Slot> {
-    const lane = this.#laneOf(request.key);
-    const kind = kindOf(lane, request);
-    const isNext = lane.waiters.size === 0 && this.#queues[kind].size === 0;
-    // The create itself fails in the last two cases.
-    const isHopeless = request.bytes > this.#bytesFor("contender") || this.#session.signal.aborted;
-    if ((isNext && this.#fits(request, this.#bytesFor(kind))) || isHopeless) return this.#slot(lane, request.bytes);
+  enter(key: string, bytes: number, isShared: boolean, signal: AbortSignal | undefined): Slot | Promise<Slot> {
+    const lane = this.#laneOf(key);
+    const kind = kindOf(lane, isShared);
+    const isNext = lane.waiters?.first === undefined && this.#queues[kind].size === 0;
+    if (isNext && this.#fits(bytes, this.#bytesFor(kind))) return this.#slot(lane, bytes);
+    // Waiting cannot help in these two cases, so let the create report the error.
+    if (bytes > this.#bytesFor("contender") || this.#session.signal.aborted) return this.#slot(lane, bytes);
+    return this.#wait(lane, bytes, isShared, signal);
+  }
+
+  /** Reports that the create of an admitted contender has succeeded or failed. */
+  settle(bytes: number): void {
+    this.#admittedBytes -= bytes;
+    this.#drain();
+  }
+
+  /** Frees one of a lane's slots. */
+  release(lane: Lane): void {
+    if (--lane.slots > 0 || !this.#admit(lane, this.#bytesFor("reserve"))) this.#requeue(lane);
+  }
+
+  #wait(lane: Lane, bytes: number, isShared: boolean, signal: AbortSignal | undefined): Promise<Slot> {
+    const kind = kindOf(lane, isShared);
+    const waiters = (lane.waiters ??= new LinkedQueue());
     return new Promise((resolve, reject) => {
       const waiter: Waiter = {
         lane,
-        request,
+        bytes,
+        isShared,
         settle: (slot) => {
           offAbort();
-          lane.waiters.delete(waiter);
+          waiters.delete(waiter);
           this.#arrivals.delete(waiter);
           this.#requeue(lane);
           if (slot !== undefined) resolve(slot);
@@ -117,7 +186,7 @@ class Admission {
       const offAbort = onAbort(signal, () => waiter.settle(undefined));
       if (signal?.aborted === true) return waiter.settle(undefined);
       if (this.#queues[kind].size === 0 || kind === "contender") this.#ledger.poll();
-      lane.waiters.add(waiter);
+      waiters.add(waiter);
       this.#requeue(lane);
       if (kind === "follower") return;
       this.#arrivals.add(waiter);
@@ -125,53 +194,45 @@ class Admission {
     });
   }
 
-  /** Admitted creates that were sent are in the ledger too. */
+  /** The ledger also counts admitted creates after they are sent, so the two figures overlap. */
   get #usedBytes(): number {
     return this.#ledger.settledBytes + Math.max(this.#ledger.inFlightBytes, this.#admittedBytes);
   }
 
-  #bytesFor(share: keyof typeof admissionShares): number {
-    return this.#ledger.limitBytes * admissionShares[share];
+  #bytesFor(share: keyof typeof shares): number {
+    return this.#ledger.limitBytes * shares[share];
   }
 
-  #fits({ bytes }: AdmissionRequest, maxBytes: number): boolean {
+  #fits(bytes: number, maxBytes: number): boolean {
     return this.#usedBytes + bytes <= maxBytes;
   }
 
   #laneOf(key: string): Lane {
     let lane = this.#lanes.get(key);
-    if (lane === undefined) this.#lanes.set(key, (lane = { key, slots: 0, waiters: new LinkedQueue() }));
+    if (lane === undefined) this.#lanes.set(key, (lane = { key, slots: 0, waiters: undefined }));
     return lane;
   }
 
   #slot(lane: Lane, bytes: number): Slot {
     lane.slots++;
     this.#admittedBytes += bytes;
-    return {
-      settled: () => {
-        this.#admittedBytes -= bytes;
-        this.#drain();
-      },
-      release: () => {
-        if (--lane.slots > 0 || !this.#admit(lane, this.#bytesFor("reserve"))) this.#requeue(lane);
-      },
-    };
+    return new Slot(this, lane, bytes);
   }
 
   /** Admits the first waiter of a lane if the session then uses at most `maxBytes`. The lane goes to the end of its queue. */
   #admit(lane: Lane, maxBytes: number): boolean {
-    const waiter = lane.waiters.first;
-    if (waiter === undefined || !this.#fits(waiter.request, maxBytes)) return false;
+    const waiter = lane.waiters?.first;
+    if (waiter === undefined || !this.#fits(waiter.bytes, maxBytes)) return false;
     this.#queues.contender.delete(lane);
     this.#queues.follower.delete(lane);
-    waiter.settle(this.#slot(lane, waiter.request.bytes));
+    waiter.settle(this.#slot(lane, waiter.bytes));
     return true;
   }
 
   #requeue(lane: Lane): void {
     const { follower, contender } = this.#queues;
-    const waiter = lane.waiters.first;
-    const kind = waiter && kindOf(lane, waiter.request);
+    const waiter = lane.waiters?.first;
+    const kind = waiter && kindOf(lane, waiter.isShared);
     if (kind !== "follower") follower.delete(lane);
     if (kind !== "contender") contender.delete(lane);
     if (kind !== undefined) this.#queues[kind].add(lane);
@@ -217,13 +278,13 @@ class Admission {
     const reserveBytes = this.#bytesFor("reserve");
     const halfBytes = (this.#usedBytes + reserveBytes) / 2;
     for (const [index, { lane }] of newest.entries()) {
-      const waiter = lane.waiters.first;
-      const isContender = waiter !== undefined && kindOf(lane, waiter.request) === "contender";
+      const waiter = lane.waiters?.first;
+      const isContender = waiter !== undefined && kindOf(lane, waiter.isShared) === "contender";
       if (isContender) this.#admit(lane, index === 0 ? reserveBytes : halfBytes);
     }
   }
 }
 
-function kindOf({ slots }: Lane, { isShared }: AdmissionRequest): "follower" | "contender" {
+function kindOf({ slots }: Lane, isShared: boolean): "follower" | "contender" {
   return slots > 0 && !isShared ? "follower" : "contender";
 }

@@ -15,77 +15,84 @@ export interface ZnodeIdentity {
 }
 
 /**
- * Reports when a znode is gone, even if it is gone already. The request that arms the watch leaves together with all other requests of this tick. The
- * watch is armed again after every other event, after connection loss and after a refusal. It reports nothing after the session ended: follow the
- * session's signal.
+ * Reports when a znode is deleted, or is already missing. The watch request goes out with the other requests of this
+ * tick. The watch is set again after any other event, after connection loss and after a transient error. It reports
+ * nothing after the session has ended: listen to the session's signal for that.
  *
- * A znode with the same path and another czxid counts as gone. Pass the czxid to also detect a replacement before the first read.
+ * A znode with the same path and another czxid counts as deleted. Pass the czxid to also detect a replacement before
+ * the first read.
  *
- * A session gets no events of a znode that it may not read. The watch then follows the directory, which costs a listing for each change in it and
- * shows only names.
+ * Servers send no events for a znode that the session has no permission to read. In that case it watches the parent,
+ * which costs a listing for each change and compares only names.
  */
 export class DeletionWatch {
   /** Called once. */
   onDeleted: () => void;
-  /** Called once, if the session may read neither the znode nor its directory. Default: the watch looks again from time to time. */
-  readonly #onRefused: ((error: NoAuthError) => void) | undefined;
+  /** Called once if the session can read neither the znode nor its parent. Default: the watch keeps polling. */
+  readonly #onNoAuth: ((error: NoAuthError) => void) | undefined;
   readonly #session: Session;
   readonly #path: string;
   #czxid: bigint | undefined;
   #isGone = false;
   #stopped = false;
   #cancel: () => void = () => {};
-  /** Set while the directory is followed instead of the znode. */
-  #unfollow: (() => void) | undefined;
-  readonly #stopLooking: () => void;
+  /** Set while the parent is watched instead of the znode. */
+  #stopWatchingParent: (() => void) | undefined;
+  readonly #stopPolling: () => void;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
     session: Session,
     znode: string | ZnodeIdentity,
     onDeleted: () => void,
-    onRefused?: (error: NoAuthError) => void,
+    onNoAuth?: (error: NoAuthError) => void,
   ) {
     this.#session = session;
     this.#path = typeof znode === "string" ? znode : znode.path;
     this.#czxid = typeof znode === "string" ? undefined : znode.czxid;
     this.onDeleted = onDeleted;
-    this.#onRefused = onRefused;
-    this.#stopLooking = pollWhileWaiting(session, () => {
-      if (this.#unfollow === undefined) this.#arm();
+    this.#onNoAuth = onNoAuth;
+    this.#stopPolling = pollWhileWaiting(session, () => {
+      if (this.#stopWatchingParent === undefined) this.#arm();
     });
     this.#arm();
   }
 
-  /** Whether the watch found the znode gone before it was stopped. True before `onDeleted` is called. */
+  /** Whether the watch detected the deletion before it was stopped. It is set before `onDeleted` is called. */
   get isGone(): boolean {
     return this.#isGone;
   }
 
-  /** Stops and removes the watch at the server. */
+  /** Stops, and removes the watch from the server. */
   stop(): void {
     if (this.#stopped) return;
     this.abandon();
     this.#cancel();
   }
 
-  /** Stops without removing the watch at the server. Use it before deleting the znode, which uses up that watch too. */
+  /**
+   * Stops without removing the watch from the server. Use it before deleting the znode, which consumes that watch
+   * anyway.
+   */
   abandon(): void {
     this.#stopped = true;
     timers.clearTimeout(this.#timer);
-    this.#stopLooking();
-    this.#unfollow?.();
+    this.#stopPolling();
+    this.#stopWatchingParent?.();
   }
 
-  /** Arms the watch by reading the data. Servers answer `exists` even if they will send no event, and it leaves a watch even if there is no znode. */
+  /**
+   * Sets the watch with `getData`. `exists` succeeds even if the ACL suppresses the event, and it leaves a watch on a
+   * missing znode.
+   */
   #arm(): void {
     if (this.#stopped) return;
-    const cancelBefore = this.#cancel;
+    const cancelPrevious = this.#cancel;
     const { reply, cancel } = watchOnce(this.#session, { kind: "data", path: this.#path }, ({ type }) =>
       type === "deleted" ? this.#gone() : this.#arm(),
     );
     this.#cancel = cancel;
-    cancelBefore();
+    cancelPrevious();
     reply.then(
       ({ stat }) => this.#found(stat.czxid),
       (error: unknown) => this.#failed(error),
@@ -102,20 +109,20 @@ export class DeletionWatch {
     if (this.#stopped || this.#session.signal.aborted) return;
     if (error instanceof ConnectionLossError) this.#armWhenConnected();
     else if (error instanceof NoNodeError) this.#gone();
-    else if (error instanceof NoAuthError) this.#followDirectory();
+    else if (error instanceof NoAuthError) this.#watchParent();
     // A transient error, such as SESSION_MOVED or THROTTLED_OP.
     else if (error instanceof ServerError)
-      this.#timer = timers.setTimeout(() => this.#armWhenConnected(), refusedPauseMs);
+      this.#timer = timers.setTimeout(() => this.#armWhenConnected(), retryDelayMs);
   }
 
-  #followDirectory(): void {
-    this.#unfollow ??= followDeparture(this.#session, this.#path, {
+  #watchParent(): void {
+    this.#stopWatchingParent ??= watchViaParent(this.#session, this.#path, {
       onGone: () => this.#gone(),
-      onRefused: (error) => {
-        this.#unfollow = undefined;
-        if (this.#onRefused === undefined) return;
+      onNoAuth: (error) => {
+        this.#stopWatchingParent = undefined;
+        if (this.#onNoAuth === undefined) return;
         this.stop();
-        this.#onRefused(error);
+        this.#onNoAuth(error);
       },
     });
   }
@@ -135,15 +142,15 @@ export class DeletionWatch {
   }
 }
 
-/** The pause after a temporary refusal. Milliseconds. */
-const refusedPauseMs = 500;
+/** The delay before a retry after a transient error, in milliseconds. */
+const retryDelayMs = 500;
 
 /**
- * Waits until a znode is gone, even if it is gone already. The request that arms the watch leaves together with all other requests of this tick;
- * nothing is left at the server once `done` is settled.
+ * Waits until a znode is deleted, or is found to be missing. The watch request goes out with the other requests of this
+ * tick, and no watch remains on the server after `done` has settled.
  *
- * @returns `done`: resolves when the znode is gone or by `cancel()`; rejects with the session's end, the signal's reason, or NoAuthError if the
- *   session may read neither the znode nor its directory
+ * @returns `done` resolves when the znode is gone or `cancel()` is called. It rejects with the error that ended the
+ *   session, the signal's reason, or NoAuthError if the session can read neither the znode nor its parent.
  */
 export function waitForDeletion(
   session: Session,
@@ -171,8 +178,9 @@ export function waitForDeletion(
 }
 
 /**
- * Reads with a one-shot watch, in this session only. The request is sent before this returns. `listener` is called once at most, at the znode's next
- * event; never after `cancel()`, which also removes the watch at the server, nor after the session ended.
+ * Reads a znode and sets a one-shot watch in this session only. The request is sent before this returns. `listener` is
+ * called at most once, on the znode's next event. It is not called after the session has ended or after `cancel()`,
+ * which also removes the watch from the server.
  */
 export function watchOnce<Kind extends OneShotKind>(
   session: Session,
@@ -183,77 +191,77 @@ export function watchOnce<Kind extends OneShotKind>(
   return core.watches.once(core, { kind, path: session.chroot.toServer(path) }, listener);
 }
 
-export interface Follower {
+interface ChildListener {
   /** Called once, when the znode is gone. */
   readonly onGone: () => void;
-  /** Called once, when the session may not list the directory either. */
-  readonly onRefused: (error: NoAuthError) => void;
+  /** Called once if the session has no permission to list the parent either. */
+  readonly onNoAuth: (error: NoAuthError) => void;
 }
 
-const directories = new WeakMap<Session, Map<string, Departures>>();
+const directories = new WeakMap<Session, Map<string, ParentWatch>>();
 
 /**
- * Reports when a znode that this session may not read is gone: its directory shows that. All waits of one session for znodes of one directory share
- * one watch and one listing.
+ * Detects the deletion of an unreadable znode by watching its parent's children. All such waits of one session in one
+ * directory share a watch and a listing.
  *
- * @param path of a znode that existed a moment ago
- * @returns a function that stops following, and removes the watch at the server when nobody else needs it
+ * @param path a znode that existed a moment ago
+ * @returns a function that ends this wait; the last one also removes the watch from the server
  */
-function followDeparture(session: Session, path: string, follower: Follower): () => void {
+function watchViaParent(session: Session, path: string, listener: ChildListener): () => void {
   const directory = parentPath(path);
-  const open = directories.get(session) ?? new Map<string, Departures>();
+  const open = directories.get(session) ?? new Map<string, ParentWatch>();
   directories.set(session, open);
-  const departures = open.get(directory) ?? new Departures(session, directory, () => open.delete(directory));
-  open.set(directory, departures);
-  return departures.add(nodeName(path), follower);
+  const watch = open.get(directory) ?? new ParentWatch(session, directory, () => open.delete(directory));
+  open.set(directory, watch);
+  return watch.add(nodeName(path), listener);
 }
 
 /**
- * The most names that a client lists in a millisecond. Every change wakes every client that follows a directory: the longer a line is, the less often
- * each of them lists it. After a listing of a hundred names the client rests for 5 ms.
+ * Rate limit for listings, in names per millisecond. Every change wakes every client that watches the directory, so
+ * longer queues are listed less often. After a listing of 100 names the client pauses for 5 ms.
  */
 const namesPerMs = 20;
 
-class Departures {
+class ParentWatch {
   readonly #session: Session;
   readonly #directory: string;
   readonly #onUnused: () => void;
-  readonly #followers = new Map<Follower, string>();
+  readonly #listeners = new Map<ChildListener, string>();
   #shot: OneShot<"children"> | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** The moment, by `performance.now()`, from which the directory may be listed again. */
-  #restedAt = 0;
-  readonly #stopLooking: () => void;
+  /** The `performance.now()` time from which the directory may be listed again. */
+  #nextListingAt = 0;
+  readonly #stopPolling: () => void;
 
   constructor(session: Session, directory: string, onUnused: () => void) {
     this.#session = session;
     this.#directory = directory;
     this.#onUnused = onUnused;
-    this.#stopLooking = pollWhileWaiting(session, () => this.#list());
+    this.#stopPolling = pollWhileWaiting(session, () => this.#list());
   }
 
-  add(name: string, follower: Follower): () => void {
-    this.#followers.set(follower, name);
-    // The watch reports every change after the listing that armed it.
-    if (this.#followers.size === 1) this.#list();
-    return () => this.#drop(follower);
+  add(name: string, listener: ChildListener): () => void {
+    this.#listeners.set(listener, name);
+    // One listing is enough: its watch reports every later change.
+    if (this.#listeners.size === 1) this.#list();
+    return () => this.#drop(listener);
   }
 
-  #drop(follower: Follower): void {
-    if (!this.#followers.delete(follower) || this.#followers.size > 0) return;
+  #drop(listener: ChildListener): void {
+    if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
     timers.clearTimeout(this.#timer);
-    this.#stopLooking();
+    this.#stopPolling();
     this.#shot?.cancel();
     this.#onUnused();
   }
 
   #list(): void {
-    if (this.#followers.size === 0) return;
+    if (this.#listeners.size === 0) return;
     timers.clearTimeout(this.#timer);
     const before = this.#shot;
     const path = this.#directory;
     const shot = watchOnce(this.#session, { kind: "children", path }, () =>
-      this.#listAfter(Math.max(0, this.#restedAt - timers.performance.now())),
+      this.#listAfter(Math.max(0, this.#nextListingAt - timers.performance.now())),
     );
     this.#shot = shot;
     before?.cancel();
@@ -270,16 +278,16 @@ class Departures {
   }
 
   #listed(names: ReadonlySet<string>): void {
-    this.#restedAt = timers.performance.now() + Math.floor(names.size / namesPerMs);
-    for (const [follower, name] of [...this.#followers]) {
+    this.#nextListingAt = timers.performance.now() + Math.floor(names.size / namesPerMs);
+    for (const [listener, name] of [...this.#listeners]) {
       if (names.has(name)) continue;
-      this.#drop(follower);
-      follower.onGone();
+      this.#drop(listener);
+      listener.onGone();
     }
   }
 
   #failed(error: unknown): void {
-    if (this.#session.signal.aborted || this.#followers.size === 0) return;
+    if (this.#session.signal.aborted || this.#listeners.size === 0) return;
     if (error instanceof ConnectionLossError) {
       this.#session.whenConnected().then(
         () => this.#list(),
@@ -288,37 +296,37 @@ class Departures {
     } else if (error instanceof NoNodeError) {
       this.#listed(new Set());
     } else if (error instanceof NoAuthError) {
-      for (const follower of [...this.#followers.keys()]) {
-        this.#drop(follower);
-        follower.onRefused(error);
+      for (const listener of [...this.#listeners.keys()]) {
+        this.#drop(listener);
+        listener.onNoAuth(error);
       }
     } else if (error instanceof ServerError) {
-      this.#listAfter(refusedPauseMs);
+      this.#listAfter(retryDelayMs);
     }
   }
 }
 
-/** How long to rely on a watch before looking again, milliseconds. */
-const relianceMs = 30_000;
+/** The interval of the polls that back up a watch, in milliseconds. */
+const pollIntervalMs = 30_000;
 
-const rounds = new WeakMap<Session, Rounds>();
+const pollers = new WeakMap<Session, Poller>();
 
 /**
- * Calls `look` about every half a minute, to back up a watch. If the znode's ACL changes so that the session may not read it any more, the watch's
- * event does not come, and nothing reports such a change. Ends with the session.
+ * Calls `poll` about every 30 seconds until the session ends, as a backup for a watch. If a znode's ACL changes so that
+ * the session can no longer read it, the server silently drops the watch's event.
  *
- * @returns a function that ends the calls
+ * @returns a function that stops the polling
  */
-export function pollWhileWaiting(session: Session, look: () => void): () => void {
+export function pollWhileWaiting(session: Session, poll: () => void): () => void {
   if (session.signal.aborted) return () => {};
-  const round = rounds.get(session) ?? new Rounds(session);
-  rounds.set(session, round);
-  return round.add(look);
+  const poller = pollers.get(session) ?? new Poller(session);
+  pollers.set(session, poller);
+  return poller.add(poll);
 }
 
-/** One timer for a whole session: thousands may wait in it. */
-class Rounds {
-  /** When each function is due, the earliest first. */
+/** Runs all polls of a session on one timer, because a session may have thousands of waiters. */
+class Poller {
+  /** When each poll is due, earliest first. */
   readonly #dueAt = new Map<() => void, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -329,29 +337,29 @@ class Rounds {
     });
   }
 
-  add(look: () => void): () => void {
-    this.#dueAt.set(look, timers.performance.now() + relianceMs);
-    if (this.#dueAt.size === 1) this.#wait(relianceMs);
+  add(poll: () => void): () => void {
+    this.#dueAt.set(poll, timers.performance.now() + pollIntervalMs);
+    if (this.#dueAt.size === 1) this.#wait(pollIntervalMs);
     return () => {
-      if (this.#dueAt.delete(look) && this.#dueAt.size === 0) timers.clearTimeout(this.#timer);
+      if (this.#dueAt.delete(poll) && this.#dueAt.size === 0) timers.clearTimeout(this.#timer);
     };
   }
 
   #wait(delayMs: number): void {
     timers.clearTimeout(this.#timer);
-    this.#timer = timers.setTimeout(() => this.#go(), delayMs);
+    this.#timer = timers.setTimeout(() => this.#pollDue(), delayMs);
     this.#timer.unref();
   }
 
-  /** Calls a part of the due functions at a time, so that those that began together do not go on looking together. */
-  #go(): void {
+  /** Runs only some of the due polls at a time, to spread out those that started together. */
+  #pollDue(): void {
     const now = timers.performance.now();
     let left = Math.ceil(this.#dueAt.size / 20);
-    for (const [look, dueAt] of this.#dueAt) {
+    for (const [poll, dueAt] of this.#dueAt) {
       if (dueAt > now || left-- === 0) break;
-      this.#dueAt.delete(look);
-      this.#dueAt.set(look, now + relianceMs);
-      look();
+      this.#dueAt.delete(poll);
+      this.#dueAt.set(poll, now + pollIntervalMs);
+      poll();
     }
     const [next] = this.#dueAt.values();
     if (next !== undefined) this.#wait(Math.max(1_000, next - now));

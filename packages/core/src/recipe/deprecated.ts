@@ -5,6 +5,9 @@
  */
 
 import { Notifier } from "../async/notifier.ts";
+import type { Session } from "../session/session.ts";
+import { type ContenderNode, type EnqueueOptions, enqueue, type WaitResult, waitUntilFirst } from "./acquire.ts";
+import type { Position, WaitQueue } from "./wait-queue.ts";
 
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
@@ -168,27 +171,11 @@ export {
   /** @deprecated Use `acquireLease`. */
   acquireLease as firstInLine,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type ContenderNode as Place,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type EnqueueOptions as LineUpOptions,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  enqueue as lineUp,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  isFirst,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type ListedContenderNode as ListedPlace,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type Position as Standing,
-  /** @deprecated Use `sortContenders`. */
-  sortContenders as inOrder,
-  /** @deprecated Use `WaitQueue`. */
-  type WaitQueue as WaitingLine,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type WaitResult as Turn,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type WaitResult,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  waitUntilFirst as untilFirst,
 } from "./acquire.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
@@ -212,6 +199,10 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type WriteOutcome as Fate,
 } from "./compare-and-set.ts";
+export {
+  /** @deprecated Use `sortContenders`. */
+  sortContenders as inOrder,
+} from "./contender-names.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   DeletionWatch,
@@ -267,12 +258,8 @@ export {
 export {
   /** @deprecated Use `CompositeLease`. */
   CompositeLease as JointLease,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  /** @deprecated Use `deleteOwnNode`. */
   deleteOwnNode as deleteOwn,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  NodeLease,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type NodeLeaseOptions,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type SuspendedPolicy,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
@@ -290,6 +277,12 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type Write,
 } from "./typed-value.ts";
+export {
+  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
+  type Position as Standing,
+  /** @deprecated Use `WaitQueue`. */
+  type WaitQueue as WaitingLine,
+} from "./wait-queue.ts";
 
 /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
 export class Bell extends Notifier {
@@ -317,3 +310,31 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   clampDelay,
 } from "../time/timers.ts";
+
+/** @deprecated Use `acquireLease`. */
+export interface Place extends Omit<ContenderNode, "queue" | "position"> {
+  readonly line: WaitQueue;
+  readonly standing: Position;
+}
+
+/** @deprecated Use `acquireLease`. */
+export interface ListedPlace extends Place {
+  names: readonly string[];
+}
+
+/** @deprecated Use `acquireLease`. */
+export async function lineUp(session: Session, line: WaitQueue, options?: EnqueueOptions): Promise<ListedPlace> {
+  const { path, name, czxid, position, names } = await enqueue(session, line, options);
+  return { session, line, path, name, czxid, standing: position, names };
+}
+
+/** @deprecated Use `acquireLease`. */
+export function isFirst({ standing }: Place): boolean {
+  return standing.kind === "first";
+}
+
+/** @deprecated Use `acquireLease`. */
+export function untilFirst(place: Place, signal: AbortSignal | undefined): Promise<WaitResult> {
+  const { session, line, path, name, czxid, standing } = place;
+  return waitUntilFirst({ session, queue: line, path, name, czxid, position: standing }, signal);
+}

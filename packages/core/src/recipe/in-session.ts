@@ -9,16 +9,17 @@ import { timers } from "../time/timers.ts";
 import { checkClient } from "./check-client.ts";
 
 /**
- * Runs attempts in one session after the other: again in the next one when a session is lost, and again in the same one after `undefined`.
+ * Calls `attempt` with the client's current session until it returns a value. If the session is lost, it retries in the
+ * next session. If the attempt returns `undefined`, it retries immediately.
  *
- * @throws the error of an attempt while its session lives; ClosedError; the signal's reason
+ * @throws the attempt's error if the session is still alive; ClosedError; the signal's reason
  */
 export async function retryAcrossSessions<T>(
   client: Client,
   signal: AbortSignal | undefined,
   attempt: (session: Session) => Promise<T | undefined>,
 ): Promise<T> {
-  checkClient(client, { op: "throughSessions" });
+  checkClient(client, { op: "retryAcrossSessions" });
   for (;;) {
     const isReady = client.session.connected && signal?.aborted !== true;
     const session = isReady ? client.session : await client.whenConnected({ signal });
@@ -33,15 +34,15 @@ export async function retryAcrossSessions<T>(
 }
 
 /**
- * Repeats a request over connection loss until a server answers it. The request must be safe to repeat. This is for requests through a Session: each
- * of them waits for a connection, and they end with the session.
+ * Retries a request on connection loss until a server responds. The request must be idempotent. Send it through a
+ * `Session`, whose requests wait for a connection and fail when the session ends.
  *
- * @throws the server's refusal, or the session's end
+ * @throws ServerError; the error that ended the session
  */
-export async function retryOnConnectionLoss<T>(ask: () => Promise<T>): Promise<T> {
+export async function retryOnConnectionLoss<T>(request: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await ask();
+      return await request();
     } catch (error) {
       if (!(error instanceof ConnectionLossError)) throw error;
     }
@@ -49,10 +50,10 @@ export async function retryOnConnectionLoss<T>(ask: () => Promise<T>): Promise<T
 }
 
 /**
- * Runs reads that belong together over one connection, so that the server answers them in order. If the connection was lost meanwhile, runs all of
- * them anew.
+ * Runs related reads over a single connection, so that the server processes them in order. If the connection is lost in
+ * between, it runs all of them again.
  *
- * @throws the server's refusal, or the session's end
+ * @throws ServerError; the error that ended the session
  */
 export async function readOnOneConnection<T>(session: Session, read: () => Promise<T>): Promise<T> {
   for (;;) {
@@ -71,13 +72,14 @@ export async function readOnOneConnection<T>(session: Session, read: () => Promi
 }
 
 /**
- * Resolves at once while the session is certain to live, else when a server has confirmed that it does. A process that was frozen reads old messages
- * before it notices that its time is up: it must not hand out their content as the truth.
+ * Resolves immediately if the session is known to be alive, and otherwise after a server has confirmed it. A process
+ * that was paused reads old messages before it notices that its deadline has passed, and must not act on them.
  *
- * @throws the session's end
+ * @throws the error that ended the session
  */
 export async function confirmSession(session: Session): Promise<void> {
-  // Real servers may keep a connection whose session has expired, and answer reads and heartbeats. The leader knows its sessions.
+  // A server may keep the connection of an expired session open, and still respond to reads and pings. Only the leader
+  // knows for sure.
   while (!isSessionConfirmed(session)) await retryOnConnectionLoss(() => session.sync("/", { quorum: true }));
 }
 
@@ -86,26 +88,26 @@ export function isSessionConfirmed(session: Session): boolean {
 }
 
 /**
- * The number of the newest transaction that a server has reported in this session: later reads are at least as new. Undefined if the driver does not
- * know.
+ * The highest zxid that a server has reported in this session. Later reads are at least as recent. Undefined if the
+ * driver does not expose it.
  */
 export function seenZxid(session: Session): bigint | undefined {
   return coreOf(session).seenZxid;
 }
 
-/** Servers that answer at all need far less time to remove a znode. Milliseconds. */
-const tidyMs = 500;
+/** In milliseconds. A responsive server deletes a znode in far less time. */
+const cleanupMs = 500;
 
 /**
- * For `within()` around waits that leave something at the servers: it is gone when the caller learns that a bound was hit, unless it cannot be
- * removed now.
+ * The cleanup time for `withDeadline()` around a wait that creates znodes. They are then deleted before the caller sees
+ * the timeout or abort, unless the client is disconnected.
  */
 export function cleanupTimeoutMs(client: Client): () => number {
-  return () => (client.state === "connected" ? tidyMs : 0);
+  return () => (client.state === "connected" ? cleanupMs : 0);
 }
 
-/** Codes of errors found on this side that the same request would meet again. */
-const finalCodes: ReadonlySet<unknown> = new Set<unknown>([
+/** Client-side errors that a retry of the same request would hit again. */
+const permanentCodes: ReadonlySet<unknown> = new Set<unknown>([
   "ENCODING",
   "INVALID_ARGUMENT",
   "SEQUENCE_EXHAUSTED",
@@ -113,13 +115,16 @@ const finalCodes: ReadonlySet<unknown> = new Set<unknown>([
   "UNSUPPORTED",
 ]);
 
-/** Whether a repeat cannot help: for recipes that go on by themselves. An error that is not the SDK's own is a mistake, and stays one. */
+/**
+ * Whether a retry cannot help, as with NoAuthError or InvalidArgumentError. An error that does not come from Quorate is
+ * treated as a bug, and so as permanent.
+ */
 export function isPermanentError(error: unknown): boolean {
   if (!QuorateError.isQuorateError(error)) return true;
-  return finalCodes.has(error.code) || permanentErrorCodes.has(error.code);
+  return permanentCodes.has(error.code) || permanentErrorCodes.has(error.code);
 }
 
-/** Resolves with `"unreadable"` if the session may not read the znode, which exists all the same. */
+/** Resolves with `"unreadable"` if the znode exists but the session has no permission to read it. */
 export async function catchNoAuth<T>(reading: Promise<T>): Promise<T | "unreadable"> {
   try {
     return await reading;
@@ -129,8 +134,13 @@ export async function catchNoAuth<T>(reading: Promise<T>): Promise<T | "unreadab
   }
 }
 
+/** Whether a znode exists, even if the session has no permission to read it. Retries on connection loss. */
+export async function znodeExists(session: Session, path: string): Promise<boolean> {
+  return (await catchNoAuth(retryOnConnectionLoss(() => session.exists(path)))) !== undefined;
+}
+
 /**
- * For recipes that cannot do without a capability: reports its absence before the recipe begins anything.
+ * Lets a recipe fail early if the driver or the server lacks a capability that it needs.
  *
  * @throws UnsupportedError
  */

@@ -6,7 +6,7 @@
 
 export { type CallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
 export { ignoreNoNode } from "../errors/server-errors.ts";
-export { type AcquireLeaseOptions, acquireLease, type Contender, sortContenders, type WaitQueue } from "./acquire.ts";
+export { type AcquireLeaseOptions, acquireLease } from "./acquire.ts";
 export {
   type CompareAndSetOptions,
   compareAndSet,
@@ -14,10 +14,12 @@ export {
   readNewest,
   type WriteResult,
 } from "./compare-and-set.ts";
+export { type Contender, sortContenders } from "./contender-names.ts";
 export * from "./deprecated.ts";
 export { isPermanentError, retryAcrossSessions, retryOnConnectionLoss } from "./in-session.ts";
 export { type KeepOptions } from "./keep-alive/options.ts";
 export { EphemeralNode, keepAlive } from "./keep-alive.ts";
-export { CompositeLease, type Lease } from "./lease.ts";
+export { CompositeLease, deleteOwnNode, type Lease, NodeLease, type NodeLeaseOptions } from "./lease.ts";
 export { type RetryTransientOptions, retryTransient } from "./retry.ts";
 export { InvalidValueError, TypedValue, type TypedValueOptions } from "./typed-value.ts";
+export { type WaitQueue } from "./wait-queue.ts";

@@ -1,6 +1,9 @@
 import type { LeaseLostError } from "../errors/client-errors.ts";
 
-/** Whether a lease is lost, as an error and as a signal. It makes the signal on demand: that is costly, and most leases end before anybody asks. */
+/**
+ * Records the loss of a lease as an error and an AbortSignal. The signal is created on demand, because it is expensive
+ * and rarely read.
+ */
 export class LeaseLoss {
   #error: LeaseLostError | undefined;
   #controller: AbortController | undefined;
@@ -17,14 +20,14 @@ export class LeaseLoss {
   }
 
   /**
-   * The first error counts, and later calls do nothing.
+   * Records the first error. Later calls do nothing.
    *
-   * @param tidy runs before the listeners of the signal, so that they see a lease that has ended
+   * @param cleanup runs before the signal's listeners, so that they see an ended lease
    */
-  record(error: LeaseLostError, tidy: () => void): void {
+  record(error: LeaseLostError, cleanup: () => void): void {
     if (this.#error !== undefined) return;
     this.#error = error;
-    tidy();
+    cleanup();
     this.#controller?.abort(error);
   }
 }

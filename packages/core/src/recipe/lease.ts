@@ -1,13 +1,12 @@
 import { ErrorCode } from "@quorate/protocol";
-import { type Data } from "../arguments/arguments.ts";
-import { describeValue } from "../arguments/describe-value.ts";
+import type { Data } from "../arguments/arguments.ts";
+import { invalidArgument } from "../arguments/ranges.ts";
 import { onAbort } from "../async/abort.ts";
 import { type CallOptions } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../diagnostics/tracing.ts";
 import {
   ClosedError,
-  InvalidArgumentError,
   LeaseLostError,
   type LeaseLostReason,
   SessionExpiredError,
@@ -21,49 +20,67 @@ import { DeletionWatch } from "./deletion-watch.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
 import { LeaseLoss } from "./lease-loss.ts";
 
-/** Every exclusive recipe gives a lease to its holder. The lease proves the hold, and tells the truth about how long it lasts. */
+/**
+ * Proof that the caller holds a lock, a leadership term or another exclusive resource. It also reports when that hold
+ * may have been lost.
+ */
 export interface Lease extends AsyncDisposable {
-  /** Grows strictly from holder to holder. The czxid of the holder's znode, unless a recipe says otherwise. */
+  /**
+   * Strictly increases from holder to holder. It is the czxid of the holder's znode, unless a recipe says otherwise.
+   */
   readonly fencingToken: bigint;
   /**
-   * Aborts with a LeaseLostError when someone else may be the holder: the session ended, the local deadline passed, someone else deleted the holder's
-   * znode, or the connection is suspended and the policy says so. `release()` does not abort it.
+   * Aborts with a LeaseLostError when another client may have become the holder: the session ended, the local deadline
+   * passed, another client deleted the holder's znode, or the connection was lost with `onSuspended: "abort"`.
+   * `release()` does not abort it.
    */
   readonly signal: AbortSignal;
-  /** The moment, by `performance.now()` in milliseconds, up to which the lease is certain. It moves on while the servers answer. */
+  /**
+   * The time until which the lease is guaranteed, in `performance.now()` milliseconds. It advances as long as the
+   * servers respond.
+   */
   readonly validUntil: number;
   /**
-   * Looks at the clock itself: after a blocked event loop or a sleep of the process, the signal had no chance to abort yet.
+   * Throws unless the lease is still held. It checks the clock, so it also detects a loss after a blocked event loop or
+   * a paused process, before the signal has had a chance to abort.
    *
    * @throws LeaseLostError
    */
   assertHeld(): void;
   /**
-   * Starts a fenced write: the transaction first checks that the holder's znode exists. So it applies nothing once the lease is gone, even if this
-   * process believes that it holds the lease.
+   * Starts a fenced transaction, which first checks that the holder's znode exists. So it applies nothing after the
+   * lease is lost, even if this process has not noticed the loss yet.
    */
   transaction(): LeaseTransaction;
   /**
-   * Gives the lease back. Idempotent. Retries over connection loss until the holder's znode is gone or the session has ended, which removes it too;
-   * so it never takes longer than the session's deadline.
+   * Releases the lease. Idempotent. It retries on connection loss until the holder's znode is deleted or the session
+   * has ended, so it never takes longer than the session's deadline.
    */
   release(): Promise<void>;
 }
 
-/** A transaction guarded by a lease. Indexes of errors and results count the caller's operations from 0, without the guard. */
+/**
+ * A transaction guarded by a lease. The indexes of errors and results count only the caller's operations, starting at
+ * 0.
+ */
 export interface LeaseTransaction extends Transaction {
-  /** @throws LeaseLostError when the lease is gone: nothing was applied then; the errors of any other transaction */
-  commit(callOptions?: CallOptions): Promise<TransactionResult[]>;
+  /**
+   * @throws LeaseLostError if the lease is no longer held, and nothing was applied; the errors of any other transaction
+   */
+  commit(options?: CallOptions): Promise<TransactionResult[]>;
 }
 
 /**
- * The policy for a lost connection while the session may live. `hold-until-deadline`: the lease is still held, up to `validUntil`. `abort`: the lease
- * is lost at once, for work that must not go on unseen; nobody else gets it before `release()` or the end of the session.
+ * What happens to a lease when the connection is lost but the session may still be alive.
+ *
+ * - `hold-until-deadline`: the lease stays held until `validUntil`.
+ * - `abort`: the lease is lost immediately, for work that must stop while disconnected. No other client acquires it
+ *   until `release()` is called or the session ends.
  */
 export type SuspendedPolicy = "hold-until-deadline" | "abort";
 
 /**
- * The policy for an option's value.
+ * Validates the `onSuspended` option and applies its default.
  *
  * @throws InvalidArgumentError
  */
@@ -72,51 +89,55 @@ export function suspendedPolicy(
   context: { readonly op: string; readonly path: string },
 ): SuspendedPolicy {
   if (policy === "hold-until-deadline" || policy === "abort") return policy;
-  const message = `onSuspended ${describeValue(policy)} is neither "hold-until-deadline" nor "abort"`;
-  throw new InvalidArgumentError(message, context);
+throw invalidArgument("onSuspended", '"hold-until-deadline" or "abort"', policy, context);
 }
 
 export interface NodeLeaseOptions {
   /** The session that owns the znode. */
   readonly session: Session;
-  /** The holder's ephemeral znode. Fenced transactions and the default release go by this path: use a name that never repeats. */
+  /**
+   * The holder's ephemeral znode. Fenced transactions and the default release identify it by path, so use a name that
+   * is never reused.
+   */
   readonly path: string;
   /** The czxid of that znode. The lease is lost if the path has another czxid. Default: the czxid that the watch reads first. */
   readonly czxid?: bigint | undefined;
   /** Usually that czxid. */
   readonly fencingToken: bigint;
-  /** The held resource, for messages: such as `lock /locks/orders`. */
+  /** Names the resource in messages, such as `lock /locks/orders`. */
   readonly subject: string;
-  /** The held resource, for diagnostics. Default none: subscribers do not hear of leases that a recipe needs for itself. */
+  /** Identifies the resource on the diagnostics channels. Default: the lease is not published. */
   readonly resource?: LeasedResource | undefined;
   readonly onSuspended: SuspendedPolicy;
   readonly logger: Logger;
-  /** A watch on the holder's znode that is armed already; the lease takes it over. */
+  /** An existing watch on the holder's znode, which the lease takes over. For Quorate's own recipes. */
   readonly watch?: DeletionWatch | undefined;
   /**
-   * Another znode that must have this version as long as the lease is held. Fenced transactions check it if the next holder's znode will have the
-   * same name.
+   * Another znode that must keep this version while the lease is held. Fenced transactions check it, which is needed if
+   * the next holder's znode has the same name.
    */
   readonly versioned?: { readonly path: string; readonly version: number } | undefined;
   /** Further znodes that every fenced transaction checks. The lease is lost if one is missing or has another version. Default none. */
   readonly checks?: readonly { readonly path: string; readonly version?: number | undefined }[] | undefined;
   /**
-   * A deadline of the recipe's own, by `performance.now()` in milliseconds, which limits `validUntil` and `assertHeld()`. Call `expire()` when it
-   * passes, so that the signal aborts. Default: only the session's deadline applies.
+   * An additional deadline in `performance.now()` milliseconds, which limits `validUntil` and `assertHeld()`. Call
+   * `expire()` when it passes, so that the signal aborts. Default: only the session's deadline applies.
    */
   readonly deadline?: (() => number) | undefined;
-  /** Gives the lease back. Default: deletes the znode, over connection loss. */
+  /** Releases the lease. Default: deletes the znode, and retries on connection loss. */
+  readonly release?: (() => Promise<void>) | undefined;
+  /** @deprecated Use `release`. */
   readonly giveBack?: (() => Promise<void>) | undefined;
 }
 
 /**
- * How long a lease lasts before it watches its znode, milliseconds. Most leases are shorter and save that request: a fenced transaction finds a
- * missing znode in any case.
+ * How long a lease is held before it watches its znode, in milliseconds. Most leases are shorter and save that request.
+ * A fenced transaction detects a missing znode either way.
  */
 const watchAfterMs = 100;
 
-/** Leases of one session without a watch yet, the oldest first. One timer serves them all: when it is due, it looks at the leases that are left. */
-class Unwatched {
+/** The leases of one session that have no watch yet, oldest first. They share one timer. */
+class DelayedWatches {
   readonly #dueAt = new Map<() => void, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -124,38 +145,41 @@ class Unwatched {
     onAbort(session.signal, () => timers.clearTimeout(this.#timer));
   }
 
-  /** @returns a function that calls it off */
+  /** @returns a function that cancels the call */
   add(watch: () => void): () => void {
     this.#dueAt.set(watch, timers.performance.now() + watchAfterMs);
-    if (this.#timer === undefined) this.#lookIn(watchAfterMs);
+    if (this.#timer === undefined) this.#checkIn(watchAfterMs);
     return () => this.#dueAt.delete(watch);
   }
 
-  #lookIn(delayMs: number): void {
-    this.#timer = timers.setTimeout(() => this.#look(), delayMs);
+  #checkIn(delayMs: number): void {
+    this.#timer = timers.setTimeout(() => this.#check(), delayMs);
     this.#timer.unref();
   }
 
-  #look(): void {
+  #check(): void {
     this.#timer = undefined;
     const now = timers.performance.now();
     for (const [watch, dueAt] of this.#dueAt) {
-      if (dueAt > now) return this.#lookIn(Math.ceil(dueAt - now));
+      if (dueAt > now) return this.#checkIn(Math.ceil(dueAt - now));
       this.#dueAt.delete(watch);
       watch();
     }
   }
 }
 
-const unwatched = new WeakMap<Session, Unwatched>();
+const delayedWatches = new WeakMap<Session, DelayedWatches>();
 
-function unwatchedIn(session: Session): Unwatched {
-  const known = unwatched.get(session) ?? new Unwatched(session);
-  unwatched.set(session, known);
+function delayedWatchesOf(session: Session): DelayedWatches {
+  const known = delayedWatches.get(session) ?? new DelayedWatches(session);
+  delayedWatches.set(session, known);
   return known;
 }
 
-/** A lease that one ephemeral znode stands for. */
+/**
+ * A lease that is backed by one ephemeral znode. `acquireLease()` returns one; construct it directly for a znode that
+ * the recipe created itself.
+ */
 export class NodeLease implements Lease {
   readonly fencingToken: bigint;
   /** The holder's znode. */
@@ -168,7 +192,7 @@ export class NodeLease implements Lease {
   readonly #logger: Logger;
   readonly #loss = new LeaseLoss();
   readonly #stopListening: () => void;
-  readonly #takeBack: () => Promise<void>;
+  readonly #deleteHold: () => Promise<void>;
   #stopWaiting: (() => void) | undefined;
   readonly #checks: NonNullable<NodeLeaseOptions["checks"]>;
   readonly #deadline: NodeLeaseOptions["deadline"];
@@ -190,8 +214,8 @@ export class NodeLease implements Lease {
     const { versioned, checks = [] } = options;
     this.#checks = versioned === undefined ? checks : [versioned, ...checks];
     this.#deadline = options.deadline;
-    this.#takeBack = options.giveBack ?? (() => this.#deleteZnode());
-    if (leaseChannel.hasSubscribers) this.#tell("acquired");
+    this.#deleteHold = options.release ?? options.giveBack ?? (() => this.#deleteZnode());
+    if (leaseChannel.hasSubscribers) this.#publish("acquired");
 
     const offSuspended =
       onSuspended === "abort"
@@ -209,7 +233,7 @@ export class NodeLease implements Lease {
     if (watch !== undefined) {
       watch.onDeleted = onDeleted;
     } else if (!session.signal.aborted) {
-      this.#stopWaiting = unwatchedIn(session).add(() => {
+      this.#stopWaiting = delayedWatchesOf(session).add(() => {
         this.#watch = new DeletionWatch(session, { path, czxid }, onDeleted);
       });
     }
@@ -222,7 +246,10 @@ export class NodeLease implements Lease {
     return this.#loss.signal;
   }
 
-  /** Tells one listener of the loss, at once if the lease is lost already. For recipes that wrap the lease: a signal costs far more. */
+  /**
+   * Registers the only listener for the loss, and calls it immediately if the lease is already lost. For wrappers: it
+   * is far cheaper than a signal.
+   */
   onceLost(listener: (error: LeaseLostError) => void): void {
     if (this.#loss.error === undefined) this.#onLost = listener;
     else listener(this.#loss.error);
@@ -234,7 +261,7 @@ export class NodeLease implements Lease {
 
   assertHeld(): void {
     if (this.#loss.error !== undefined) throw this.#loss.error;
-    if (this.#released !== undefined) throw this.#givenBack();
+    if (this.#released !== undefined) throw this.#releasedError();
     const { nowMs } = coreOf(this.#session);
     if (nowMs >= this.#session.validUntil) {
       throw this.#error("deadline-passed", "no server confirmed the session in time");
@@ -244,7 +271,7 @@ export class NodeLease implements Lease {
     }
   }
 
-  /** Loses the lease because the `deadline` option has passed. Does nothing after a release or another loss. */
+  /** Marks the lease as lost because the `deadline` option has passed. Does nothing after a release or another loss. */
   expire(cause?: unknown): void {
     if (this.#released === undefined) this.#lose("deadline-passed", "it was not renewed in time", cause);
   }
@@ -263,19 +290,19 @@ export class NodeLease implements Lease {
       gone: (cause) =>
         this.#released === undefined
           ? this.#lose("node-deleted", "its znode was deleted", cause)
-          : this.#givenBack(cause),
+          : this.#releasedError(cause),
     };
   }
 
   release(): Promise<void> {
-    this.#released ??= this.#giveBack();
+    this.#released ??= this.#release();
     return this.#released;
   }
 
   /**
-   * Ends the lease by a write of the recipe's own that removes the znode. The lease is held until the write is done. If the write fails, the lease
-   * stays held, unless the znode turns out to be gone. Calls run one after the other: if the first of several ends the lease, the others find it
-   * released.
+   * Ends the lease with a custom write that deletes the znode. The lease is held until the write completes. If the
+   * write fails, the lease stays held unless the znode turns out to be deleted. Concurrent calls run in sequence, so
+   * after one has ended the lease, the others find it released.
    *
    * @throws LeaseLostError if the lease is not held, before anything is written; the write's error
    */
@@ -285,22 +312,25 @@ export class NodeLease implements Lease {
     return ending;
   }
 
-  /** Like `release()`, but logs a failure instead of throwing it: it must not hide an error of the body. */
+  /**
+   * Like `release()`, but logs a failure instead of throwing it, so that it does not hide an error from the
+   * `await using` block.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     try {
       await this.release();
     } catch (error) {
-      this.#logger.error(`could not release the ${this.#subject}`, { error });
+      this.#logger.error(`failed to release the ${this.#subject}`, { error });
     }
   }
 
-  async #giveBack(): Promise<void> {
+  async #release(): Promise<void> {
     this.#end();
     this.#watch?.abandon();
-    await this.#takeBack();
+    await this.#deleteHold();
   }
 
-  /** A znode that is known to be gone is not deleted: its path may belong to another holder by now. */
+  /** Skips the delete if the znode is known to be gone, because its path may belong to another holder by now. */
   #deleteZnode(): Promise<void> {
     return this.#watch?.isGone === true ? Promise.resolve() : deleteOwnNode(this.#session, this.path);
   }
@@ -312,7 +342,7 @@ export class NodeLease implements Lease {
       await write();
     } catch (error) {
       this.#isEnding = false;
-      // The session ended before anything was applied: the lost lease is all there is to report.
+      // If the session ended before anything was applied, report the lost lease instead.
       const isEnded = error instanceof SessionExpiredError || error instanceof ClosedError;
       if (isEnded && error.outcome === "not-applied") this.assertHeld();
       if (this.#watch?.isGone === true) this.#lose("node-deleted", "its znode was deleted", error);
@@ -330,9 +360,9 @@ export class NodeLease implements Lease {
     else this.#lose("session-ended", "the session ended", cause);
   }
 
-  #lose(reason: LeaseLostReason, why: string, cause?: unknown): LeaseLostError {
+  #lose(reason: LeaseLostReason, detail: string, cause?: unknown): LeaseLostError {
     if (this.#loss.error !== undefined) return this.#loss.error;
-    const error = this.#error(reason, why, cause);
+    const error = this.#error(reason, detail, cause);
     this.#loss.record(error, () => {
       this.#end();
       this.#watch?.stop();
@@ -343,13 +373,13 @@ export class NodeLease implements Lease {
 
   #end(): void {
     const isFirstEnd = this.#endedAt === Number.POSITIVE_INFINITY;
-    if (isFirstEnd && leaseChannel.hasSubscribers) this.#tell(this.#loss.error === undefined ? "released" : "lost");
+    if (isFirstEnd && leaseChannel.hasSubscribers) this.#publish(this.#loss.error === undefined ? "released" : "lost");
     this.#endedAt = Math.min(this.#endedAt, timers.performance.now());
     this.#stopListening();
     this.#stopWaiting?.();
   }
 
-  #tell(state: LeaseTrace["state"]): void {
+  #publish(state: LeaseTrace["state"]): void {
     if (this.#resource === undefined) return;
     const { kind, path } = this.#resource;
     const message: LeaseTrace = {
@@ -363,18 +393,21 @@ export class NodeLease implements Lease {
     leaseChannel.publish(message);
   }
 
-  #givenBack(cause?: unknown): LeaseLostError {
+  #releasedError(cause?: unknown): LeaseLostError {
     return this.#error("released", "it was released", cause);
   }
 
-  #error(reason: LeaseLostReason, why: string, cause?: unknown): LeaseLostError {
-    return new LeaseLostError(`${this.#subject} is no longer held: ${why}`, { reason, path: this.path, cause });
+  #error(reason: LeaseLostReason, detail: string, cause?: unknown): LeaseLostError {
+    return new LeaseLostError(`${this.#subject} is no longer held: ${detail}`, { reason, path: this.path, cause });
   }
 }
 
-/** Several leases of one session as one: it is lost as soon as one of them is. */
+/**
+ * Combines several leases of one session. It is lost as soon as any of them is lost, and its transactions check all of
+ * them.
+ */
 export class CompositeLease implements Lease {
-  /** The greatest token of all parts, which is that of the part taken last. */
+  /** The highest token of all parts, which belongs to the part that was acquired last. */
   readonly fencingToken: bigint;
   readonly #session: Session;
   readonly #parts: readonly NodeLease[];
@@ -411,7 +444,7 @@ export class CompositeLease implements Lease {
   }
 
   release(): Promise<void> {
-    this.#released ??= this.#giveBack();
+    this.#released ??= this.#release();
     return this.#released;
   }
 
@@ -422,11 +455,11 @@ export class CompositeLease implements Lease {
     await releasing;
   }
 
-  /** Releases all parts, even if one fails; throws the first failure. */
-  async #giveBack(): Promise<void> {
+  /** Releases all parts even if one fails, and then throws the first error. */
+  async #release(): Promise<void> {
     for (const { signal } of this.#parts) signal.removeEventListener("abort", this.#lose);
-    const endings = await Promise.allSettled(this.#parts.toReversed().map((part) => part.release()));
-    const failed = endings.find(({ status }) => status === "rejected");
+    const results = await Promise.allSettled(this.#parts.toReversed().map((part) => part.release()));
+    const failed = results.find(({ status }) => status === "rejected");
     if (failed?.status === "rejected") throw failed.reason;
   }
 
@@ -443,7 +476,7 @@ export interface Fence {
   readonly version?: number | undefined;
   /** @throws LeaseLostError */
   assertHeld(): void;
-  /** Called when the server found the znode gone, or with another version; returns the error to throw. */
+  /** Called when the server reports that the znode is missing or has another version. Returns the error to throw. */
   gone(cause?: ServerError): Error;
 }
 
@@ -477,10 +510,10 @@ class FencedTransaction implements LeaseTransaction {
     return this;
   }
 
-  async commit(callOptions?: CallOptions): Promise<TransactionResult[]> {
+  async commit(options?: CallOptions): Promise<TransactionResult[]> {
     for (const fence of this.#fences) fence.assertHeld();
     try {
-      return (await this.#inner.commit(callOptions)).slice(this.#fences.length);
+      return (await this.#inner.commit(options)).slice(this.#fences.length);
     } catch (error) {
       if (!(error instanceof ServerError) || error.index === undefined) throw error;
       const { serverCode, op, path, cause, index } = error;
@@ -495,10 +528,10 @@ class FencedTransaction implements LeaseTransaction {
 }
 
 /**
- * Deletes an ephemeral znode of this session under a name that nobody else uses. Repeats over connection loss until the znode is gone or the session
- * has ended, which removes it as well. Repeating is safe because the znode is known to be ours.
+ * Deletes an ephemeral znode of this session. It retries on connection loss until the znode is gone or the session has
+ * ended. The name must be unique to this session, so that a retry cannot delete another client's znode.
  *
- * @throws the server's refusal, such as NoAuthError
+ * @throws ServerError, such as NoAuthError
  */
 export async function deleteOwnNode(session: Session, path: string): Promise<void> {
   try {

@@ -1,47 +1,158 @@
-import type { Session } from "../session/session.ts";
+/**
+ * Tracks the order of a session's own contenders. New contenders always join at the end of a wait queue, so consecutive contenders of one session can
+ * pass a lock along without listing the directory each time. Those listings would take quadratic time in a long queue.
+ *
+ * @module
+ */
+import { joinPath } from "../znode/path.ts";
+import { coreOf, type Session } from "../session/session.ts";
+import type { Slot } from "./admission.ts";
+import { sequenceOf } from "./contender-names.ts";
+import { znodeExists } from "./in-session.ts";
+import { firstPosition, type Listing, type Position, queueKey, sharesPositions, type WaitQueue } from "./wait-queue.ts";
 
-/** The contender immediately ahead: one of the same session, none at all, or one that only a listing can tell of. */
-export type Predecessor = OwnContender | "none" | "unknown";
+/** With more own contenders than this in a queue, listings are expensive enough to avoid. */
+const longQueueSize = 32;
+
+/** Each session's contenders, by queue key and sequence number. */
+const sessions = new WeakMap<Session, Map<string, Map<number, OwnContender>>>();
+
+function contendersIn(session: Session, queue: WaitQueue): Map<number, OwnContender> | undefined {
+  return sessions.get(session)?.get(queueKey(queue));
+}
+
+function find(session: Session, queue: WaitQueue, name: string): OwnContender | undefined {
+  const own = contendersIn(session, queue)?.get(sequenceOf(name, queue.marker));
+  return own?.name === name ? own : undefined;
+}
+
+/** Tracks a newly created contender until its znode is deleted, and then releases its admission slot. */
+export function trackContender(
+  session: Session,
+  queue: WaitQueue,
+  path: string,
+  name: string,
+  slot: Slot | undefined,
+): OwnContender {
+  let queues = sessions.get(session);
+  if (queues === undefined) sessions.set(session, (queues = new Map()));
+  const key = queueKey(queue);
+  let contenders = queues.get(key);
+  if (contenders === undefined) queues.set(key, (contenders = new Map()));
+  const own = new OwnContender(session, queue, name);
+  contenders.set(own.sequence, own);
+  coreOf(session).ephemerals.track(session.chroot.toServer(path), () => {
+    own.deleted();
+    slot?.release();
+  });
+  slot?.created();
+  return own;
+}
+
+/** Whether the session has many contenders in this queue and can follow their order without listings. */
+export function canSkipListing(session: Session, queue: WaitQueue): boolean {
+  const isTracked = queue.blocker === undefined && (!sharesPositions(queue) || queue.reportsSharedPositions === true);
+  return isTracked && (contendersIn(session, queue)?.size ?? 0) > longQueueSize;
+}
+
+/** A contender's position in a listing. If the contender is tracked, this also records its predecessor. */
+export function locate(session: Session, queue: WaitQueue, name: string, listing: Listing): Position {
+  return find(session, queue, name)?.locateIn(listing, queue) ?? listing.positionOf(name, queue);
+}
+
+/** A contender's position after its blocker was deleted, or undefined if only a listing can determine it. */
+export function inferPosition(
+  session: Session,
+  queue: WaitQueue,
+  name: string,
+  wasLastBlocker: boolean,
+): Position | undefined {
+  const own = find(session, queue, name);
+  if (wasLastBlocker) {
+    if (queue.blocker === undefined && queue.waitsFor === undefined) own?.setPredecessor("none");
+    return firstPosition;
+  }
+  if (own === undefined || queue.blocker !== undefined) return undefined;
+  const position = own.knownPosition(queue.waitsFor);
+  if (position?.kind === "first" && !sharesPositions(queue)) return position;
+  return canSkipListing(session, queue) ? position : undefined;
+}
 
 /**
- * A contender of this session, linked to its predecessor. Contenders only ever join a wait queue at its end, so a run of own contenders can pass a
- * lock on without listing the directory each time, which would cost quadratic time.
+ * Reports that another znode will share the position of this session's contender with this sequence number. Call it before the create.
+ *
+ * @returns a function to call once, after that znode is deleted
  */
+export function sharePosition(session: Session, queue: WaitQueue, sequence: number): () => void {
+  return contendersIn(session, queue)?.get(sequence)?.share() ?? (() => {});
+}
+
+/** The immediate predecessor: a contender of the same session, none at all, or one that only a listing can identify. */
+type Predecessor = OwnContender | "none" | "unknown";
+
+/** A contender of this session, linked to its predecessor. */
 export class OwnContender {
   readonly name: string;
-  readonly marker: string;
   readonly sequence: number;
-  readonly #queue: OwnContenders;
+  readonly #session: Session;
+  readonly #queue: WaitQueue;
   #predecessor: Predecessor = "unknown";
   /** The predecessor, or an earlier contender if those in between do not block this one. */
   #nearestBlocker: Predecessor = "unknown";
   #isDeleted = false;
-  /** The further znodes that share this contender's position. */
+  /** The number of other znodes that share this contender's position. */
   #sharers = 0;
 
-  constructor(queue: OwnContenders, name: string, marker: string, sequence: number) {
+  constructor(session: Session, queue: WaitQueue, name: string) {
+    this.#session = session;
     this.#queue = queue;
     this.name = name;
-    this.marker = marker;
-    this.sequence = sequence;
+    this.sequence = sequenceOf(name, queue.marker);
   }
 
-  follow(predecessor: Predecessor): void {
+  /** Returns the position in a listing, and records the predecessor. */
+  locateIn(listing: Listing, queue: WaitQueue = this.#queue): Position {
+    const position = listing.positionOf(this.name, queue);
+    if (position.kind === "missing") return position;
+    const listed = listing.predecessorOf(this.name, queue);
+    const known = listed && contendersIn(this.#session, queue)?.get(listed.sequence);
+    if (listed === undefined) this.setPredecessor("none");
+    else this.setPredecessor(known?.name === listed.name ? known : "unknown");
+    return position;
+  }
+
+  /** Returns the position if the previous sequence number belongs to this session too. Otherwise a listing is needed. */
+  async locateBySequence(): Promise<Position | undefined> {
+    const predecessor = contendersIn(this.#session, this.#queue)?.get(this.sequence - 1);
+    if (predecessor === undefined) return undefined;
+    // The numbers are comparable only if the directory was not recreated in between.
+    if (!(await znodeExists(this.#session, joinPath(this.#queue.directory, predecessor.name)))) return undefined;
+    this.setPredecessor(predecessor);
+    return this.knownPosition(this.#queue.waitsFor);
+  }
+
+  setPredecessor(predecessor: Predecessor): void {
     this.#predecessor = predecessor;
     this.#nearestBlocker = predecessor;
   }
 
-  /** @param waitsFor the marker of the contenders that block this one; undefined if all do */
-  blocker(waitsFor: string | undefined): Predecessor {
+  /**
+   * Follows the predecessor links to the nearest blocker. Returns undefined if they end at a contender of unknown state.
+   *
+   * @param waitsFor the marker of the contenders that block this one; undefined if all do
+   */
+  knownPosition(waitsFor: string | undefined): Position | undefined {
     let ahead = this.#nearestBlocker;
     while (typeof ahead !== "string") {
-      if (waitsFor !== undefined && ahead.marker !== waitsFor) ahead = ahead.#nearestBlocker;
+      if (waitsFor !== undefined && ahead.#queue.marker !== waitsFor) ahead = ahead.#nearestBlocker;
       else if (ahead.#isVacant) ahead = ahead.#predecessor;
       else break;
     }
     this.#nearestBlocker = ahead;
     if (waitsFor === undefined) this.#predecessor = ahead;
-    return typeof ahead !== "string" && ahead.#isDeleted ? "unknown" : ahead;
+    if (ahead === "none") return firstPosition;
+    if (ahead === "unknown" || ahead.#isDeleted) return undefined;
+    return { kind: "blocked", blocker: ahead.name, isLast: false };
   }
 
   deleted(): void {
@@ -49,7 +160,7 @@ export class OwnContender {
     this.#dropIfVacant();
   }
 
-  /** @returns a function to call once, after the further znode is deleted */
+  /** @returns a function to call once, after the sharing znode is deleted */
   share(): () => void {
     this.#sharers++;
     return () => {
@@ -68,52 +179,10 @@ export class OwnContender {
     while (typeof this.#predecessor !== "string" && this.#predecessor.#isVacant) {
       this.#predecessor = this.#predecessor.#predecessor;
     }
-    this.#queue.remove(this);
-  }
-}
-
-const queues = new WeakMap<Session, Map<string, OwnContenders>>();
-
-/** The contenders of one session in one wait queue. */
-export class OwnContenders {
-  readonly #bySequence = new Map<number, OwnContender>();
-  readonly #onEmpty: () => void;
-
-  private constructor(onEmpty: () => void) {
-    this.#onEmpty = onEmpty;
-  }
-
-  /** @param key identifies the wait queue */
-  static of(session: Session, key: string): OwnContenders | undefined {
-    return queues.get(session)?.get(key);
-  }
-
-  static add(
-    session: Session,
-    key: string,
-    { name, marker, sequence }: Pick<OwnContender, "name" | "marker" | "sequence">,
-  ): OwnContender {
-    const byKey = queues.get(session) ?? new Map<string, OwnContenders>();
-    const queue = byKey.get(key) ?? new OwnContenders(() => byKey.delete(key));
-    queues.set(session, byKey.set(key, queue));
-    const contender = new OwnContender(queue, name, marker, sequence);
-    queue.#bySequence.set(sequence, contender);
-    return contender;
-  }
-
-  /** Whether listing the directory costs enough to avoid it. */
-  get isLong(): boolean {
-    return this.#bySequence.size > 32;
-  }
-
-  at(sequence: number): OwnContender | undefined {
-    return this.#bySequence.get(sequence);
-  }
-
-  remove(contender: OwnContender): void {
-    // Sequence numbers start again in a recreated directory.
-    if (this.#bySequence.get(contender.sequence) !== contender) return;
-    this.#bySequence.delete(contender.sequence);
-    if (this.#bySequence.size === 0) this.#onEmpty();
+    const contenders = contendersIn(this.#session, this.#queue);
+    // Sequence numbers restart in a recreated directory, so a newer contender may have this one.
+    if (contenders?.get(this.sequence) !== this) return;
+    if (contenders.size > 1) contenders.delete(this.sequence);
+    else sessions.get(this.#session)?.delete(queueKey(this.#queue));
   }
 }

@@ -10,12 +10,18 @@ export const sequenceLimits: { readonly warning: number; readonly max: number } 
   max: 2 ** 31 - 1,
 };
 
-/** The sequence number of a directory's next child, modulo 2^31. Servers report `cversion` as twice that number less the children, in 32 bits. */
+/**
+ * The sequence number of a directory's next child, modulo 2^31. Servers report `cversion` as twice that number minus
+ * the number of children, in 32 bits.
+ */
 export function nextSequence({ cversion, numChildren }: Pick<Stat, "cversion" | "numChildren">): number {
   return (cversion + numChildren) >>> 1;
 }
 
-/** Whether a counter reaches this number right after it wraps. Creates that are in flight together at the maximum get such numbers too. */
+/**
+ * Whether a counter reaches this number shortly after it wraps. Concurrent creates at the maximum also get such
+ * numbers.
+ */
 export function isJustWrapped(sequence: number): boolean {
   return sequence < -(2 ** 30);
 }
@@ -36,15 +42,17 @@ export function checkSequence(
   return undefined;
 }
 
-/** The stat tells a stuck counter from one that has wrapped, whose numbers are still unique. */
+/** The stat distinguishes a stuck counter from a wrapped one, whose numbers are still unique. */
 async function rejectIfStuck(session: Session, directory: string): Promise<void> {
   const stat = await retryOnConnectionLoss(() => session.exists(directory));
   if (stat === undefined || nextSequence(stat) !== sequenceLimits.max) return;
-  const message = `the sequence counter of ${directory} is exhausted, so its numbers repeat: ${cure(directory)}`;
+  const message = `the sequence counter of ${directory} is exhausted, so its numbers repeat: ${advice(directory)}`;
   throw new SequenceExhaustedError(message, { op: "create", path: directory });
 }
 
-/** The directories that were warned of, by an object that the sessions of one client share. */
+/**
+ * The directories that each client has logged a warning for. The key is an object that all sessions of a client share.
+ */
 const warned = new WeakMap<object, Set<string>>();
 
 function warnOnce(session: Session, directory: string, sequence: number): void {
@@ -52,9 +60,9 @@ function warnOnce(session: Session, directory: string, sequence: number): void {
   const directories = warned.get(watches) ?? new Set();
   if (directories.has(directory)) return;
   warned.set(watches, directories.add(directory));
-  logger.warn(`the sequence counter of ${directory} is at ${sequence} of ${sequenceLimits.max}: ${cure(directory)}`);
+  logger.warn(`the sequence counter of ${directory} is at ${sequence} of ${sequenceLimits.max}: ${advice(directory)}`);
 }
 
-function cure(directory: string): string {
+function advice(directory: string): string {
   return `delete ${directory} while it is empty to reset the counter, or use another path`;
 }

@@ -279,7 +279,7 @@ describe("release()", () => {
     await opened.driver.session.refuse(ErrorCode.NO_AUTH);
     expect(await releasing).toMatchObject({ code: "NO_AUTH", path });
     await lease[Symbol.asyncDispose]();
-    expect(logged).toEqual(["could not release the lock /l"]);
+    expect(logged).toEqual(["failed to release the lock /l"]);
   });
 
   it("is what leaving a block does, and never hides an error of the body", async () => {

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { enqueue, isFirst, type WaitQueue, type WaitResult, waitUntilFirst } from "../../src/recipe/acquire.ts";
+import { enqueue, isFirst, type WaitResult, waitUntilFirst } from "../../src/recipe/acquire.ts";
+import type { WaitQueue } from "../../src/recipe/wait-queue.ts";
 import { type Opened, openClient } from "../support/open-client.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { Listing, sortContenders, type WaitQueue } from "../../src/recipe/acquire.ts";
+import { sortContenders } from "../../src/recipe/contender-names.ts";
+import { Listing, type WaitQueue } from "../../src/recipe/wait-queue.ts";
 
 function names(listed: readonly string[]): string[] {
   return sortContenders(listed, "lock-").map(({ name }) => name);
@@ -76,7 +77,7 @@ describe("a line of several kinds", () => {
   });
 
   it("blocks each by whom its kind waits for", () => {
-    const standing = (line: WaitQueue, who: string): unknown => new Listing(listed).standingOf(who, line);
+    const standing = (line: WaitQueue, who: string): unknown => new Listing(listed).positionOf(who, line);
     expect(standing(readers, name("R", 1))).toEqual({ kind: "first" });
     expect(standing(writers, name("W", 2))).toEqual({ kind: "blocked", blocker: name("R", 1), isLast: true });
     expect(standing(readers, name("R", 3))).toEqual({ kind: "blocked", blocker: name("W", 2), isLast: true });
@@ -87,7 +88,7 @@ describe("a line of several kinds", () => {
 
   it("never takes a blocker for the last one where places are handed on", () => {
     const line = { ...writers, handsPlacesOn: true };
-    expect(new Listing(listed).standingOf(name("W", 2), line)).toMatchObject({ kind: "blocked", isLast: false });
+    expect(new Listing(listed).positionOf(name("W", 2), line)).toMatchObject({ kind: "blocked", isLast: false });
   });
 
   it("puts Curator's downgraded reader right behind the writer whose number it bears", () => {

@@ -3,61 +3,65 @@ import { joinPath, type NodeLease, nodeName, seenZxid } from "@quorate/core/inte
 import { retryOnConnectionLoss, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 
 /**
- * The fencing tokens of all tasks that hold the lock one after the other under one znode. Other contenders use the `czxid` of their own znodes
- * as tokens. So these tokens lie between the `czxid` of this znode and that of the next one: the ensemble has given these numbers to other
- * writes.
+ * The fencing tokens of the tasks that hold the lock under one znode. Every other contender uses the `czxid` of its own
+ * znode as its token. So the zxids between this znode's `czxid` and the next contender's are free to use: the ensemble
+ * assigned them to other writes.
  */
 export class TokenRange {
   readonly #session: Session;
-  readonly #line: WaitQueue;
+  readonly #queue: WaitQueue;
   readonly #name: string;
-  /** The newest token that was taken. */
+  /** The last token that was taken. */
   #last: bigint;
-  /** No contender behind the znode has a token up to this one, or ever will. */
+  /** The end of the range, inclusive. Every later contender has a higher token. */
   #end: bigint;
-  #isKnown = false;
+  #isEndKnown = false;
   readonly #reserved: Promise<void> | undefined;
 
-  /** @param reserved settles when the answers to `reserveTokens()` have arrived */
+  /** @param reserved resolves when the writes of `reserveTokens()` have completed */
   constructor(
     session: Session,
-    line: WaitQueue,
+    queue: WaitQueue,
     { path, fencingToken }: NodeLease,
     reserved: Promise<void> | undefined,
   ) {
     this.#reserved = reserved;
     this.#session = session;
-    this.#line = line;
+    this.#queue = queue;
     this.#name = nodeName(path);
     this.#last = fencingToken - 1n;
     this.#end = fencingToken;
   }
 
-  /** The newest token that was taken. Before the first one, a number that is smaller than all of them. */
+  /** The last token that was taken. Initially one less than the first token. */
   get last(): bigint {
     return this.#last;
   }
 
-  /** Takes a token that is greater than all before. Call it only if `hasNext()` says that there is one. */
+  /** Takes the next token. Call it only after `hasNext()` has returned true. */
   take(): bigint {
     this.#last++;
     return this.#last;
   }
 
-  /** Looks for more tokens, once, when none is left. A task that lines up with a new znode gets a token in any case. */
+  /**
+   * Whether a token is left. When the first token is used up, it looks up the end of the range once. A new znode always
+   * provides a token.
+   */
   async hasNext(): Promise<boolean> {
-    if (this.#last === this.#end && !this.#isKnown) {
-      this.#isKnown = true;
-      // If the failure is the session's end, the lease itself reports it.
-      this.#end = await this.#lookForEnd().catch(() => this.#end);
+    if (this.#last === this.#end && !this.#isEndKnown) {
+      this.#isEndKnown = true;
+      // If the session has ended, the lease itself reports that.
+      this.#end = await this.#findEnd().catch(() => this.#end);
     }
     return this.#last < this.#end;
   }
 
-  async #lookForEnd(): Promise<bigint> {
-    const { directory, marker, others = [] } = this.#line;
+  async #findEnd(): Promise<bigint> {
+    const { directory, marker, others = [] } = this.#queue;
     await this.#reserved;
-    // This number comes before the listing, which is at least as new. So a contender that is missing in the listing has a greater number.
+    // Read the zxid before the listing, which is at least as recent. A contender that is missing from the listing then
+    // has a higher czxid.
     const seen = seenZxid(this.#session) ?? this.#end;
     const names = await retryOnConnectionLoss(() => this.#session.children(directory));
     const contenders = sortContenders(names, marker, ...others);
@@ -69,17 +73,17 @@ export class TokenRange {
       retryOnConnectionLoss(() => this.#session.exists(joinPath(directory, name)));
     const stat = await statOf(next.name);
     if (stat === undefined) return this.#end;
-    // An unprotected name repeats in a recreated directory, with a czxid above the tokens of the holders there.
+    // An unprotected name can recur in a recreated directory, with a czxid above the tokens of the holders there.
     const isSameDirectory = next.name.startsWith("_c_") || (await statOf(this.#name)) !== undefined;
     return isSameDirectory ? stat.czxid - 1n : this.#end;
   }
 }
 
 /**
- * Makes the ensemble spend this many numbers on writes that change nothing. They become tokens for the tasks that share the znode created
- * before.
+ * Makes the ensemble spend `count` zxids on no-op writes. They become tokens for the tasks that share the znode that
+ * was just created.
  *
- * @returns resolves when all writes are answered
+ * @returns a promise that resolves when all writes have settled
  */
 export async function reserveTokens(session: Session, { directory }: WaitQueue, count: number): Promise<void> {
   const write = (): Promise<void> => session.sync(directory, { quorum: true });

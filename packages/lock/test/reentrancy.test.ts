@@ -1,7 +1,7 @@
 import { type Lease, LeaseLostError } from "@quorate/core";
 import { beforeEach, describe, expect, it } from "vitest";
 import { rejection, turns, watched } from "../../core/test/support/turns.ts";
-import { Holds } from "../src/owner.ts";
+import { ReentrantHolds } from "../src/mutex/reentrancy.ts";
 
 /** A lease the test can lose. */
 function fakeLease(): Lease & { readonly controller: AbortController; releases: number } {
@@ -28,11 +28,11 @@ function fakeLease(): Lease & { readonly controller: AbortController; releases: 
 }
 
 describe("the holds of owners", () => {
-  let holds: Holds;
+  let holds: ReentrantHolds;
   let acquisitions: number;
 
   beforeEach(() => {
-    holds = new Holds();
+    holds = new ReentrantHolds();
     acquisitions = 0;
   });
 

@@ -1,0 +1,60 @@
+import { ignoreNoNode } from "../errors/server-errors.ts";
+import { batched, type Session } from "../session/session.ts";
+import { soon } from "../async/promises.ts";
+import { retryOnConnectionLoss } from "./in-session.ts";
+import { Listing } from "./wait-queue.ts";
+
+/** A call that is waiting for a listing. */
+interface ListingCall {
+  readonly resolve: (listing: Listing) => void;
+  readonly reject: (error: unknown) => void;
+  readonly onSent: (() => void) | undefined;
+}
+
+/** The calls whose requests have not been sent yet, by session and directory. */
+const unsent = new WeakMap<Session, Map<string, ListingCall[]>>();
+
+/**
+ * Lists a directory once for all calls in the same tick, and batches the listings of different directories. The requests follow the callers' earlier
+ * requests in the same socket write. Without sharing, n contenders that enqueue concurrently would fetch n listings of n names each.
+ *
+ * @param onSent called immediately after the requests are queued
+ */
+export function shareListing(session: Session, directory: string, onSent?: () => void): Promise<Listing> {
+  const batch = unsent.get(session) ?? new Map<string, ListingCall[]>();
+  if (batch.size === 0) {
+    unsent.set(session, batch);
+    soon(() => sendListings(session, batch));
+  }
+  const calls = batch.get(directory) ?? [];
+  batch.set(directory, calls);
+  return new Promise((resolve, reject) => void calls.push({ resolve, reject, onSent }));
+}
+
+/** Like `shareListing()`, but retries on connection loss, and treats a missing directory as empty. */
+export async function listQueue(session: Session, directory: string): Promise<Listing> {
+  return (await ignoreNoNode(retryOnConnectionLoss(() => shareListing(session, directory)))) ?? emptyListing();
+}
+
+export function emptyListing(): Listing {
+  return new Listing([]);
+}
+
+function sendListings(session: Session, batch: ReadonlyMap<string, readonly ListingCall[]>): void {
+  unsent.delete(session);
+  const operations = batched(session);
+  const send = (): void => batch.forEach((calls, directory) => void settle(calls, operations.children(directory)));
+  // Most locks are acquired one at a time, and gather() costs an extra promise.
+  if (batch.size === 1) send();
+  else operations.gather(send);
+  for (const calls of batch.values()) for (const { onSent } of calls) onSent?.();
+}
+
+async function settle(calls: readonly ListingCall[], names: Promise<string[]>): Promise<void> {
+  try {
+    const listing = new Listing(await names);
+    for (const { resolve } of calls) resolve(listing);
+  } catch (error) {
+    for (const { reject } of calls) reject(error);
+  }
+}

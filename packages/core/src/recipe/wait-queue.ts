@@ -1,0 +1,129 @@
+import { type Contender, sortContenders } from "./contender-names.ts";
+
+/** A directory of sequential znodes, one for each contender. Their sequence numbers define the order in which the contenders are served. */
+export interface WaitQueue {
+  /** The path of the parent znode. It is created on demand, as a container if the servers support containers. */
+  readonly directory: string;
+  /** The part of a contender's name that precedes the sequence number, such as Curator's `lock-`. */
+  readonly marker: string;
+  /** The markers of other kinds of contenders in the same queue. Default: none. */
+  readonly others?: readonly string[];
+  /**
+   * Picks the contender to wait for from the earlier ones (oldest first), or returns `undefined` if there is no need to wait. Removing contenders
+   * must never create a blocker. Default: the immediate predecessor.
+   */
+  readonly blocker?: (ahead: readonly Contender[]) => Contender | undefined;
+  /** Waits only for contenders with this marker, as a reader waits only for writers. Unlike `blocker`, it takes constant time. Default: all. */
+  readonly waitsFor?: string;
+  /**
+   * Whether a holder may create another znode at its own position, as a writer does when it downgrades. A waiter then lists the directory again
+   * after its blocker is deleted. Default: false.
+   */
+  readonly sharesPositions?: boolean;
+  /** @deprecated Use `sharesPositions`. */
+  readonly handsPlacesOn?: boolean;
+  /** For Quorate's own recipes: every shared position is reported with `sharePosition()`, which saves listings in a long queue. Default: false. */
+  readonly reportsSharedPositions?: boolean;
+}
+
+export function sharesPositions(queue: WaitQueue): boolean {
+  return (queue.sharesPositions ?? queue.handsPlacesOn) === true;
+}
+
+const keys = new WeakMap<WaitQueue, string>();
+
+/** A key that is equal for queues with the same directory and markers. It is unambiguous because no path contains two slashes in a row. */
+export function queueKey(queue: WaitQueue): string {
+  let key = keys.get(queue);
+  if (key === undefined) {
+    key = `${queue.directory}//${[queue.marker, ...(queue.others ?? [])].sort().join("/")}`;
+    keys.set(queue, key);
+  }
+  return key;
+}
+
+/** The position of a contender in its wait queue. */
+export type Position =
+  /** Its znode is not in the directory. */
+  | { readonly kind: "missing" }
+  /** No contender blocks it. */
+  | { readonly kind: "first" }
+  /** `isLast` is true if `blocker` is the only contender that blocks it. */
+  | { readonly kind: "blocked"; readonly blocker: string; readonly isLast: boolean };
+
+export const firstPosition: Position = { kind: "first" };
+
+/** The children of a wait queue's directory. They are sorted once for all contenders that look up their positions. */
+export class Listing {
+  readonly names: readonly string[];
+  #order: Order | undefined;
+
+  constructor(names: readonly string[]) {
+    this.names = names;
+  }
+
+  positionOf(name: string, queue: WaitQueue): Position {
+    // Most locks are uncontended, so there is nothing to sort.
+    if (this.names.length === 1 && this.names[0] === name) return firstPosition;
+    const { contenders, indexes } = this.#sorted(queue);
+    const index = indexes.get(name);
+    if (index === undefined) return { kind: "missing" };
+    if (queue.waitsFor !== undefined) return this.#positionAfterMarker(index, queue, queue.waitsFor);
+    const { blocker } = queue;
+    if (blocker === undefined) {
+      const predecessor = contenders[index - 1];
+      if (predecessor === undefined) return firstPosition;
+      return { kind: "blocked", blocker: predecessor.name, isLast: !sharesPositions(queue) && index === 1 };
+    }
+    const ahead = contenders.slice(0, index);
+    const blocking = blocker(ahead);
+    if (blocking === undefined) return firstPosition;
+    const isLast = !sharesPositions(queue) && blocker(ahead.filter((other) => other !== blocking)) === undefined;
+    return { kind: "blocked", blocker: blocking.name, isLast };
+  }
+
+  /** The immediate predecessor of a listed contender. If several znodes share that position, returns the first of them. */
+  predecessorOf(name: string, queue: WaitQueue): Contender | undefined {
+    if (this.names.length === 1) return undefined;
+    const { contenders, indexes } = this.#sorted(queue);
+    let index = (indexes.get(name) ?? 0) - 1;
+    while (index > 0 && contenders[index - 1]?.sequence === contenders[index]?.sequence) index--;
+    return contenders[index];
+  }
+
+  #positionAfterMarker(ownIndex: number, queue: WaitQueue, marker: string): Position {
+    const { contenders, lastAhead } = this.#sorted(queue);
+    let blockers = lastAhead.get(marker);
+    if (blockers === undefined) {
+      let last = -1;
+      blockers = contenders.map((_, index) => {
+        if (contenders[index - 1]?.marker === marker) last = index - 1;
+        return last;
+      });
+      lastAhead.set(marker, blockers);
+    }
+    const index = blockers[ownIndex] ?? -1;
+    const blocking = contenders[index];
+    if (blocking === undefined) return firstPosition;
+    return { kind: "blocked", blocker: blocking.name, isLast: !sharesPositions(queue) && blockers[index] === -1 };
+  }
+
+  #sorted(queue: WaitQueue): Order {
+    const key = queueKey(queue);
+    if (this.#order?.key !== key) {
+      const contenders = sortContenders(this.names, queue.marker, ...(queue.others ?? []));
+      const indexes = new Map(contenders.map(({ name }, index) => [name, index]));
+      this.#order = { key, contenders, indexes, lastAhead: new Map() };
+    }
+    return this.#order;
+  }
+}
+
+interface Order {
+  readonly key: string;
+  readonly contenders: readonly Contender[];
+  /** The index of each contender, by name. */
+  readonly indexes: ReadonlyMap<string, number>;
+  /** For each marker and contender: the index of the nearest earlier contender with that marker, or -1. */
+  readonly lastAhead: Map<string, readonly number[]>;
+}

@@ -1,0 +1,83 @@
+import { type Client, type Session, SessionExpiredError, type SuspendedPolicy } from "@quorate/core";
+import {
+  acquireLease,
+  type NodeLease,
+  retryAcrossSessions,
+  retryOnConnectionLoss,
+  retryTransient,
+  type WaitQueue,
+} from "@quorate/core/recipe";
+import { candidateName, isOutranked } from "./participants.ts";
+
+export interface Campaign {
+  readonly client: Client;
+  readonly queue: WaitQueue;
+  readonly id: string;
+  /** Undefined for a candidate that never yields. */
+  readonly priority: number | undefined;
+  readonly onSuspended: SuspendedPolicy;
+}
+
+/**
+ * Contends until this candidate leads. It enqueues again after a lost session, a deleted znode or directory, or a transient error.
+ *
+ * @throws the signal's reason; a permanent error, such as NoAuthError; ClosedError
+ */
+export function winElection(campaign: Campaign, signal: AbortSignal | undefined): Promise<NodeLease> {
+  const { client, queue } = campaign;
+  const action = `contend for leadership ${queue.directory}`;
+  return retryAcrossSessions(client, signal, (session) => {
+    const attempt = async (): Promise<NodeLease | undefined> => {
+      // The signal may have aborted during the pause before a retry.
+      signal?.throwIfAborted();
+      return contend(campaign, session, signal);
+    };
+    return retryTransient(attempt, { client, action, session, signal, shouldRetry: isInSameSession });
+  });
+}
+
+/** retryAcrossSessions() handles an expired session, without a pause or a warning. */
+function isInSameSession(error: unknown): boolean {
+  return !(error instanceof SessionExpiredError);
+}
+
+/**
+ * The first contender leads. Only this rule prevents two leaders, and Curator's participants follow no other. So
+ * priority is cooperative: a candidate that reaches the front moves to the end of the queue if a waiting candidate has
+ * a higher priority.
+ *
+ * @returns undefined if the candidate must enqueue again, because its znode was deleted or it yielded
+ */
+async function contend(
+  { client, queue, id, priority, onSuspended }: Campaign,
+  session: Session,
+  signal: AbortSignal | undefined,
+): Promise<NodeLease | undefined> {
+  const mustYield = (names: readonly string[]): boolean => isOutranked(priority ?? 0, names, queue);
+  let yields: boolean | undefined;
+  const onFirst = (names: readonly string[]): void => {
+    yields = mustYield(names);
+  };
+  const lease = await acquireLease(session, queue, {
+    name: candidateName(priority, queue),
+    data: id,
+    subject: `leadership ${queue.directory}`,
+    resource: { kind: "leadership", path: queue.directory },
+    onSuspended,
+    logger: client.logger,
+    isLong: true,
+    signal,
+    onFirst: priority === undefined ? undefined : onFirst,
+  });
+  if (lease === undefined || priority === undefined) return lease;
+  try {
+    // Other candidates may have joined during the wait.
+    yields ??= mustYield(await retryOnConnectionLoss(() => session.children(queue.directory)));
+    if (!yields) return lease;
+  } catch (error) {
+    await lease[Symbol.asyncDispose]();
+    throw error;
+  }
+  await lease[Symbol.asyncDispose]();
+  return undefined;
+}

@@ -1,0 +1,239 @@
+import { type Client, type Lease, type LeaseTransaction, QuorateError, type Session } from "@quorate/core";
+import { checkInteger, LinkedQueue, onAbort, onceAborted, timers } from "@quorate/core/internal";
+import { type NodeLease, retryAcrossSessions, type WaitQueue } from "@quorate/core/recipe";
+import type { Acquirer, Attempt } from "./layers.ts";
+import { LeaseHandle } from "./lease-handle.ts";
+import type { AcquireOptions } from "./options.ts";
+import { watchRevocation } from "./revocation.ts";
+import { reserveTokens, TokenRange } from "./token-range.ts";
+
+interface WaitingTask {
+  grant(held: HeldZnode): void;
+  fail(error: unknown): void;
+}
+
+/** The tasks' shared znode while it holds the lock. */
+interface HeldZnode {
+  readonly session: Session;
+  readonly lease: NodeLease;
+  readonly tokens: TokenRange;
+  /** How many more tasks may hold the lock under this znode. */
+  holdsLeft: number;
+  /** Whether the znode was lost or released. */
+  isEnded: boolean;
+}
+
+/**
+ * Lets the tasks of one `Mutex` object share a znode. Each holder passes the lock to the next task. After `limit` holds the znode is deleted, and a
+ * new one joins the end of the wait queue.
+ */
+export class HandOffs implements Acquirer {
+  readonly #client: Client;
+  readonly #queue: WaitQueue;
+  readonly #attempt: Attempt;
+  readonly #limit: number;
+  readonly #waiting = new LinkedQueue<WaitingTask>();
+  /** Whether the shared znode exists or is being created. */
+  #isEnqueued = false;
+  /** Whether the last holder read its fencing token. */
+  #readsTokens = false;
+  /** Aborts the shared znode's wait for the lock. */
+  #waitController = new AbortController();
+  /** Resolves when a task has been granted the lock, or when the znode is gone. */
+  #handingOff: Promise<void> = Promise.resolve();
+
+  /** @throws InvalidArgumentError */
+  constructor(client: Client, queue: WaitQueue, attempt: Attempt, limit: number) {
+    checkInteger("handOffs", limit, { min: 1, max: Number.MAX_SAFE_INTEGER }, { op: "lock", path: queue.directory });
+    this.#client = client;
+    this.#queue = queue;
+    this.#attempt = attempt;
+    this.#limit = limit;
+  }
+
+  /** @throws the signal's reason, after the znode is deleted if no other task needs it; ServerError; ClosedError */
+  acquire({ onRevoke }: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const task: WaitingTask = {
+        grant: (held) => {
+          offAbort();
+          resolve(this.#leaseForTask(held, onRevoke));
+        },
+        fail: (error) => {
+          offAbort();
+          reject(error);
+        },
+      };
+      const offAbort = onAbort(signal, () => {
+        this.#waiting.delete(task);
+        if (this.#waiting.size > 0) return reject(signal?.reason);
+        this.#waitController.abort(signal?.reason);
+        void this.#handingOff.then(() => reject(signal?.reason));
+      });
+      this.#waiting.add(task);
+      this.#enqueue();
+    });
+  }
+
+  /** @returns undefined if another task or process holds the lock or is waiting for it */
+  async tryAcquire({ onRevoke }: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
+    const session = await this.#client.whenConnected({ signal });
+    if (this.#isEnqueued) return undefined;
+    this.#isEnqueued = true;
+    let lease: NodeLease | undefined;
+    try {
+      lease = await this.#attempt(session, { signal, waits: false });
+    } finally {
+      if (lease === undefined) this.#requeue();
+    }
+    return lease && this.#leaseForTask(this.#held(session, lease), onRevoke);
+  }
+
+  #enqueue(): void {
+    if (this.#isEnqueued || this.#waiting.size === 0) return;
+    this.#isEnqueued = true;
+    this.#waitController = new AbortController();
+    this.#handingOff = this.#waitForLock(this.#waitController.signal);
+  }
+
+  /** Gives up on the current znode, and enqueues a new one if tasks are waiting. */
+  #requeue(): void {
+    this.#isEnqueued = false;
+    this.#enqueue();
+  }
+
+  async #waitForLock(signal: AbortSignal): Promise<void> {
+    let held: HeldZnode;
+    try {
+      held = await retryAcrossSessions(this.#client, signal, async (session) => {
+        let reserved: Promise<void> | undefined;
+        const onListing = (): void => {
+          // Reserve a token for each waiting task, but only if the tasks read their tokens.
+          const count = this.#readsTokens ? Math.min(this.#waiting.size, this.#limit) - 1 : 0;
+          reserved = reserveTokens(session, this.#queue, count);
+        };
+        const lease = await this.#attempt(session, { signal, waits: true, onListing });
+        return lease && this.#held(session, lease, reserved);
+      });
+    } catch (error) {
+      // After an abort, any waiting task arrived later, so the error does not apply to it.
+      const failed = signal.aborted ? [] : [...this.#waiting];
+      for (const task of failed) {
+        this.#waiting.delete(task);
+        task.fail(error);
+      }
+      return this.#requeue();
+    }
+    await this.#handOff(held);
+  }
+
+  #held(session: Session, lease: NodeLease, reserved?: Promise<void>): HeldZnode {
+    const tokens = new TokenRange(session, this.#queue, lease, reserved);
+    const held: HeldZnode = { session, lease, tokens, holdsLeft: this.#limit, isEnded: false };
+    // If the znode is lost, the waiting tasks must not depend on the holder's release.
+    onAbort(lease.signal, () => this.#end(held));
+    return held;
+  }
+
+  /** Grants the lock to the next task. Releases the znode instead if no task is waiting or no token is left. */
+  async #handOff(held: HeldZnode): Promise<void> {
+    const hasToken = await held.tokens.hasNext();
+    const next = this.#waiting.first;
+    if (next !== undefined && hasToken && isHeld(held)) {
+      this.#waiting.delete(next);
+      return next.grant(held);
+    }
+    this.#end(held);
+    await held.lease[Symbol.asyncDispose]();
+  }
+
+  #leaseForTask(held: HeldZnode, onRevoke: AcquireOptions["onRevoke"]): Lease {
+    held.holdsLeft--;
+    const previousToken = held.tokens.last;
+    const lease = new TaskLease(held, (areOutcomesKnown) => {
+      this.#readsTokens = held.tokens.last > previousToken;
+      stopWatching?.();
+      if (areOutcomesKnown && this.#waiting.size > 0 && held.holdsLeft > 0 && isHeld(held)) {
+        this.#handingOff = this.#handOff(held);
+        return false;
+      }
+      this.#end(held);
+      return true;
+    });
+    const revoked = (): unknown => {
+      held.holdsLeft = 0;
+      return onRevoke?.(lease);
+    };
+    const watched = { path: held.lease.path, signal: lease.signal };
+    const stopWatching = onRevoke && watchRevocation(this.#client, held.session, watched, revoked);
+    return lease;
+  }
+
+  /** Call it before the znode is deleted, so that the next znode's create goes out in the same socket write. */
+  #end(held: HeldZnode): void {
+    if (held.isEnded) return;
+    held.isEnded = true;
+    this.#requeue();
+  }
+}
+
+function isHeld({ isEnded, lease }: HeldZnode): boolean {
+  return !isEnded && timers.performance.now() < lease.validUntil;
+}
+
+/** One task's lease on the shared znode. */
+class TaskLease extends LeaseHandle {
+  readonly #held: HeldZnode;
+  readonly #controller = new AbortController();
+  #token: bigint | undefined;
+  /** The number of transactions that are in flight or have an unknown outcome. */
+  #unknownOutcomes = 0;
+
+  /**
+   * @param onRelease returns whether to delete the znode. It must return true if a transaction's outcome is unknown: the server applies the delete
+   *   after that transaction, so the transaction cannot take effect under the next holder.
+   */
+  constructor(held: HeldZnode, onRelease: (areOutcomesKnown: boolean) => boolean) {
+    super(held.lease, () => {
+      offAbort();
+      this.#token ??= held.tokens.last;
+      return onRelease(this.#unknownOutcomes === 0);
+    });
+    this.#held = held;
+    const { signal } = held.lease;
+    const offAbort = onceAborted(signal, () => this.#controller.abort(signal.reason));
+  }
+
+  /** Takes a token on first access, so that an unread token remains available to the next task. */
+  override get fencingToken(): bigint {
+    this.#token ??= this.#held.tokens.take();
+    return this.#token;
+  }
+
+  override get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  override transaction(): LeaseTransaction {
+    const transaction = super.transaction();
+    const commit = transaction.commit.bind(transaction);
+    const countingCommit: LeaseTransaction["commit"] = async (options) => {
+      this.assertHeld();
+      this.#unknownOutcomes++;
+      try {
+        const results = await commit(options);
+        this.#unknownOutcomes--;
+        return results;
+      } catch (error) {
+        if (!hasUnknownOutcome(error)) this.#unknownOutcomes--;
+        throw error;
+      }
+    };
+    return Object.assign(transaction, { commit: countingCommit });
+  }
+}
+
+function hasUnknownOutcome(error: unknown): boolean {
+  return QuorateError.isQuorateError(error) && "outcome" in error && error.outcome === "unknown";
+}

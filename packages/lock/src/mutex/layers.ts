@@ -1,0 +1,30 @@
+/**
+ * The two interfaces at which optional features wrap the basic lock in mutex.ts. From the outside in:
+ *
+ * - {@link Acquirer}, across sessions: reentrancy, then hand-offs or the basic acquirer.
+ * - {@link Attempt}, within one session: lock delay, then revocation, then `acquireLease()`.
+ *
+ * @module
+ */
+import type { Lease, Session } from "@quorate/core";
+import type { NodeLease } from "@quorate/core/recipe";
+import type { AcquireOptions } from "./options.ts";
+
+/** Acquires a mutex. `signal` combines the caller's signal and timeout. */
+export interface Acquirer {
+  acquire(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease>;
+  tryAcquire(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined>;
+}
+
+/** Tries to lock a mutex in one session. Resolves with undefined if `waits` is false and the lock is taken, or if another client deleted the znode. */
+export type Attempt = (session: Session, options: AttemptOptions) => Promise<NodeLease | undefined>;
+
+export interface AttemptOptions extends Pick<AcquireOptions, "onRevoke"> {
+  readonly signal: AbortSignal | undefined;
+  /** Whether to wait for earlier contenders. */
+  readonly waits: boolean;
+  /** Called immediately after the create and the listing are sent. */
+  readonly onListing?: (() => void) | undefined;
+  /** Releases the lock. Default: deletes the holder's znode. */
+  readonly release?: ((session: Session, path: string) => Promise<void>) | undefined;
+}

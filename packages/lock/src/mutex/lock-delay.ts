@@ -1,0 +1,123 @@
+import { type Client, type Lease, NodeExistsError, NoNodeError, type Session } from "@quorate/core";
+import {
+  catchNoAuth,
+  checkNumber,
+  joinPath,
+  nodeName,
+  parentPath,
+  pause,
+  requireCapability,
+} from "@quorate/core/internal";
+import { deleteOwnNode, ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
+import { wasEvicted } from "../lock.ts";
+import type { Attempt } from "./layers.ts";
+
+/**
+ * Makes an attempt wait for `delayMs` if the previous holder lost the lock without releasing it.
+ *
+ * @throws InvalidArgumentError, UnsupportedError
+ */
+export function withLockDelay(attempt: Attempt, client: Client, path: string, delayMs: number): Attempt {
+  checkNumber("lockDelayMs", delayMs, { min: 0 }, { op: "lock", path });
+  // The hold marker is created and deleted in transactions. Fail before any contender enqueues.
+  requireCapability(client, "transactions", { op: "lock with lockDelayMs", path });
+  return async (session, options) => {
+    const { signal } = options;
+    let marker: HoldMarker | undefined;
+    const lease = await attempt(session, {
+      ...options,
+      release: (_, holderPath) => marker?.release() ?? deleteOwnNode(session, holderPath),
+    });
+    if (lease === undefined) return undefined;
+    marker = new HoldMarker(session, lease.path);
+    try {
+      await marker.claim(lease, delayMs, signal);
+      return lease;
+    } catch (error) {
+      await lease[Symbol.asyncDispose]();
+      if (signal?.aborted !== true && wasEvicted(error, session)) return undefined;
+      throw error;
+    }
+  };
+}
+
+/** The marker is a sibling of the contenders. Its name does not parse as a contender, and Curator sorts it after all of them. */
+const markerName = "held";
+
+/**
+ * A persistent znode that exists while the lock is held. The holder creates it, and deletes it atomically with its own znode. So if the next holder
+ * finds a marker, the previous holder did not release the lock.
+ */
+class HoldMarker {
+  readonly #session: Session;
+  readonly #holderPath: string;
+  readonly #path: string;
+  #isClaimed = false;
+
+  constructor(session: Session, holderPath: string) {
+    this.#session = session;
+    this.#holderPath = holderPath;
+    this.#path = joinPath(parentPath(holderPath), markerName);
+  }
+
+  /**
+   * Creates the marker. If a previous holder left one behind, waits for `delayMs` and then replaces it.
+   *
+   * @throws LeaseLostError; the signal's reason; the error that ended the session; ServerError
+   */
+  async claim(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+    let isOurs = await this.#create(lease);
+    while (!isOurs) {
+      await pauseWhileHeld(lease, delayMs, signal);
+      // Another client may have deleted the marker in the meantime.
+      isOurs = (await this.#replace(lease)) || (await this.#create(lease));
+    }
+    this.#isClaimed = true;
+    signal?.throwIfAborted();
+  }
+
+  /** Deletes the holder's znode, and the marker if this holder has claimed it. */
+  async release(): Promise<void> {
+    const path = this.#holderPath;
+    if (!this.#isClaimed) return deleteOwnNode(this.#session, path);
+    try {
+      await retryOnConnectionLoss(() => this.#session.transaction().delete(path).delete(this.#path).commit());
+    } catch (error) {
+      // The holder's znode is gone. Either an earlier try of this transaction deleted it, or the lock was lost and the marker must stay to record that.
+      if (this.#session.signal.aborted || (error instanceof NoNodeError && error.index === 0)) return;
+      if (!(error instanceof NoNodeError)) throw error;
+      await deleteOwnNode(this.#session, path);
+    }
+  }
+
+  /** @returns false if there is no marker */
+  async #replace(lease: Lease): Promise<boolean> {
+    // The old marker's ACL may forbid writes, but every contender may delete and create children here. So replace the marker.
+    const replacing = retryOnConnectionLoss(() =>
+      lease.transaction().delete(this.#path).create(this.#path, nodeName(this.#holderPath)).commit(),
+    );
+    return (await ignoreNoNode(replacing)) !== undefined;
+  }
+
+  /** @returns false if another holder left its marker behind */
+  async #create(lease: Lease): Promise<boolean> {
+    try {
+      await retryOnConnectionLoss(() => lease.transaction().create(this.#path, nodeName(this.#holderPath)).commit());
+      return true;
+    } catch (error) {
+      if (!(error instanceof NodeExistsError)) throw error;
+      // The marker is ours if the response to an earlier create was lost.
+      const reading = retryOnConnectionLoss(() => this.#session.get(this.#path));
+      const marker = await ignoreNoNode(catchNoAuth(reading));
+      return typeof marker === "object" && Buffer.from(marker.data ?? []).toString() === nodeName(this.#holderPath);
+    }
+  }
+}
+
+async function pauseWhileHeld(lease: Lease, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  signal?.throwIfAborted();
+  lease.assertHeld();
+  await pause(delayMs, signal, lease.signal);
+  signal?.throwIfAborted();
+  lease.assertHeld();
+}

@@ -1,0 +1,87 @@
+import { InvalidArgumentError, type Lease } from "@quorate/core";
+import { defineCallOptions, defineOptions, invalidArgument, type OptionNames } from "@quorate/core/internal";
+import type { CallOptions, WaitQueue } from "@quorate/core/recipe";
+import { type LockOptions, lockOptions } from "../lock.ts";
+
+/** The options that `Mutex` and `MultiLock` share. */
+export interface ExclusiveLockOptions extends LockOptions {
+  /**
+   * Makes the znodes of other lock libraries count as contenders. Each entry is the part of a name that precedes the sequence number, such as
+   * `__lock__` for kazoo. `lock-`, which Curator and the Go client use, always counts. Default: none.
+   */
+  readonly extraLockPatterns?: readonly string[] | undefined;
+  /** @deprecated Use `extraLockPatterns`. */
+  readonly admit?: readonly string[] | undefined;
+  /**
+   * How long the next holder waits after a holder has lost the lock without releasing it, in milliseconds. This gives the previous holder's work time
+   * to stop. It adds a round trip to each acquisition, and works only among contenders that set it. Default: no delay.
+   */
+  readonly lockDelayMs?: number | undefined;
+}
+
+export const exclusiveLockOptions: OptionNames<ExclusiveLockOptions> = defineOptions({
+  ...lockOptions.names,
+  extraLockPatterns: true,
+  admit: true,
+  lockDelayMs: true,
+});
+
+export interface MutexOptions extends ExclusiveLockOptions {
+  /**
+   * Whether the owner that holds the lock can acquire it again without waiting. The owner is the `owner` option of the call, else the enclosing
+   * `run()` callback of this mutex until it settles, else the owner given to `runAsOwner()`. Reentrancy applies per `Mutex` object. Default: false, so
+   * a second `acquire()` waits until the first is released.
+   */
+  readonly reentrant?: boolean | undefined;
+  /**
+   * Lets the tasks that use this `Mutex` object share one znode and pass the lock to each other without a request. The value is the maximum number of
+   * consecutive holds before other contenders are served. Fencing tokens still increase; read a token while you hold the lock. Default: each
+   * acquisition creates its own znode.
+   */
+  readonly handOffs?: number | undefined;
+}
+
+export const mutexOptions: OptionNames<MutexOptions> = defineOptions({
+  ...exclusiveLockOptions.names,
+  reentrant: true,
+  handOffs: true,
+});
+
+export interface AcquireOptions extends CallOptions {
+  /** With `reentrant`, the owner that acquires the lock, compared by identity. Default: the current owner; see `runAsOwner()`. */
+  readonly owner?: unknown;
+  /**
+   * Called once when a client calls `revoke()` on this lock. To comply, finish the work and release the lease; the holder may also ignore the request.
+   * With `reentrant`, only the callback of the owner's first acquisition is used. Default: none.
+   */
+  readonly onRevoke?: ((lease: Lease) => unknown) | undefined;
+}
+
+export const acquireOptions: OptionNames<AcquireOptions> = defineCallOptions({
+  owner: true,
+  onRevoke: true,
+  signal: true,
+  timeoutMs: true,
+});
+
+/**
+ * The wait queue of the mutex at `path`.
+ *
+ * @throws InvalidArgumentError
+ */
+export function mutexQueue(path: string, { extraLockPatterns, admit }: ExclusiveLockOptions): WaitQueue {
+  const context = { op: "lock", path };
+  if (extraLockPatterns !== undefined && admit !== undefined) {
+    throw new InvalidArgumentError(
+      'options "extraLockPatterns" and "admit" (deprecated) cannot be used together',
+      context,
+    );
+  }
+  const [name, others = []] = admit === undefined ? ["extraLockPatterns", extraLockPatterns] : ["admit", admit];
+  if (!Array.isArray(others)) throw invalidArgument(name, "an array of non-empty strings", others, context);
+  others.forEach((pattern, index) => {
+    if (typeof pattern === "string" && pattern !== "") return;
+    throw invalidArgument(`${name}[${index}]`, "a non-empty string", pattern, context);
+  });
+  return { directory: path, marker: "lock-", others };
+}

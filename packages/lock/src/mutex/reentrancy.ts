@@ -1,0 +1,153 @@
+import type { Lease } from "@quorate/core";
+import { LinkedQueue, onAbort, timers } from "@quorate/core/internal";
+import type { OwnerScope } from "../owner.ts";
+import type { Acquirer } from "./layers.ts";
+import { LeaseHandle } from "./lease-handle.ts";
+import type { AcquireOptions } from "./options.ts";
+
+/** Lets the owner of a mutex acquire it again without waiting. Calls without an owner go straight through. */
+export class Reentrancy implements Acquirer {
+  readonly #inner: Acquirer;
+  readonly #owners: OwnerScope;
+  readonly #holds = new ReentrantHolds();
+
+  constructor(inner: Acquirer, owners: OwnerScope) {
+    this.#inner = inner;
+    this.#owners = owners;
+  }
+
+  acquire(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
+    const owner = this.#owners.ownerOf(options);
+    const acquire = (): Promise<Lease> => this.#inner.acquire(options, signal);
+    return owner === undefined ? acquire() : this.#holds.enter(owner, signal, acquire);
+  }
+
+  tryAcquire(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
+    const owner = this.#owners.ownerOf(options);
+    const tryAcquire = (): Promise<Lease | undefined> => this.#inner.tryAcquire(options, signal);
+    return owner === undefined ? tryAcquire() : this.#holds.tryEnter(owner, signal, tryAcquire);
+  }
+}
+
+/** The holds on one lock, by owner. Each owner has at most one hold, however often it acquires the lock. */
+export class ReentrantHolds {
+  readonly #holds = new Map<unknown, SharedHold>();
+  /** For each owner with an acquisition in flight, whether it is a blocking one. */
+  readonly #acquiring = new Map<unknown, boolean>();
+  /** The calls that wait for that acquisition. */
+  readonly #followers = new Map<unknown, LinkedQueue<() => void>>();
+
+  /**
+   * Enters the owner's hold, and acquires the lock if there is none. Of several concurrent calls, one acquires and the others wait for its result.
+   *
+   * @throws the signal's reason; the errors of `acquire`
+   */
+  enter(owner: unknown, signal: AbortSignal | undefined, acquire: () => Promise<Lease>): Promise<Lease> {
+    return this.#enter(owner, signal, true, acquire);
+  }
+
+  /**
+   * Like `enter()`, but never waits for a blocking acquisition.
+   *
+   * @returns undefined if `acquire` returns undefined, or if the owner is already waiting for the lock
+   */
+  tryEnter(
+    owner: unknown,
+    signal: AbortSignal | undefined,
+    acquire: () => Promise<Lease | undefined>,
+  ): Promise<Lease | undefined> {
+    return this.#enter(owner, signal, false, acquire);
+  }
+
+  async #enter<Result extends Lease | undefined>(
+    owner: unknown,
+    signal: AbortSignal | undefined,
+    waits: boolean,
+    acquire: () => Promise<Result>,
+  ): Promise<Lease | Result> {
+    while (this.#acquiring.has(owner)) {
+      // Only tryEnter() can return here, and its Result includes undefined.
+      if (this.#acquiring.get(owner) === true && !waits) return undefined as Result;
+      await this.#waitForAcquisition(owner, signal);
+    }
+    const entered = this.#holds.get(owner);
+    if (entered?.isHeld === true) {
+      this.#wakeAll(owner);
+      return entered.enter();
+    }
+    this.#acquiring.set(owner, waits);
+    let wakesAll = !waits;
+    try {
+      const lease = await acquire();
+      wakesAll = true;
+      if (lease === undefined) return lease;
+      const hold = new SharedHold(lease, () => {
+        if (this.#holds.get(owner) === hold) this.#holds.delete(owner);
+      });
+      this.#holds.set(owner, hold);
+      return hold.enter();
+    } finally {
+      this.#acquiring.delete(owner);
+      // After a failed wait the next call takes over. Waking all of them each time would cost quadratic time.
+      if (wakesAll) this.#wakeAll(owner);
+      else this.#followers.get(owner)?.first?.();
+    }
+  }
+
+  #wakeAll(owner: unknown): void {
+    for (const wake of [...(this.#followers.get(owner) ?? [])]) wake();
+  }
+
+  /** Resolves when the call has to check the owner's hold again; rejects with the signal's reason. */
+  #waitForAcquisition(owner: unknown, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted();
+    const followers = this.#followers.get(owner) ?? new LinkedQueue();
+    this.#followers.set(owner, followers);
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        offAbort();
+        followers.delete(wake);
+        if (followers.size === 0) this.#followers.delete(owner);
+      };
+      const wake = (): void => {
+        leave();
+        resolve();
+      };
+      const offAbort = onAbort(signal, () => {
+        leave();
+        reject(signal?.reason);
+      });
+      followers.add(wake);
+    });
+  }
+}
+
+/** A reference-counted lease, released with its last handle. */
+class SharedHold {
+  readonly #lease: Lease;
+  readonly #onEnd: () => void;
+  #entered = 0;
+  #isReleased = false;
+
+  constructor(lease: Lease, onEnd: () => void) {
+    this.#lease = lease;
+    this.#onEnd = onEnd;
+  }
+
+  get isHeld(): boolean {
+    return !this.#isReleased && timers.performance.now() < this.#lease.validUntil;
+  }
+
+  enter(): Lease {
+    this.#entered++;
+    return new LeaseHandle(this.#lease, () => this.#leave());
+  }
+
+  /** @returns whether this was the last handle */
+  #leave(): boolean {
+    if (--this.#entered > 0) return false;
+    this.#isReleased = true;
+    this.#onEnd();
+    return true;
+  }
+}

@@ -1,0 +1,83 @@
+import { type Client, NodeExistsError, NoNodeError, QuorateError, type Session } from "@quorate/core";
+import { checkInteger, validatePath } from "@quorate/core/internal";
+import { type CallOptions, retryOnConnectionLoss, withDeadline } from "@quorate/core/recipe";
+
+/**
+ * A limit that is stored in a znode and can change at any time. The format is a big-endian int32, as in Curator's
+ * `SharedCount`.
+ */
+export interface SharedLimit {
+  /** The path of the znode. It must not be below the semaphore's own path. */
+  readonly path: string;
+  /** The limit while the znode does not exist. Default: 0, so all contenders wait. */
+  readonly initial?: number | undefined;
+}
+
+/** The znode of a shared limit does not contain a big-endian int32. */
+export class BadLimitError extends QuorateError {
+  static override readonly name: string = "BadLimitError";
+  readonly code = "BAD_LIMIT";
+}
+
+const maxLimit = 2 ** 31 - 1;
+
+/**
+ * @throws InvalidArgumentError
+ */
+export function checkLimit(limit: number | SharedLimit, path: string): void {
+  if (typeof limit === "number") return checkCount(limit, "limit", path);
+  validatePath(limit.path, "lock");
+  if (limit.initial !== undefined) checkCount(limit.initial, "limit.initial", path);
+}
+
+/**
+ * @throws InvalidArgumentError
+ */
+export function checkCount(count: number, name: string, path: string, min = 0): void {
+  checkInteger(name, count, { min, max: maxLimit }, { op: "lock", path });
+}
+
+/**
+ * Reads the limit from the connected server.
+ *
+ * @throws BadLimitError; ServerError; the error that ended the session
+ */
+export async function readLimit(session: Session, limit: number | SharedLimit): Promise<number> {
+  if (typeof limit === "number") return limit;
+  const { path, initial = 0 } = limit;
+  try {
+    const { data } = await retryOnConnectionLoss(() => session.get(path));
+    if (data?.length !== 4) {
+      const message = `the limit at ${path} must be a 4-byte int32, got ${data?.length ?? 0} bytes`;
+      throw new BadLimitError(message, { op: "lock", path });
+    }
+    return Buffer.from(data).readInt32BE();
+  } catch (error) {
+    if (error instanceof NoNodeError) return initial;
+    throw error;
+  }
+}
+
+/** Writes a shared limit. Creates the znode and its parents if they are missing. */
+export function writeLimit(client: Client, path: string, limit: number, options: CallOptions): Promise<void> {
+  const data = Buffer.alloc(4);
+  data.writeInt32BE(limit);
+  return withDeadline(options, { op: "setLimit", path }, (inner) => setOrCreate(client, path, data, inner));
+}
+
+async function setOrCreate(client: Client, path: string, data: Uint8Array, options: CallOptions): Promise<void> {
+  for (;;) {
+    try {
+      await client.set(path, data, options);
+      return;
+    } catch (error) {
+      if (!(error instanceof NoNodeError)) throw error;
+    }
+    try {
+      await client.create(path, data, { ...options, parents: true });
+      return;
+    } catch (error) {
+      if (!(error instanceof NodeExistsError)) throw error;
+    }
+  }
+}

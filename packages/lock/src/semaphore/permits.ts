@@ -1,0 +1,139 @@
+import { type Client, type Created, NoNodeError, type Session, type Watch } from "@quorate/core";
+import { confirmSession, joinPath, LatestValue, nodeName, onAbort } from "@quorate/core/internal";
+import { deleteOwnNode, retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
+import { readLimit, type SharedLimit } from "./limit.ts";
+
+/** Curator's marker for a permit, which precedes the sequence number. */
+export const permitMarker = "lease-";
+
+export interface PermitsOptions {
+  readonly directory: string;
+  readonly limit: number | SharedLimit;
+  /** The data of each permit's znode. */
+  readonly data: string;
+}
+
+/** The permits in use, and the limit as of the same time or later. */
+export interface PermitCount {
+  readonly names: readonly string[];
+  readonly limit: number;
+}
+
+/** A semaphore's permits, one znode each. Only the first contender in the semaphore's wait queue creates them. */
+export class Permits {
+  readonly #client: Client;
+  readonly #options: PermitsOptions;
+
+  constructor(client: Client, options: PermitsOptions) {
+    this.#client = client;
+    this.#options = options;
+  }
+
+  /** Reads the permits and the limit. Both requests are sent synchronously. */
+  async count(session: Session): Promise<PermitCount> {
+    const { directory, limit } = this.#options;
+    const [names, limitNow] = await Promise.all([
+      retryOnConnectionLoss(() => session.children(directory)).catch((error: unknown) => {
+        if (error instanceof NoNodeError) return [];
+        throw error;
+      }),
+      readLimit(session, limit),
+    ]);
+    return { names: sortContenders(names, permitMarker).map(({ name }) => name), limit: limitNow };
+  }
+
+  /**
+   * Waits until this many permits are free. Checks again whenever a permit is released or the limit changes.
+   *
+   * @throws the reason of one of the signals; ServerError; the error that ended the session
+   */
+  async waitForCapacity(
+    session: Session,
+    permits: number,
+    signals: readonly (AbortSignal | undefined)[],
+  ): Promise<void> {
+    const end = new AbortController();
+    const changes = new LatestValue(0);
+    const failures: unknown[] = [];
+    const notify = (): void => changes.set(changes.value + 1);
+    const offs = signals.map((signal) => onAbort(signal, () => end.abort()));
+    for (const watch of this.#watches(end.signal)) {
+      eachEvent(watch, notify).catch((error: unknown) => {
+        failures.push(error);
+        notify();
+      });
+    }
+    try {
+      for (const signal of signals) signal?.throwIfAborted();
+      for await (const _ of changes.follow(end.signal)) {
+        if (failures.length > 0) throw failures[0];
+        if (hasCapacity(await this.count(session), permits)) return;
+      }
+      for (const signal of signals) signal?.throwIfAborted();
+    } finally {
+      for (const off of offs) off();
+      end.abort();
+    }
+  }
+
+  /**
+   * Creates this many permits. After a failure it deletes all of them again.
+   *
+   * @returns undefined if the limit was lowered or one of the permits was deleted in the meantime
+   */
+  async take(session: Session, permits: number): Promise<Created[] | undefined> {
+    const { directory, data } = this.#options;
+    const creating = Array.from({ length: permits }, () =>
+      session.create(joinPath(directory, permitMarker), data, {
+        mode: "ephemeral-sequential",
+        protected: true,
+        parents: "container",
+      }),
+    );
+    const counting = this.count(session).catch(() => undefined);
+    const results = await Promise.allSettled(creating);
+    const created = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+    try {
+      await Promise.all(creating);
+      const early = await counting;
+      // The first count misses a permit whose create was retried, because of missing parents or a lost response.
+      const count = early !== undefined && includesAll(early, created) ? early : await this.count(session);
+      await confirmSession(session);
+      if (count.names.length <= count.limit && includesAll(count, created)) return created;
+    } catch (error) {
+      await this.#release(session, created);
+      throw error;
+    }
+    await this.#release(session, created);
+    return undefined;
+  }
+
+  *#watches(signal: AbortSignal): Generator<Watch> {
+    const { directory, limit } = this.#options;
+    yield this.#client.watch(directory, { mode: "children", signal });
+    if (typeof limit !== "number") yield this.#client.watch(limit.path, { signal });
+  }
+
+  async #release(session: Session, created: readonly Created[]): Promise<void> {
+    for (const result of await Promise.allSettled(created.map(({ path }) => deleteOwnNode(session, path)))) {
+      if (result.status === "rejected") {
+        this.#client.logger.error(`failed to release a permit of ${this.#options.directory}`, {
+          error: result.reason,
+        });
+      }
+    }
+  }
+}
+
+export function hasCapacity({ names, limit }: PermitCount, permits: number): boolean {
+  return names.length + permits <= limit;
+}
+
+function includesAll({ names }: PermitCount, created: readonly Created[]): boolean {
+  const listed = new Set(names);
+  return created.every(({ path }) => listed.has(nodeName(path)));
+}
+
+async function eachEvent(watch: Watch, listener: () => void): Promise<void> {
+  for await (const _ of watch) listener();
+}
