@@ -92,6 +92,7 @@ export { type DecodeResult, type EncodedValue, exceededLimit, Format } from "./v
 export { decompress } from "./value/gzip.ts";
 export { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "./value/issues.ts";
 export { findJsonIssue } from "./value/json-issue.ts";
+export { parseJson } from "./value/parse-json.ts";
 export { checkedSchema, type Schema, validate } from "./value/schema.ts";
 export { LimitError, TextError } from "./value/text-error.ts";
 export { utf8 } from "./value/utf8.ts";

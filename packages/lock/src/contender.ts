@@ -153,7 +153,7 @@ function describeContender({ path, id, host, sessionId, since, unreadable }: Loc
   if (unreadable) return `${path} (no read permission)`;
   const name = id ?? host;
   const session = `session ${hex(sessionId)}`;
-  // oxlint-disable-next-queue no-restricted-globals -- for people to read
+  // oxlint-disable-next-line no-restricted-globals -- formats a time for display
   const time = new Date(since).toISOString();
   return `${name === undefined ? session : `${describeValue(name)} (${session})`} since ${time}`;
 }

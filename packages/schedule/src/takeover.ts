@@ -64,7 +64,7 @@ async function evictIdle(
   now: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const { session, line, name } = own;
+  const { session, queue, name } = own;
   const startedAt = timers.performance.now();
   const node = await ignoreNoNode(session.get(store.path));
   const state = await store.observe(node);
@@ -72,10 +72,12 @@ async function evictIdle(
   const dueAt = pendingTimes(state)?.after(state.settledUntil.getTime()) ?? Number.POSITIVE_INFINITY;
   if (dueAt > now && !isInFuture(state, now)) return;
 
-  const names = sortContenders(await session.children(line.directory), line.marker).map((contender) => contender.name);
+  const names = sortContenders(await session.children(queue.directory), queue.marker).map(
+    (contender) => contender.name,
+  );
   const [holder, ...others] = names.slice(0, Math.min(Math.max(0, names.indexOf(name)), maxEvicted));
   if (holder === undefined || state.fires.some((fire) => fire.run === holder && isRunning(fire))) return;
-  const holderPath = joinPath(line.directory, holder);
+  const holderPath = joinPath(queue.directory, holder);
   const stat = await session.exists(holderPath);
   // A claim also writes the holder's znode, so a restored state cannot hide a running callback.
   if (stat === undefined || (stat.version > 0 && Number(stat.mtime) >= dueAt)) return;
@@ -84,13 +86,13 @@ async function evictIdle(
   await pause(Math.max(claimMs, 4 * elapsedSince(startedAt)) + (isNew() ? claimMs : 0), signal);
   if (signal.aborted) return;
   // In a fast crash loop a predecessor expires during every pause.
-  const present = new Set(await session.children(line.directory));
+  const present = new Set(await session.children(queue.directory));
   const eviction = session.transaction().check(own.path).check(store.path, node.stat.version);
   if (present.has(holder)) eviction.delete(holderPath, { version: stat.version });
   // A new process must not overtake older ones, which may be alive.
   const idle = others.filter((other) => present.has(other) && (!isNew() || isOfNewProcess(other)));
   if (!present.has(holder) && idle.length === 0) return;
-  for (const other of idle) eviction.delete(joinPath(line.directory, other), { version: 0 });
+  for (const other of idle) eviction.delete(joinPath(queue.directory, other), { version: 0 });
   await eviction.commit();
-  logger.warn(`schedule ${line.directory}: evicted a process that did not claim a due run`);
+  logger.warn(`schedule ${queue.directory}: evicted a process that did not claim a due run`);
 }

@@ -126,7 +126,7 @@ class Membership {
 
   /** Watches only the plan's data, so a member that joins or leaves wakes only the planner. */
   async #watchPlan(leaving: AbortSignal): Promise<void> {
-    const { session, line } = this.#node;
+    const { session, queue } = this.#node;
     const { client, path } = this.#job;
     const changed = new Notifier();
     const notify = (): void => changed.notify();
@@ -135,7 +135,7 @@ class Membership {
     let cancel = (): void => {};
     const read = async (): Promise<Uint8Array | null> => {
       await session.whenConnected({ signal: leaving });
-      const watch = watchOnce(session, { kind: "data", path: line.directory }, notify);
+      const watch = watchOnce(session, { kind: "data", path: queue.directory }, notify);
       cancel();
       cancel = watch.cancel;
       return (await watch.reply).data;

@@ -43,10 +43,10 @@ export async function runPlanner(
   const result = await waitUntilFirst(own, signal);
   if (result.kind === "evicted") return;
   result.watch?.stop();
-  const { session, line } = own;
+  const { session, queue } = own;
   const retryOptions = { client, session, signal, action: `plan the shards of ${path}` };
   const open = (): Promise<ChildrenCache> =>
-    client.cache(line.directory, { mode: "children", unreadable: true, signal });
+    client.cache(queue.directory, { mode: "children", unreadable: true, signal });
   await using members = await retryTransient(open, retryOptions);
   let failure: { readonly error: unknown } | undefined;
   const listen = async (): Promise<void> => {
@@ -63,7 +63,7 @@ export async function runPlanner(
     await pause(debounceMs + debounceMsPerMember * members.size, signal);
     await members.settled();
     if (failure !== undefined) throw failure.error;
-    return membersIn(members, line);
+    return membersIn(members, queue);
   };
   try {
     for (; !signal.aborted; await replan.wait()) {
@@ -148,8 +148,8 @@ class Planner {
   }
 
   async #read(): Promise<StoredPlan> {
-    const { session, line } = this.#own;
-    const { data, stat } = await retryOnConnectionLoss(() => session.get(line.directory));
+    const { session, queue } = this.#own;
+    const { data, stat } = await retryOnConnectionLoss(() => session.get(queue.directory));
     return { plan: decodePlan(data), text: Buffer.from(data ?? []).toString("utf8"), version: stat.version };
   }
 
@@ -158,13 +158,13 @@ class Planner {
    * repeats the same versions.
    */
   async #write({ text, version }: StoredPlan, plan: Plan): Promise<void> {
-    const { session, line, path } = this.#own;
+    const { session, queue, path } = this.#own;
     // Every member reads the plan, so its size must not grow with members that have no shard.
     const next = encodePlan({ ...plan, shards: new Map([...plan.shards].filter(([, own]) => own.length > 0)) });
     if (next === text) return;
     if (session.capabilities.has("transactions")) {
-      await session.transaction().check(path).set(line.directory, next, { version }).commit();
-    } else await session.set(line.directory, next, { version });
+      await session.transaction().check(path).set(queue.directory, next, { version }).commit();
+    } else await session.set(queue.directory, next, { version });
   }
 
   #report(members: readonly Candidate[], admitted: readonly Candidate[]): void {

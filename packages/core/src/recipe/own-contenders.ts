@@ -4,8 +4,9 @@
  *
  * @module
  */
-import { joinPath } from "../znode/path.ts";
+
 import { coreOf, type Session } from "../session/session.ts";
+import { joinPath } from "../znode/path.ts";
 import type { Slot } from "./admission.ts";
 import { sequenceOf } from "./contender-names.ts";
 import { znodeExists } from "./in-session.ts";

@@ -1,6 +1,6 @@
+import { soon } from "../async/promises.ts";
 import { ignoreNoNode } from "../errors/server-errors.ts";
 import { batched, type Session } from "../session/session.ts";
-import { soon } from "../async/promises.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
 import { Listing } from "./wait-queue.ts";
 
