@@ -5,12 +5,7 @@ import { onAbort } from "../async/abort.ts";
 import { type CallOptions } from "../async/deadline.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../diagnostics/tracing.ts";
-import {
-  ClosedError,
-  LeaseLostError,
-  type LeaseLostReason,
-  SessionExpiredError,
-} from "../errors/client-errors.ts";
+import { ClosedError, LeaseLostError, type LeaseLostReason, SessionExpiredError } from "../errors/client-errors.ts";
 import { errorFromServer, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import type { CreateNodeOptions } from "../operations/creation.ts";
 import type { Transaction, TransactionResult } from "../operations/transaction.ts";
@@ -89,7 +84,7 @@ export function suspendedPolicy(
   context: { readonly op: string; readonly path: string },
 ): SuspendedPolicy {
   if (policy === "hold-until-deadline" || policy === "abort") return policy;
-throw invalidArgument("onSuspended", '"hold-until-deadline" or "abort"', policy, context);
+  throw invalidArgument("onSuspended", '"hold-until-deadline" or "abort"', policy, context);
 }
 
 export interface NodeLeaseOptions {
