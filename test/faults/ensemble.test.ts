@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { connect } from "@quorate/core";
 import type { MemberMode, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { fourLetterWord } from "../../packages/testing/src/ensemble/ensemble-member.ts";
+import { queryServer } from "../../packages/testing/src/ensemble/ensemble-member.ts";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { childServers, dockerLeftovers } from "../support/leftovers.ts";
@@ -117,11 +117,11 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     await ensemble.pause(id);
     expect((await ensemble.status())[id - 1]?.mode).toBe("unreachable");
     const { host, port } = ensemble.member(id).proxy;
-    await expect(fourLetterWord({ host, port }, "ruok", 300)).rejects.toThrow(/no answer to ruok within/);
+    await expect(queryServer({ host, port }, "ruok", 300)).rejects.toThrow(/no answer to ruok within/);
     await ensemble.ready();
     await ensemble.resume(id);
     await ensemble.ready();
-    expect(await fourLetterWord({ host, port }, "ruok", 5000)).toBe("imok");
+    expect(await queryServer({ host, port }, "ruok", 5000)).toBe("imok");
   });
 
   test("a paused member can be killed", async () => {
@@ -139,7 +139,7 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     await write("/while-apart");
     expect(await leaderId()).not.toBe(old);
     const { host, port } = ensemble.member(old).proxy;
-    expect(await fourLetterWord({ host, port }, "ruok", 5000)).toBe("imok");
+    expect(await queryServer({ host, port }, "ruok", 5000)).toBe("imok");
     await eventually(async () => (await ensemble.status())[old - 1]?.mode === "unreachable");
     await ensemble.heal();
     await ensemble.ready();

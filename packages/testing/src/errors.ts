@@ -1,8 +1,8 @@
 import { QuorateError, type QuorateErrorDetails } from "@quorate/protocol";
 
 /**
- * The ensemble did not start, a member did not reach the requested state, or the ensemble did not get ready in time. The message or the
- * `cause` has Docker's or Java's own words.
+ * The ensemble did not start, a member did not reach the requested state, or the ensemble was not ready in time. The
+ * message or the `cause` contains the original error from Docker or Java.
  */
 export class EnsembleError extends QuorateError {
   static override readonly name: string = "EnsembleError";
@@ -16,7 +16,7 @@ export class EnsembleError extends QuorateError {
   }
 }
 
-/** The embedded server cannot fulfil a request of its user: an option is out of range, a port is taken, or it does not know a session. */
+/** A call on the embedded server failed: an option is out of range, the port is in use, or a session does not exist. */
 export class EmbeddedServerError extends QuorateError {
   static override readonly name: string = "EmbeddedServerError";
   readonly code = "EMBEDDED_SERVER";

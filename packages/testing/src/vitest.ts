@@ -12,7 +12,8 @@ export interface ZooKeeperFixtures {
 }
 
 /**
- * vitest's `test` with a ZooKeeper for each test file: a server of its own, or with `shared` a chroot of its own on another one.
+ * vitest's `test` with a ZooKeeper fixture per test file: a dedicated server or, with `shared`, a chroot on a shared
+ * one.
  *
  * ```ts
  * const test = zookeeperTest();
@@ -22,10 +23,10 @@ export interface ZooKeeperFixtures {
  * });
  * ```
  *
- * A test that leaves a session, a watch or an ephemeral znode behind fails with LeakError; leftovers from before it began, such as a
- * client opened in `beforeAll`, do not count. It does not work with `test.concurrent`.
+ * A test that leaks a session, a watch or an ephemeral znode fails with LeakError. Those that existed before the test,
+ * such as a client opened in `beforeAll`, do not count. Does not work with `test.concurrent`.
  *
- * @param options a function is called once for each file, such as one that calls vitest's `inject`
+ * @param options the options, or a function that is called once per file, for example to use vitest's `inject`
  */
 export function zookeeperTest(
   options: TestZooKeeperOptions | (() => TestZooKeeperOptions) = {},
@@ -54,5 +55,5 @@ export function zookeeperTest(
   });
 }
 
-/** {@link zookeeperTest} with a server of its own for each file, and the defaults of EmbeddedServer. */
+/** {@link zookeeperTest} with a dedicated server per file and the default options. */
 export const test: TestAPI<ZooKeeperFixtures> = zookeeperTest();

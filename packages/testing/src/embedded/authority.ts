@@ -3,7 +3,7 @@ import type { Outcome } from "./requests/outcome.ts";
 import type { Caller } from "./requests/request-context.ts";
 import type { Session } from "./sessions/session-tracker.ts";
 
-/** A client shows it to get its session back. */
+/** The values that a client sends to resume its session. */
 export interface Claim {
   readonly sessionId: bigint;
   readonly password: Uint8Array;
@@ -11,25 +11,27 @@ export interface Claim {
 }
 
 /**
- * Decides on changes and sessions. A standalone server decides by itself, and calls back at once. A member of an ensemble asks its leader,
- * and calls back later, or never.
+ * Orders writes and manages sessions. A standalone server does this itself and calls back synchronously. An ensemble
+ * member forwards to its leader and calls back later, or never.
  */
 export interface Authority {
   /** The server's role in its ensemble, as `srvr` reports it. */
   readonly mode: string;
-  /** Whether anybody can decide. If not, the server turns clients away. */
+  /** False while writes cannot be ordered. The server then rejects connections. */
   readonly isServing: boolean;
-  /** The zxid that the server counts as reached without any transaction: for a leader, the start of its epoch. */
+  /**
+   * The zxid that the server has reached before its first transaction. For a leader, this is the start of its epoch.
+   */
   readonly initialZxid: bigint;
   openSession(timeoutMs: number, opened: (session: Session) => void): void;
-  /** Undefined: the session has ended, or its password differs. */
+  /** Calls back with undefined if the session has ended or the password is wrong. */
   resumeSession(claim: Claim, resumed: (session: Session | undefined) => void): void;
   closeSession(session: Session, closed: () => void): void;
-  /** The server has heard from the client of a session. */
+  /** Records activity of the session's client. */
   touch(session: Session): void;
-  /** Whether this server still serves the session, and no other one does. */
+  /** Whether this server still owns the session. */
   serves(session: Session): boolean;
   change(command: Command, caller: Caller, request: unknown, changed: (outcome: Outcome) => void): void;
-  /** Calls back once this server has every change that was decided before. */
+  /** Calls back once this server has applied all previously committed writes. */
   sync(done: () => void): void;
 }

@@ -1,6 +1,6 @@
 import { realTimers, timers } from "@quorate/core/internal";
 
-/** Whole milliseconds since 1970, for stats. They follow the monotonic clock of the server's timers. */
+/** Integer milliseconds since 1970, for stats. Derived from the monotonic clock that the server's timers use. */
 export function wallClockMs(): number {
   const { performance } = timers;
   // The fake `performance` of Jest 29 has no origin.

@@ -3,7 +3,7 @@ import { describeLeaks, leaksOf } from "./leaks.ts";
 import { walk } from "./tree/paths.ts";
 import type { Znode } from "./tree/znode.ts";
 
-/** Describes everything that a server knows, for people; without the znodes' data. */
+/** Returns a human-readable description of the server's state, without znode data. */
 export function dumpText(report: ServerReport): string {
   const { state, connections } = report;
   const znodes = [...walk(state.tree.nodes, "/")].map(([path, node]) => znodeLine(path, node));

@@ -19,10 +19,18 @@ import { ephemeralOverflow } from "./sessions/ephemeral-limit.ts";
 import { type TreeSnapshot, takeSnapshot } from "./tree/snapshot.ts";
 
 /**
- * ZooKeeper's client protocol in this process, as one standalone server. For development and tests only: everything is in memory and
- * gone with the process. Production runs on a real ensemble, by changing the connect string.
+ * An in-process, standalone server that speaks ZooKeeper's client protocol. For development and tests only: all state
+ * is in memory and is lost when the process exits. To switch to a real ensemble, change the connect string.
  *
- * Besides serving clients it causes the failures that matter, each by a method named for it. They take effect at once.
+ * It also has methods that inject faults. They take effect immediately.
+ *
+ * @example
+ * ```ts
+ * await using server = await EmbeddedServer.start();
+ * await using client = await connect(server.connectString);
+ * await client.create("/greeting", "hello");
+ * server.dropConnections();
+ * ```
  */
 export class EmbeddedServer implements AsyncDisposable {
   readonly #options: ResolvedServerOptions;
@@ -33,7 +41,7 @@ export class EmbeddedServer implements AsyncDisposable {
   #restarting: Promise<void> = Promise.resolve();
   #closing: Promise<void> | undefined;
   /**
-   * Connects within the process, without a socket, to any host and port:
+   * An in-memory transport that connects any host and port to this server, without a socket:
    * `connect("embedded:1", { driver: wireDriver({ transport: server.transport }) })`.
    */
   readonly transport: Transport;
@@ -48,7 +56,8 @@ export class EmbeddedServer implements AsyncDisposable {
   /**
    * Starts a server with an empty tree.
    *
-   * @throws InvalidArgumentError on an option that does not exist; EmbeddedServerError when one is out of range, or the port cannot be had
+   * @throws InvalidArgumentError for an unknown option; EmbeddedServerError if an option is out of range or the port is
+   *   unavailable
    */
   static async start(options: EmbeddedServerOptions = {}): Promise<EmbeddedServer> {
     const server = new EmbeddedServer(resolveServerOptions(options));
@@ -61,7 +70,7 @@ export class EmbeddedServer implements AsyncDisposable {
     return server;
   }
 
-  /** `host:port` for clients; `"embedded:1"`, for `transport` only, when the server does not listen. */
+  /** `host:port` for clients. With `listen: false` it is `"embedded:1"`, which works only through `transport`. */
   get connectString(): string {
     if (!this.#options.listen) return "embedded:1";
     const { host } = this.#options;
@@ -74,7 +83,7 @@ export class EmbeddedServer implements AsyncDisposable {
     return this.#core.port;
   }
 
-  /** Counts of clients, open sessions, znodes and watches, and of lost connections by reason. */
+  /** Counts of connections, open sessions, znodes and watches, and of dropped connections by reason. */
   get stats(): EmbeddedServerStats {
     const { state, connections, dropCounts } = this.#core;
     return {
@@ -87,67 +96,81 @@ export class EmbeddedServer implements AsyncDisposable {
     };
   }
 
-  /** Ends a session as if its time were up: its ephemeral znodes go, and its client hears of it when it comes back. */
+  /**
+   * Expires a session as if it had timed out. Its ephemeral znodes are deleted, and its client finds out when it
+   * reconnects.
+   */
   expireSession(sessionId: bigint): void {
     const session = this.#core.state.sessions.all.get(sessionId);
-    if (session === undefined) throw new EmbeddedServerError(`no session 0x${sessionId.toString(16)}`);
+    if (session === undefined) throw new EmbeddedServerError(`session 0x${sessionId.toString(16)} does not exist`);
     this.#core.state.sessions.expire(session);
   }
 
-  /** Cuts every connection, or that of one session. Sessions live on, for their timeout; watches go, as they do on a real server. */
+  /**
+   * Closes all connections, or the connection of one session. As on a real server, sessions survive until they time
+   * out, and watches are removed.
+   */
   dropConnections({ sessionId }: { readonly sessionId?: bigint } = {}): void {
     if (sessionId === undefined) this.#core.dropAll();
     else this.#core.state.sessions.all.get(sessionId)?.connection?.drop("lever");
   }
 
-  /** Reads, answers and expires nothing, as in a long pause of the JVM: connections stay open, and new ones get no answer. */
+  /**
+   * Stops reading, responding and expiring sessions, as in a long JVM pause. Connections stay open, and new ones get no
+   * response.
+   */
   freeze(): void {
     this.#core.freeze();
   }
 
-  /** Ends a freeze. Sessions whose time ran out meanwhile expire before the server looks at anything that their clients sent. */
+  /**
+   * Ends a freeze. Sessions that timed out during the freeze expire before the server reads anything that their clients
+   * sent.
+   */
   thaw(): void {
     this.#core.thaw();
   }
 
   /**
-   * Stops and starts again with its znodes and sessions, on the same port. Clients lose their connections and connect again; every session
-   * gets its whole timeout anew. Ends a freeze.
+   * Restarts on the same port, keeping znodes and sessions. Clients are disconnected and reconnect, and every session's
+   * timeout is reset. Ends a freeze.
    *
-   * @throws EmbeddedServerError when it was closed, or another process has taken the port meanwhile
+   * @throws EmbeddedServerError if the server is closed, or another process has taken the port in the meantime
    */
   restart(): Promise<void> {
     const restarting = this.#restarting.then(() => this.#restart());
-    // A caller that waits for the next restart, or for the end, hears only of the failures of that.
+    // A failed restart must not reject a later restart() or close().
     this.#restarting = restarting.catch(() => {});
     return restarting;
   }
 
   /**
-   * Makes the next matching request fail: with `when: "before"` the server never looks at it, with `"after"` it applies the request and loses
-   * the reply. Either way the client loses its connection and cannot tell the two apart.
+   * Makes the next matching request fail. With `when: "before"` the server discards the request. With `"after"` it
+   * applies the request and drops the response. In both cases the client loses its connection and cannot know which
+   * happened.
    *
-   * @returns settles as `"dropped"` once it has struck; `cancel()` takes it back
+   * @returns a handle that settles as `"dropped"` once the fault has triggered; its `cancel()` disarms the fault
    */
   failNext(match: FailureMatch): ReplyDrop {
     return this.#core.failures.add(match);
   }
 
-  /** Holds back every answer and event from now on; 0 for no delay. */
+  /** Delays every response and event from now on. 0 removes the delay. */
   delay(delayMs: number): void {
-    if (!(delayMs >= 0 && delayMs < 2 ** 31)) throw new EmbeddedServerError(`a delay of ${delayMs} ms is out of range`);
+    if (!(delayMs >= 0 && delayMs < 2 ** 31)) throw new EmbeddedServerError(`delayMs must be a number >= 0 and < 2^31, got ${delayMs}`);
     this.#core.conditions.delayMs = delayMs;
   }
 
   /**
-   * Poses as a server that is cut off from its quorum. Such a server serves reads only, to clients that accept that, in sessions of their own
-   * (`localSessionsEnabled`). The clients' ordinary sessions wait, and live on afterwards. Switching it on or off cuts every connection.
+   * Behaves like a server that has lost its quorum. It serves only reads, only to clients that accept read-only mode,
+   * in local sessions (`localSessionsEnabled`). Ordinary sessions are suspended and survive. Switching the mode closes
+   * every connection.
    */
   readOnly(isReadOnly: boolean): void {
     this.#core.setReadOnly(isReadOnly);
   }
 
-  /** Deletes overdue containers and TTL nodes at once, without waiting for `containerCheckIntervalMs`. */
+  /** Deletes empty containers and expired TTL nodes immediately, without waiting for `containerCheckIntervalMs`. */
   reapContainers(): void {
     this.#core.state.reap();
   }
@@ -170,14 +193,14 @@ export class EmbeddedServer implements AsyncDisposable {
   }
 
   /**
-   * Replaces the server's znodes by those of a snapshot; watches see the differences. Ephemeral znodes are left out unless their session
-   * lives on this server.
+   * Replaces the server's znodes with those of a snapshot, and triggers watches for the differences. Ephemeral znodes
+   * are skipped unless their session is open on this server.
    */
   load(snapshot: TreeSnapshot): void {
     this.#core.state.load(snapshot);
   }
 
-  /** Everything the server knows, for messages: sessions, watches and znodes, without their data. */
+  /** Describes the server's sessions, watches and znodes, without znode data. Useful in failure messages. */
   dump(): string {
     return dumpText(this.#core.report);
   }
@@ -187,16 +210,17 @@ export class EmbeddedServer implements AsyncDisposable {
     return leaksOf(this.#core.state);
   }
 
-  /** The server's answer to a four-letter word such as `"mntr"`. Clients can also send the word to its port. */
+  /** The response to a four-letter word such as `"mntr"`. Clients can also send the word to the server's port. */
   fourLetterWord(word: string): string {
     return this.#core.fourLetterWord(word) ?? "";
   }
 
   /**
-   * Drops every connection and closes the port. Idempotent. A closed server cannot be restarted.
+   * Closes every connection and the port. Idempotent. A closed server cannot be restarted.
    *
-   * @throws EmbeddedServerError after closing, if a session has or had more ephemeral znodes than a real ensemble survives: their paths exceed
-   * twice `maxRequestBytes`. The server serves no client after the end of such a session.
+   * @throws EmbeddedServerError after closing, if a session owns or owned enough ephemeral znodes to break a real
+   *   ensemble, which happens when their paths exceed twice `maxRequestBytes`. Once such a session ends, the server
+   *   stops serving clients.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -213,7 +237,7 @@ export class EmbeddedServer implements AsyncDisposable {
   }
 
   async #restart(): Promise<void> {
-    if (this.#state === "stopped") throw new EmbeddedServerError("a stopped server cannot be restarted");
+    if (this.#state === "cannot restart a closed server") throw new EmbeddedServerError("a stopped server cannot be restarted");
     this.#state = "down";
     this.#core.dropAll();
     await this.#listener?.close();

@@ -1,17 +1,17 @@
 import { ReplyDrop, type ReplyMatch, type SeenRequest } from "../proxy/reply-drop.ts";
 
-/** The settings of the levers. Every connection reads them here. */
+/** Fault-injection settings, shared by all connections. */
 export interface Conditions {
-  /** The server reads, answers and expires nothing. */
+  /** The server does not read, respond or expire sessions. */
   isFrozen: boolean;
-  /** Delay of answers and events, milliseconds. */
+  /** The delay of responses and events, in milliseconds. */
   delayMs: number;
   isReadOnly: boolean;
 }
 
 /**
- * `before`: the server never looks at the request. `after`: it applies the request, and loses the reply. Either way the client loses its
- * connection.
+ * `before`: the server discards the request. `after`: it applies the request and drops the response. In both cases the
+ * client loses its connection.
  */
 export type FailureMoment = "before" | "after";
 
@@ -24,7 +24,7 @@ interface Armed {
   readonly when: FailureMoment;
 }
 
-/** The requests that are to fail. Each failure strikes once. */
+/** The failures armed by `failNext()`. Each triggers once. */
 export class Failures {
   readonly #armed = new Set<Armed>();
 
@@ -42,7 +42,7 @@ export class Failures {
     return this.#armed.size === 0;
   }
 
-  /** Whether, and when, this request fails. */
+  /** Triggers the first failure that matches the request, if any, and returns its timing. */
   strike(request: SeenRequest): FailureMoment | undefined {
     for (const { drop, when } of this.#armed) {
       if (!drop.takes(request)) continue;

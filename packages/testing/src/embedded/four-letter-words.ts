@@ -22,7 +22,7 @@ export interface ServerReport {
   readonly maxSessionTimeoutMs: number;
 }
 
-/** The version that the server claims to have. Programs read the number. */
+/** The version string. Tools parse the number from it. */
 export function version({ release }: ServerReport): string {
   return `${release}-embedded, built on 2022-02-25 08:49 UTC`;
 }
@@ -33,7 +33,7 @@ function lines(all: readonly string[]): string {
 
 type Word = (report: ServerReport) => string;
 
-/** The words for people and monitors, with their answers. All of them are allowed. */
+/** The supported four-letter words and their responses. There is no whitelist. */
 export const fourLetterWords: ReadonlyMap<string, Word> = new Map<string, Word>([
   ["ruok", () => "imok"],
   ["isro", ({ isReadOnly }) => (isReadOnly ? "ro" : "rw")],
@@ -66,13 +66,13 @@ export const fourLetterWords: ReadonlyMap<string, Word> = new Map<string, Word>(
   ],
 ]);
 
-/** ZooKeeper counts the root twice: under its own name and under the empty one. */
+/** ZooKeeper counts the root twice: as `/` and as the empty path. */
 function nodeCount({ state }: ServerReport): number {
   return state.tree.nodes.size + 1;
 }
 
-/** Answers `srvr`. With lines about the clients, it also answers `stat`. */
-export function summary(report: ServerReport, clients: readonly string[]): readonly string[] {
+/** `srvr`, or `stat` if `clients` is given. */
+function summary(report: ServerReport, clients: readonly string[]): readonly string[] {
   const { state, traffic, connections } = report;
   return [
     `Zookeeper version: ${version(report)}`,
@@ -90,7 +90,7 @@ export function summary(report: ServerReport, clients: readonly string[]): reado
 }
 
 /** `mntr`. */
-export function statistics(report: ServerReport): readonly string[] {
+function statistics(report: ServerReport): readonly string[] {
   const { state, traffic, connections, dropped } = report;
   let [dataSize, ephemerals] = [0, 0];
   for (const [path, { data }] of state.tree.nodes) dataSize += path.length + (data?.length ?? 0);
@@ -121,7 +121,7 @@ export function statistics(report: ServerReport): readonly string[] {
 }
 
 /** `conf`. */
-export function configuration(report: ServerReport): readonly string[] {
+function configuration(report: ServerReport): readonly string[] {
   return [
     `clientPort=${report.port}`,
     "secureClientPort=-1",
@@ -139,7 +139,7 @@ export function configuration(report: ServerReport): readonly string[] {
 }
 
 /** `envi`. */
-export function environment(report: ServerReport): readonly string[] {
+function environment(report: ServerReport): readonly string[] {
   return [
     "Environment:",
     `zookeeper.version=${version(report)}`,
@@ -156,7 +156,7 @@ export function environment(report: ServerReport): readonly string[] {
 }
 
 /** One connection as `stat` and `cons` show it. */
-export function connectionLine({ remote, session, traffic }: ServedClient, detail: "brief" | "full"): string {
+function connectionLine({ remote, session, traffic }: ServedClient, detail: "brief" | "full"): string {
   const start = ` /${remote}[${session === undefined ? 0 : 1}](queued=0,recved=${traffic.received},sent=${traffic.sent}`;
   if (detail === "brief" || session === undefined) return `${start})`;
   const fields = [
@@ -176,13 +176,13 @@ function hex(sessionId: bigint): string {
   return `0x${sessionId.toString(16)}`;
 }
 
-/** `wchs`. As on ZooKeeper, the words about watches report data watches only. */
-export function watchSummary({ byWatcher, byPath, size }: WatchTable): readonly string[] {
+/** `wchs`. As in ZooKeeper, `wchs`, `wchc` and `wchp` report only data watches. */
+function watchSummary({ byWatcher, byPath, size }: WatchTable): readonly string[] {
   return [`${byWatcher.size} connections watching ${byPath.size} paths`, `Total watches:${size}`];
 }
 
 /** `wchc`. */
-export function watchesBySession({ byWatcher }: WatchTable): readonly string[] {
+function watchesBySession({ byWatcher }: WatchTable): readonly string[] {
   const listed = [...byWatcher].flatMap(([{ sessionId }, paths]) => [
     hex(sessionId),
     ...[...paths.keys()].map((path) => `\t${path}`),
@@ -191,7 +191,7 @@ export function watchesBySession({ byWatcher }: WatchTable): readonly string[] {
 }
 
 /** `wchp`. */
-export function watchesByPath({ byPath }: WatchTable): readonly string[] {
+function watchesByPath({ byPath }: WatchTable): readonly string[] {
   const listed = [...byPath].flatMap(([path, watchers]) => [
     path,
     ...[...watchers].map(({ sessionId }) => `\t${hex(sessionId)}`),
@@ -200,7 +200,7 @@ export function watchesByPath({ byPath }: WatchTable): readonly string[] {
 }
 
 /** `dump`. */
-export function dump({ state }: ServerReport): readonly string[] {
+function dump({ state }: ServerReport): readonly string[] {
   const { sessions, tree } = state;
   const { ephemerals } = tree.lifetimes;
   return [

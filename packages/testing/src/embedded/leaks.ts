@@ -15,7 +15,7 @@ export function leaksOf({ sessions, watches, tree }: ServerState): Leaks {
   const seen = new Set<string>();
   return {
     sessions: [...sessions.all.keys()],
-    // A lasting watch is in both tables.
+    // A persistent watch is in both tables.
     watches: watched.filter(({ path, sessionId }) => seen.size < seen.add(`${sessionId} ${path}`).size),
     ephemerals: [...tree.lifetimes.ephemerals].flatMap(([sessionId, paths]) =>
       [...paths].map((path) => ({ path, sessionId })),

@@ -6,47 +6,57 @@ import type { ConnectionOptions } from "./connection/connection-host.ts";
 import { maxSequence } from "./tree/znode.ts";
 import { resolveVersion, type ServerVersion } from "./version.ts";
 
-/** The server's own certificate, and its demands on those of its clients; see `tls.createServer`. */
+/** The server's certificate and its requirements for client certificates; see `tls.createServer`. */
 export type EmbeddedServerTls = Pick<
   TlsOptions,
   "ca" | "cert" | "key" | "passphrase" | "pfx" | "minVersion" | "maxVersion" | "requestCert" | "rejectUnauthorized"
 >;
 
 export interface EmbeddedServerOptions {
-  /** Whether the server listens at a port; without one, clients come through `transport`. Default true. */
+  /** Whether the server listens on a TCP port. If false, clients connect through `transport`. Default true. */
   readonly listen?: boolean;
   /** Default 0: any free port. */
   readonly port?: number;
-  /** Address to listen on. Default `"127.0.0.1"`: this machine only. The server is not made for access from elsewhere. */
+  /** The address to listen on. Default `"127.0.0.1"`. The server is not meant to be exposed to other machines. */
   readonly host?: string;
   /** Default plain TCP. */
   readonly tls?: EmbeddedServerTls;
   /**
-   * The release of ZooKeeper to behave like, of the lines 3.4 to 3.9: `"3.4.13"`, `"3.9.6"`. It decides which requests the server knows (an
-   * unknown one costs the client its connection), and whether a session that may not read a znode learns of it: from 3.8.4 and 3.9.2 on,
-   * `exists` answers such a session NO_AUTH and it gets no watch events of the znode. Fixes that a distribution has carried back follow the
-   * number, as in `"3.8.0+CVE-2024-23944"`, the server of Debian 12. Default `"3.9.6"`.
+   * The ZooKeeper release to emulate, from 3.4 to 3.9, such as `"3.4.13"` or `"3.9.6"`. It determines which requests
+   * are supported (an unsupported one closes the connection), and what a session without read permission can observe:
+   * from 3.8.4 and 3.9.2 on, `exists` fails with NO_AUTH and the session gets no watch events for the znode. Append
+   * backported fixes to the number, as in `"3.8.0+CVE-2024-23944"`, which is Debian 12's server. Default `"3.9.6"`.
    */
   readonly version?: string;
-  /** ZooKeeper's time unit, milliseconds; sessions expire at its multiples. Default 500. */
+  /** ZooKeeper's `tickTime`, in milliseconds. Sessions expire on tick boundaries. Default 500. */
   readonly tickTimeMs?: number;
-  /** Shortest session timeout a client gets, milliseconds. Default 2 ticks. */
+  /** The minimum session timeout, in milliseconds. Default 2 ticks. */
   readonly minSessionTimeoutMs?: number;
-  /** Longest session timeout a client gets, milliseconds. Default 20 ticks, and at least the 40 000 of a ZooKeeper with its usual tick. */
+  /**
+   * The maximum session timeout, in milliseconds. Default 20 ticks, but at least 40,000, the maximum with ZooKeeper's
+   * usual tick.
+   */
   readonly maxSessionTimeoutMs?: number;
-  /** How often the server looks for empty containers and overdue TTL nodes, milliseconds. Default 60 000, ZooKeeper's own. */
+  /**
+   * How often the server checks for empty containers and expired TTL nodes, in milliseconds. Default 60,000, as in
+   * ZooKeeper.
+   */
   readonly containerCheckIntervalMs?: number;
-  /** Passwords of the users of SASL DIGEST-MD5, by name. Default: no SASL. */
+  /** SASL DIGEST-MD5 passwords by user name. Default: no SASL. */
   readonly saslUsers?: Readonly<Record<string, string>>;
-  /** Whether sessions have to authenticate by SASL before anything else. Default false. */
+  /** Whether a session must authenticate with SASL before its first request. Default false. */
   readonly requireSasl?: boolean;
-  /** The hash of the passwords in ACLs, as in `zookeeper.DigestAuthenticationProvider.digestAlg`. Default `"SHA1"`. */
+  /** The hash algorithm for digest ACLs, as in `zookeeper.DigestAuthenticationProvider.digestAlg`. Default `"SHA1"`. */
   readonly digestAlgorithm?: string;
-  /** `super:digest` of the user that may do anything, as in `zookeeper.DigestAuthenticationProvider.superDigest`. Default: no such user. */
+  /**
+   * The superuser's `super:digest`, as in `zookeeper.DigestAuthenticationProvider.superDigest`. Default: no superuser.
+   */
   readonly superDigest?: string;
-  /** How long a connection may take for its handshake, milliseconds. Default 10 000. */
+  /** The handshake timeout, in milliseconds. Default 10,000. */
   readonly handshakeTimeoutMs?: number;
-  /** Largest request, bytes (`jute.maxbuffer`); a larger one costs the client its connection. Default 1 048 575. */
+  /**
+   * The maximum request size in bytes (`jute.maxbuffer`). A larger request closes the connection. Default 1,048,575.
+   */
   readonly maxRequestBytes?: number;
   /** Whether hard quotas in `/zookeeper/quota` reject writes, as with `zookeeper.enforceQuota`. Requires version 3.7 or later. Default false. */
   readonly enforceQuota?: boolean;
@@ -92,7 +102,7 @@ export interface ResolvedServerOptions {
 
 const usualMaxSessionTimeoutMs = 40_000;
 
-/** @throws InvalidArgumentError on an option that does not exist, EmbeddedServerError on one that is out of range */
+/** @throws InvalidArgumentError for an unknown option; EmbeddedServerError for one that is out of range */
 export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedServerOptions {
   checkOptions(options, serverOptions, { op: "EmbeddedServer.start" });
   const tickTimeMs = positive("tickTimeMs", options.tickTimeMs ?? 500);
@@ -102,7 +112,7 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
     options.maxSessionTimeoutMs ?? Math.max(usualMaxSessionTimeoutMs, 20 * tickTimeMs, minSessionTimeoutMs),
   );
   if (minSessionTimeoutMs > maxSessionTimeoutMs) {
-    throw new EmbeddedServerError(`minSessionTimeoutMs ${minSessionTimeoutMs} is above maxSessionTimeoutMs`);
+    throw new EmbeddedServerError(`option minSessionTimeoutMs must be at most maxSessionTimeoutMs (${maxSessionTimeoutMs}), got ${minSessionTimeoutMs}`);
   }
   const version = resolveVersion(options.version);
   const { enforceQuota = false } = options;
@@ -133,14 +143,14 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
   };
 }
 
-/** @throws EmbeddedServerError unless `next` is a value that a sequence counter can have */
+/** @throws EmbeddedServerError unless `next` is a valid sequence number */
 export function checkSequenceCounter(next: number): void {
   if (Number.isInteger(next) && next >= 0 && next <= maxSequence) return;
   throw new EmbeddedServerError(`the sequence counter must be an integer from 0 to ${maxSequence}, got ${next}`);
 }
 
-/** Times and sizes are positive and travel as 32 bits. */
+/** Durations and sizes must be positive and fit a signed 32-bit integer. */
 function positive(name: string, value: number): number {
   if (Number.isInteger(value) && value > 0 && value < 2 ** 31) return value;
-  throw new EmbeddedServerError(`option ${name}: ${String(value)} is not a whole number within 1..2^31-1`);
+  throw new EmbeddedServerError(`option ${name} must be an integer from 1 to ${2 ** 31 - 1}, got ${String(value)}`);
 }

@@ -17,7 +17,7 @@ import type { ServerVersion } from "./version.ts";
 
 const notServing = "This ZooKeeper instance is not currently serving requests\n";
 
-/** A server without a source of connections. */
+/** A server without a listener. The embedded server and the simulation pass connections to it. */
 export class ServerCore implements ConnectionHost {
   readonly state: ServerState;
   readonly authority: Authority;
@@ -35,7 +35,7 @@ export class ServerCore implements ConnectionHost {
   readonly #startedAt = timers.performance.now();
   port = 0;
 
-  /** @param authority decides instead of the server itself */
+  /** @param authority orders the writes; by default the server is standalone */
   constructor(
     options: ResolvedServerOptions,
     authority?: Authority,
@@ -125,7 +125,7 @@ export class ServerCore implements ConnectionHost {
     for (const connection of [...this.#connections]) connection.thaw();
   }
 
-  /** A server that finds or loses its quorum begins anew: it drops its clients, and its local sessions end. */
+  /** Like a server that loses or regains its quorum: disconnects all clients and ends its local sessions. */
   setReadOnly(isReadOnly: boolean): void {
     if (this.conditions.isReadOnly === isReadOnly) return;
     this.dropAll();

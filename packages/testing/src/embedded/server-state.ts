@@ -20,11 +20,11 @@ export interface ServerStateOptions {
   readonly containerCheckIntervalMs: number;
   readonly maxRequestBytes: number;
   readonly enforceQuota: boolean;
-  /** Called when a session has ended that would have destroyed a real ensemble. */
+  /** Called after the end of a session that would have broken a real ensemble. */
   onFatal(): void;
 }
 
-/** Everything that a server knows: znodes, sessions and watches. It does no I/O. Its only timers expire sessions and reap znodes. */
+/** The server's znodes, sessions and watches. It does no I/O. Its only timers expire sessions and reap znodes. */
 export class ServerState {
   readonly rules: Rules;
   readonly watches: Watches;
@@ -36,7 +36,7 @@ export class ServerState {
   readonly #options: ServerStateOptions;
   readonly #reaper: Reaper;
   #lastZxid = 0n;
-  /** Set once the end of a session has destroyed this server. */
+  /** Set once the end of a session has broken this server. */
   fatalError: EmbeddedServerError | undefined;
 
   constructor(options: ServerStateOptions) {
@@ -65,25 +65,25 @@ export class ServerState {
     return this.#lastZxid;
   }
 
-  /** For requests that change nothing. */
+  /** The transaction to pass to reads. */
   get latest(): Transaction {
     return { zxid: this.#lastZxid, time: 0n };
   }
 
-  /** Runs one transaction. A failed one takes a zxid too, as on a standalone server. */
+  /** Runs one transaction. As on a standalone server, a failed one also consumes a zxid. */
   write<T>(change: (transaction: Transaction) => T, committedZxid: bigint = this.#lastZxid): T {
     const result = this.apply({ zxid: this.#lastZxid + 1n, time: BigInt(wallClockMs()), committedZxid }, change);
     this.#watchForReaping();
     return result;
   }
 
-  /** Runs a transaction that got its place in the order elsewhere. */
+  /** Runs a transaction whose zxid was assigned elsewhere. */
   apply<T>(transaction: Transaction, change: (transaction: Transaction) => T): T {
     this.#lastZxid = transaction.zxid;
     return change(transaction);
   }
 
-  /** A new session takes a zxid, unless it is a local one. */
+  /** Opening a session consumes a zxid, unless the session is local. */
   openSession(timeoutMs: number, isLocal: boolean): Session {
     if (!isLocal) this.write(() => {});
     return this.sessions.open(timeoutMs, isLocal);
@@ -94,29 +94,29 @@ export class ServerState {
     this.#sessionEnded(session, "closed");
   }
 
-  /** Deletes the overdue containers and TTL nodes, each in a transaction of its own. */
+  /** Deletes empty containers and expired TTL nodes, each in its own transaction. */
   reap(): void {
     for (const path of overdue(this.tree)) this.write((transaction) => this.tree.delete(path, transaction));
     this.#watchForReaping();
   }
 
-  /** Nothing expires or is reaped until `resume`, though time goes on. */
+  /** Suspends expiry and reaping until `resume`. The clock keeps running. */
   pause(): void {
     this.sessions.pause();
     this.#reaper.stop();
   }
 
-  /** Expires all overdue sessions at once. */
+  /** Immediately expires the sessions that timed out during the pause. */
   resume(): void {
     this.sessions.resume();
     this.#watchForReaping();
   }
 
-  /** Replaces the server's znodes by those of a snapshot. */
+  /** Replaces the server's znodes with those of a snapshot. */
   load(snapshot: TreeSnapshot): void {
     const znodes = znodesOf(snapshot, (sessionId) => this.sessions.all.has(sessionId));
     const zxid = BigInt(snapshot.zxid);
-    // Clients refuse a server whose last zxid is lower than one that they have seen.
+    // Clients cannot connect to a server whose last zxid is lower than one that they have seen.
     if (zxid > this.#lastZxid) this.#lastZxid = zxid;
     this.write(() => this.tree.replace(znodes));
   }
@@ -130,7 +130,7 @@ export class ServerState {
     if (this.tree.lifetimes.reapable.size > 0) this.#reaper.start();
   }
 
-  /** One transaction deletes the ephemeral znodes. A local session has none, and takes no zxid. */
+  /** Deletes the ephemeral znodes in one transaction. A local session has none, and consumes no zxid. */
   #sessionEnded(session: Session, how: "closed" | "expired"): void {
     this.fatalError ??= ephemeralOverflow(this, session.id);
     if (this.fatalError !== undefined) return this.#options.onFatal();

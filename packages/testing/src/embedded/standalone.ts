@@ -7,7 +7,7 @@ import type { ServerState } from "./server-state.ts";
 import type { Session } from "./sessions/session-tracker.ts";
 import type { Transaction } from "./tree/znode.ts";
 
-/** A server that decides by itself. */
+/** The authority of a standalone server, which orders its own writes. */
 export class Standalone implements Authority {
   readonly mode = "standalone";
   readonly initialZxid = 0n;

@@ -3,11 +3,11 @@ import type { WireOp } from "../proxy/reply-drop.ts";
 
 /** Behaviour that differs between releases, as measured on real servers. */
 export interface Rules {
-  /** Only sessions that may read a znode get its watch events. */
+  /** Only sessions with read permission get a znode's watch events. */
   readonly eventsNeedRead: boolean;
-  /** `exists` answers NO_AUTH to a session that may not read the znode, and leaves no watch. */
+  /** Without read permission, `exists` fails with NO_AUTH and sets no watch. */
   readonly existsNeedsRead: boolean;
-  /** After a reconnect, too, only sessions that may read a znode get the events that they missed. */
+  /** After a reconnect, only sessions with read permission get the events that they missed. */
   readonly missedEventsNeedRead: boolean;
   /** The sequence counter stays at 2^31 - 1. Before 3.6 it wraps to -2^31. */
   readonly sequenceSticks: boolean;
@@ -15,11 +15,14 @@ export interface Rules {
   readonly closeListsEphemerals: boolean;
   /** The release can enforce quotas (from 3.7 on). */
   readonly hasHardQuotas: boolean;
-  /** Requests that the release does not know. It answers UNIMPLEMENTED, and hangs up. */
+  /** Requests that the release does not support. It responds with UNIMPLEMENTED and closes the connection. */
   readonly unknown: ReadonlySet<WireOp>;
 }
 
-/** The first line, 3.x, that knows each of them (org.apache.zookeeper.ZooDefs.OpCode). All lines know the others. */
+/**
+ * The first 3.x release line that supports each request (org.apache.zookeeper.ZooDefs.OpCode). All lines support the
+ * others.
+ */
 const knownSince: Readonly<Partial<Record<WireOp, number>>> = {
   create2: 5,
   createContainer: 5,
@@ -38,7 +41,7 @@ const knownSince: Readonly<Partial<Record<WireOp, number>>> = {
 interface Change {
   /** The patch release of each line that brought the change: `8: 4` is 3.8.4. */
   readonly since: { readonly 8: number; readonly 9: number };
-  /** The name under which distributions carry the fix back to older releases. */
+  /** The name under which distributions backport the fix. */
   readonly fix?: string;
 }
 
@@ -51,7 +54,7 @@ const changes: Readonly<Record<Extract<keyof Rules, `${string}Read`>, Change>> =
 /** A server behaves like this release by default. */
 const defaultVersion = "3.9.6";
 
-/** `3.8.0`; `3.8.0+CVE-2024-23944` with a fix that was carried back to it. */
+/** `3.8.0`, or `3.8.0+CVE-2024-23944` with a backported fix. */
 const pattern = /^3\.([4-9])\.(\d{1,3})((?:\+CVE-\d{4}-\d{4,7})*)$/;
 
 export interface ServerVersion {
@@ -60,14 +63,14 @@ export interface ServerVersion {
   readonly rules: Rules;
 }
 
-/** @throws EmbeddedServerError on a version that the server cannot pose as */
+/** @throws EmbeddedServerError for a version that the server cannot emulate */
 export function resolveVersion(version: string = defaultVersion): ServerVersion {
   const [, line, patch, carried = ""] = pattern.exec(version) ?? [];
   const fixes = carried.split("+").slice(1);
   const known = Object.values(changes).map(({ fix }) => fix);
   if (line === undefined || !fixes.every((fix) => known.includes(fix))) {
     throw new EmbeddedServerError(
-      `option version: ${version} is not a release of 3.4 to 3.9, such as 3.4.13, 3.9.6 or 3.8.0+CVE-2024-23944`,
+      `option version must be a release from 3.4 to 3.9, such as 3.4.13, 3.9.6 or 3.8.0+CVE-2024-23944, got ${version}`,
     );
   }
   const has = ({ since, fix }: Change): boolean =>

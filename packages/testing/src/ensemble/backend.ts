@@ -1,57 +1,54 @@
-import type { WaitStrategy } from "testcontainers";
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
 import type { EnsembleProvider, MemberPlan } from "./options.ts";
 
-/** Runs an ensemble's members. The provider returns it with all members started, which does not mean that they serve. */
+/** Runs an ensemble's members. The provider returns it with all members started, but not necessarily serving yet. */
 export interface Backend {
   readonly provider: EnsembleProvider;
   readonly members: ReadonlyMap<number, BackendMember>;
   /**
-   * Cuts the links between these members and all others; links within either side stay, and so do the clients' connections. The new partition
-   * replaces the old one; an empty set heals.
+   * Cuts the links between these members and all others. Links within each side and client connections are unaffected.
+   * The new partition replaces the previous one, and an empty set heals it.
    *
-   * @throws UnsupportedError where the ensemble's configuration leaves no way to do that
+   * @throws UnsupportedError if the ensemble's configuration does not allow partitions
    */
   partition(ids: ReadonlySet<number>): Promise<void>;
   /** Removes everything, whatever its state. */
   dispose(): Promise<void>;
 }
 
-/** One member. The ensemble knows which member is running, paused or stopped, and makes only calls that fit. */
+/**
+ * One member. The ensemble tracks whether it is running, paused or stopped, and makes only calls that are valid in that
+ * state.
+ */
 export interface BackendMember {
-  /** The address for clients now. Rejects while the member is down. */
+  /** The current client address. Rejects while the member is down. */
   address(port: ClientPort): Promise<ProxyTarget>;
   /** Whether its process exists, paused or not. */
   isAlive(): Promise<boolean>;
-  /** With `zookeeperHome`, a process runs the ZooKeeper there from now on. */
+  /** With `zookeeperHome`, a process member runs that ZooKeeper installation from now on. */
   start(zookeeperHome?: string): Promise<void>;
   /** Sends SIGTERM, then SIGKILL. */
   stop(): Promise<void>;
   kill(): Promise<void>;
   pause(): Promise<void>;
   resume(): Promise<void>;
-  /** The end of the member's output. */
+  /** The last lines of the member's output. */
   logs(): Promise<string>;
 }
 
 /** The plain port, or the TLS port. */
 export type ClientPort = "client" | "secure";
 
-/** A member ended by itself. The first line gives Java's reason, if Java named one; the member's last output follows. */
+/**
+ * The error for a member that exited unexpectedly: Java's exception, if any, on the first line, then the member's last
+ * output.
+ */
 export function exitedError(memberId: number, logs: string): EnsembleError {
   const reason = logs.match(/^(?:Caused by: )?[\w.$]+(?:Exception|Error): .+$/gm)?.at(-1);
   const what = reason === undefined ? "" : ` ${reason.replace("Caused by: ", "")}`;
   return new EnsembleError(`member ${memberId} has exited:${what}\n${logs}`, { memberId });
 }
-
-/** Waits for nothing: members of an ensemble get ready only together, and the ensemble waits for that itself. */
-export const startedAtOnce: WaitStrategy = {
-  waitUntilReady: () => Promise.resolve(),
-  withStartupTimeout: () => startedAtOnce,
-  isStartupTimeoutSet: () => true,
-  getStartupTimeout: () => 0,
-};
 
 /** The members that lose a partition between `ids` and the rest: the side without the majority of voting members. */
 export function losingSide(members: readonly MemberPlan[], ids: ReadonlySet<number>): ReadonlySet<number> {

@@ -5,7 +5,7 @@ import { FaultProxy } from "../proxy/fault-proxy.ts";
 import type { Backend, BackendMember } from "./backend.ts";
 import { losingSide } from "./backend.ts";
 import type { EnsembleMember, MemberStatus } from "./ensemble-member.ts";
-import { fourLetterWord } from "./ensemble-member.ts";
+import { queryServer } from "./ensemble-member.ts";
 import { type EnsembleOptions, type EnsembleProvider, type MemberRole, planEnsemble } from "./options.ts";
 import { startBackend } from "./provider.ts";
 import { leaderAmong, statusOf, waitUntilReady } from "./readiness.ts";
@@ -14,7 +14,7 @@ import { throwIfAborted } from "./wait.ts";
 const wordBoundMs = 5000;
 const readyBoundMs = 60_000;
 
-/** The state into which the ensemble's calls have brought a member. */
+/** A member's state, as set by calls on the ensemble. */
 type Condition = "running" | "paused" | "stopped";
 
 export interface ReadyOptions {
@@ -24,16 +24,27 @@ export interface ReadyOptions {
 }
 
 export interface StartMemberOptions {
-  /** An unpacked Apache ZooKeeper of another version, which the member runs from now on, as in an upgrade. For processes only. */
+  /**
+   * An unpacked Apache ZooKeeper that the member runs from now on, to test an upgrade. Requires the process provider.
+   */
   readonly zookeeperHome?: string;
 }
 
 /**
- * A ZooKeeper ensemble of real servers for tests. Clients reach every member through a {@link FaultProxy}, whose address stays the same
- * whatever happens to the member.
+ * An ensemble of real ZooKeeper servers for tests. Clients reach each member through a {@link FaultProxy}, whose
+ * address stays the same across restarts.
  *
- * The verbs act on one member and return when that is done, not when the ensemble has coped: `ready()` waits for that. All take the member's
- * id and throw InvalidArgumentError for an unknown id, EnsembleError if Docker or the system refuses.
+ * `kill()`, `stop()`, `pause()` and similar methods act on one member and return when the action is done. Use `ready()`
+ * to wait until the ensemble has recovered. They throw InvalidArgumentError for an unknown id, and EnsembleError if
+ * Docker or the operating system reports an error.
+ *
+ * @example
+ * ```ts
+ * await using ensemble = await ZooKeeperEnsemble.start({ nodes: 3 });
+ * await using client = await connect(ensemble.connectString);
+ * await ensemble.kill(1);
+ * await ensemble.ready();
+ * ```
  */
 export class ZooKeeperEnsemble implements AsyncDisposable {
   readonly #backend: Backend;
@@ -50,11 +61,11 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   }
 
   /**
-   * Starts an ensemble and waits until exactly one member leads, all serve and a write was served through each. Leaves nothing behind if that
-   * fails.
+   * Starts an ensemble and waits until it has exactly one leader, all members are serving, and a write has succeeded
+   * through each. Cleans up if that fails.
    *
-   * @throws InvalidArgumentError for options that cannot work; EnsembleError when no provider is available, naming what to install, or a
-   *   member does not come up; TimeoutError after `startTimeoutMs`; AbortedError when `signal` aborts
+   * @throws InvalidArgumentError for invalid options; EnsembleError if no provider is available (the message says what
+   *   to install) or a member does not start; TimeoutError after `startTimeoutMs`; AbortedError if `signal` aborts
    */
   static async start(options: EnsembleOptions = {}): Promise<ZooKeeperEnsemble> {
     const plan = planEnsemble(options);
@@ -73,7 +84,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     }
   }
 
-  /** The way in which the members run. */
+  /** The provider that runs the members. */
   get provider(): EnsembleProvider {
     return this.#backend.provider;
   }
@@ -84,8 +95,8 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   }
 
   /**
-   * The addresses of the running members themselves, past the proxies. Use them for measurements, because a proxy costs time. Docker gives a
-   * member another address with each start.
+   * The addresses of the running members, bypassing the proxies. Use them for benchmarks, because a proxy adds latency.
+   * With Docker, a member's address changes on every start.
    */
   async directConnectString(): Promise<string> {
     const running = this.members.filter(({ id }) => this.#conditions.get(id) === "running");
@@ -101,26 +112,27 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   /** @throws InvalidArgumentError for an unknown id */
   member(id: number): EnsembleMember {
     const member = this.members.find((candidate) => candidate.id === id);
-    if (member === undefined) throw new InvalidArgumentError(`no member ${id} in this ensemble`);
+    if (member === undefined) throw new InvalidArgumentError(`member ${id} does not exist in this ensemble`);
     return member;
   }
 
-  /** The present state of every member, in the order of their ids. It asks past the proxies. */
+  /** The current status of every member, ordered by id. Bypasses the proxies. */
   status(): Promise<readonly MemberStatus[]> {
     return Promise.all(this.members.map(({ id }) => this.#statusOf(id)));
   }
 
-  /** The member that leads (or stands alone); undefined while there is none. */
+  /** The leader or the standalone server; undefined while there is no leader. */
   async leader(): Promise<EnsembleMember | undefined> {
     const leader = leaderAmong(await this.status());
     return leader && this.member(leader.id);
   }
 
   /**
-   * Waits until exactly one member leads, all serve, and a write was served through each. Stopped and paused members do not count, and during
-   * a partition only the side with more voting members counts.
+   * Waits until there is exactly one leader, all members are serving, and a write has succeeded through each. Ignores
+   * stopped and paused members and, during a partition, the side with fewer voting members.
    *
-   * @throws TimeoutError with the last state of each member; EnsembleError when a member has exited by itself; AbortedError
+   * @throws TimeoutError with the last state of each member; EnsembleError if a member has exited unexpectedly;
+   *   AbortedError
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
     checkOptions(options, callOptionNames, { op: "ready" });
@@ -129,25 +141,25 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     await waitUntilReady(this.#backend, ids, { timeoutMs: options.timeoutMs ?? readyBoundMs, signal: options.signal });
   }
 
-  /** Kills the member's process (SIGKILL); its data stays. Without effect on a stopped one. */
+  /** Kills the member (SIGKILL) and keeps its data. Does nothing if it is stopped. */
   async kill(id: number): Promise<void> {
     await this.#bringDown(id, (member) => member.kill());
   }
 
-  /** Shuts the member down (SIGTERM); its data stays. Without effect on a stopped one. */
+  /** Shuts the member down (SIGTERM) and keeps its data. Does nothing if it is stopped. */
   async stop(id: number): Promise<void> {
     await this.#bringDown(id, (member) => member.stop());
   }
 
   /**
-   * Starts a stopped or killed member on the data it had. Without effect on a running one.
+   * Starts a stopped or killed member with its existing data. Does nothing if it is running.
    *
-   * @throws UnsupportedError for a `zookeeperHome` where members are containers
+   * @throws UnsupportedError if `zookeeperHome` is given with the docker provider
    */
   async start(id: number, { zookeeperHome }: StartMemberOptions = {}): Promise<void> {
     const member = this.#backendMember(id);
     if (zookeeperHome !== undefined && this.provider !== "process") {
-      throw new UnsupportedError("a container runs the ZooKeeper of its image; the process provider can change it");
+      throw new UnsupportedError("option \"zookeeperHome\" requires the process provider: a container runs the ZooKeeper version of its image");
     }
     if (this.#conditions.get(id) !== "stopped") return;
     await this.#do(id, "start", member.start(zookeeperHome));
@@ -160,7 +172,11 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     await this.start(id);
   }
 
-  /** Freezes the member's process: its connections stay open and silent. Without effect on a paused one. @throws EnsembleError on a stopped one */
+  /**
+   * Freezes the member's process. Its connections stay open but silent. Does nothing if it is paused.
+   *
+   * @throws EnsembleError if the member is stopped
+   */
   async pause(id: number): Promise<void> {
     const member = this.#backendMember(id);
     const condition = this.#conditions.get(id);
@@ -171,7 +187,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     this.#conditions.set(id, "paused");
   }
 
-  /** Lets a paused member go on. Without effect on others. */
+  /** Resumes a paused member. Does nothing otherwise. */
   async resume(id: number): Promise<void> {
     const member = this.#backendMember(id);
     if (this.#conditions.get(id) !== "paused") return;
@@ -180,11 +196,11 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   }
 
   /**
-   * Splits the ensemble: these members on one side, all others on the other, with nothing passing between. Members on one side reach
-   * each other, and clients reach all. Replaces the partition before. The docker provider moves the side without a majority to another
-   * network, so that its members lose their connections among themselves too, and may make new ones.
+   * Partitions these members from all others, replacing any previous partition. Members on the same side reach each
+   * other, and clients reach all members. The docker provider moves the minority side to another network, so those
+   * members also lose their connections to each other and have to reconnect.
    *
-   * @throws UnsupportedError where the provider cannot do that with this configuration
+   * @throws UnsupportedError if the provider cannot partition an ensemble with this configuration
    */
   async partition(ids: readonly number[]): Promise<void> {
     for (const id of ids) this.member(id);
@@ -197,9 +213,12 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     await this.partition([]);
   }
 
-  /** The answer to one of ZooKeeper's four-letter words, asked past the proxy. @throws EnsembleError when there is none within 5 s */
+  /**
+   * Sends a four-letter word to the member, bypassing its proxy. @throws EnsembleError if there is no response within 5
+   * s
+   */
   async fourLetter(id: number, word: string): Promise<string> {
-    return fourLetterWord(await this.#backendMember(id).address("client"), word, wordBoundMs);
+    return queryServer(await this.#backendMember(id).address("client"), word, wordBoundMs);
   }
 
   /** The last lines of the member's output, for messages of failed tests. */
@@ -207,7 +226,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     return this.#backendMember(id).logs();
   }
 
-  /** Ends everything and removes all traces: members in any state, their data, networks, proxies. Idempotent. */
+  /** Stops all members, whatever their state, and removes their data, networks and proxies. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= removeAll(this.#backend, this.members);
     return this.#closing;
@@ -250,7 +269,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
 
 function memberOf(backend: Backend, id: number): BackendMember {
   const member = backend.members.get(id);
-  if (member === undefined) throw new EnsembleError(`no member ${id}`, { memberId: id });
+  if (member === undefined) throw new EnsembleError(`member ${id} does not exist`, { memberId: id });
   return member;
 }
 

@@ -1,24 +1,25 @@
 import { createServer, type Server } from "node:net";
 import { EnsembleError } from "../errors.ts";
 
-/** The range lies below the one that Linux uses for outgoing connections: a member that is down must find its port free when it comes back. */
+/** Below Linux's ephemeral port range, so that an outgoing connection cannot take the port of a member that is down. */
 const firstPort = 12_000;
 const lastPort = 30_000;
 const blockSize = 60;
 const blockCount = Math.floor((lastPort - firstPort) / blockSize);
 
-/** Processes begin their search at different places, and go on where they stopped. */
+/** Each process starts its search at a different block, and continues from where it stopped. */
 let nextBlock = process.pid;
 
 /**
- * Ports of 127.0.0.1 for one owner. It takes a while until a server listens at a port that was found free, and another process may find the same port
- * meanwhile. So ports come in blocks, and the owner of a block listens at its first port.
+ * Reserves ports on 127.0.0.1. A server takes a while to bind a port that was found free, and another process could
+ * pick the same port in the meantime. So ports are reserved in blocks, and the owner of a block listens on its first
+ * port.
  */
 export class PortReservation implements AsyncDisposable {
   readonly #guards: Server[] = [];
   #left: number[] = [];
 
-  /** Finds ports at which nobody listens. */
+  /** Returns free ports from the reserved blocks. */
   async take(count: number): Promise<number[]> {
     const ports: number[] = [];
     while (ports.length < count) {
@@ -29,7 +30,7 @@ export class PortReservation implements AsyncDisposable {
     return ports;
   }
 
-  /** Others may have the ports then. */
+  /** Releases the reserved blocks. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#guards.map(closed));
   }
@@ -47,11 +48,11 @@ export class PortReservation implements AsyncDisposable {
   }
 }
 
-/** Finds the first `count` ports of 127.0.0.1 from `first` up at which nobody listens. */
+/** Finds the first `count` free ports on 127.0.0.1, starting at `first`. */
 export async function freePortsFrom(first: number, count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let port = first; ports.length < count; port++) {
-    if (port > 65_535) throw new EnsembleError(`no ${count} free ports from ${first} up`);
+    if (port > 65_535) throw new EnsembleError(`cannot find ${count} free ports from ${first} to 65535`);
     if (await isFree(port)) ports.push(port);
   }
   return ports;
@@ -61,7 +62,10 @@ export function isFree(port: number): Promise<boolean> {
   return canListen(port, "127.0.0.1");
 }
 
-/** Whether a host is this machine. It tries to listen there, because the system's lists leave out the address of an interface that is down. */
+/**
+ * Whether a host is this machine. Checked by listening on it, because the system's interface list omits interfaces that
+ * are down.
+ */
 export function isOwnAddress(host: string): Promise<boolean> {
   return canListen(0, host);
 }
@@ -72,7 +76,7 @@ async function canListen(port: number, host: string): Promise<boolean> {
   return server !== undefined;
 }
 
-/** @returns undefined if that is not possible */
+/** @returns undefined if listening fails */
 function listenAt(port: number, host: string): Promise<Server | undefined> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());

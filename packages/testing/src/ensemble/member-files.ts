@@ -7,14 +7,17 @@ export interface MemberLayout {
   readonly dataLogDir: string;
   readonly clientPort: number;
   readonly securePort: number;
-  /** The only address to listen at; all addresses if undefined. */
+  /** The only address to listen on; all addresses if undefined. */
   readonly address?: string;
 }
 
-/** The address at which servers of this machine listen, because nobody else should reach them. */
+/** Local servers listen on this address, so that other machines cannot reach them. */
 export const loopback = "127.0.0.1";
 
-/** Lines of zoo.cfg that make a member listen at one address alone for everything it serves. Its `server` line sets the address for its peers. */
+/**
+ * The zoo.cfg settings that bind all of a member's services to one address. Its `server` line sets the address for its
+ * peers.
+ */
 export function listeningAt(address: string): Record<string, string> {
   return { clientPortAddress: address, "admin.serverAddress": address, "metricsProvider.httpHost": address };
 }
@@ -29,16 +32,20 @@ export interface PeerAddress {
 }
 
 /**
- * The host that a member in a container should have for itself. When it opens an election connection to a member with a higher id, that
- * member calls back at the given address. The unspecified address makes the other member look into its own configuration, which has a name
- * that still holds when the address has changed. It also makes the member listen at all addresses of the container. With reconfiguration the
- * members adopt each other's lists, so only the real host will do.
+ * The host that a containerized member should use in its own `server` line. When it opens an election connection to a
+ * member with a higher id, that member connects back to this address. Given 0.0.0.0, the other member uses the host
+ * name in its own configuration, which stays valid when the IP address changes. 0.0.0.0 also makes the member listen on
+ * all of the container's addresses. With dynamic reconfiguration, members adopt each other's server lists, so the real
+ * host is required.
  */
 export function ownHost(plan: EnsemblePlan, host: string): string {
   return plan.config["reconfigEnabled"] === "true" ? host : "0.0.0.0";
 }
 
-/** Makes a member's zoo.cfg. `peers` is the whole ensemble, the member included; a standalone server's file leaves it out. */
+/**
+ * Builds a member's zoo.cfg. `peers` is the whole ensemble, including the member. It is omitted for a standalone
+ * server.
+ */
 export function zooCfg(
   plan: EnsemblePlan,
   member: MemberPlan,
@@ -62,10 +69,10 @@ export function zooCfg(
     maxClientCnxns: 0,
     "4lw.commands.whitelist": "*",
     "admin.enableServer": "false",
-    // Here a member dies by a killed process at worst, which loses nothing that the kernel has. Waiting for disks would only slow tests down.
+    // Tests only kill processes, which loses nothing in the page cache, so fsync would just slow them down.
     forceSync: "no",
     preAllocSize: 1024,
-    // A member that looks for peers asks ever more rarely, by default only once a minute in the end. A healed partition must not take that long.
+    // Election notifications back off, by default up to a minute. Recovery from a partition must not take that long.
     "fastleader.maxNotificationInterval": 1000,
     ...plan.config,
   };
@@ -83,8 +90,8 @@ export function formatZooCfg(
 }
 
 /**
- * ZooKeeper reads the file as Java properties: in Latin-1, with escapes. Without the escapes, the name of a directory could turn into another
- * one.
+ * ZooKeeper reads the file as Java properties: Latin-1 with backslash escapes. An unescaped path could name a different
+ * directory.
  */
 function javaProperty(value: string): string {
   return value.replace(/[^ -~]|\\/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
@@ -103,7 +110,7 @@ export function extraFiles(plan: EnsemblePlan, layout: MemberLayout): ReadonlyMa
 /** The options of the member's Java virtual machine. */
 export function jvmOptions(plan: EnsemblePlan, layout: MemberLayout): readonly string[] {
   return [
-    // For short-lived servers the first compiler and one collector thread are the quickest.
+    // The C1 compiler and the serial collector are fastest for short-lived servers.
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
     ...(layout.address === undefined ? [] : [`-Dcom.sun.management.jmxremote.host=${layout.address}`]),

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "@quorate/core";
-import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
+import { checkInteger, checkOptions, defineOptions, invalidArgument, type OptionNames } from "@quorate/core/internal";
 
-/** How the members run: in containers, or as processes of this machine. */
+/** How the members run: in containers, or as local processes. */
 export type EnsembleProvider = "docker" | "process";
 
 /** Server certificates for a TLS port, in PEM (the key in PKCS #8, unencrypted), as `node:tls` names them. */
@@ -10,40 +10,50 @@ export interface EnsembleTls {
   readonly cert: string;
   /** Certificates of the authorities that sign the clients' certificates. */
   readonly ca: string;
-  /** Whether clients must show a certificate; default `"none"`. With `"need"` or `"want"` their certificate gives x509 authentication. */
+  /**
+   * Whether clients must present a certificate; default `"none"`. With `"need"` or `"want"`, it provides x509
+   * authentication.
+   */
   readonly clientAuth?: "none" | "want" | "need";
 }
 
 export interface EnsembleOptions {
   /** Voting members; default 3. A single one without observers is a standalone server. */
   readonly nodes?: number;
-  /** Observers beside them; default 0. Their ids follow those of the voting members. */
+  /** The number of additional observers; default 0. Their ids follow those of the voting members. */
   readonly observers?: number;
   /**
-   * Default `"auto"`: Docker if it answers and has or gets the image, else local processes if Java and ZooKeeper's jars are found, else an
-   * error. Nothing replaces a named provider.
+   * Default `"auto"`: Docker if it is reachable and has or can pull the image, otherwise local processes if Java and
+   * ZooKeeper's jars are found, otherwise an error. An explicit provider has no fallback.
    */
   readonly provider?: EnsembleProvider | "auto";
-  /** ZooKeeper's time unit in milliseconds; default 500. Sessions last 2 to 20 ticks unless `config` says otherwise. */
+  /**
+   * ZooKeeper's `tickTime` in milliseconds; default 500. Session timeouts range from 2 to 20 ticks unless `config`
+   * overrides that.
+   */
   readonly tickTimeMs?: number;
   /** Ticks a member may take to connect to a leader and to catch up; default 20. */
   readonly initLimit?: number;
-  /** Ticks after which a member gives up a silent peer; default 5. */
+  /** Ticks after which a member disconnects a silent peer; default 5. */
   readonly syncLimit?: number;
   /** Image for the docker provider; default `process.env.ZK_IMAGE ?? "zookeeper:3.9"`. */
   readonly image?: string;
   /**
-   * An unpacked Apache ZooKeeper for the process provider, with its jars in `lib`; default `process.env.ZOOKEEPER_HOME`, else Debian's package.
-   * With it `"auto"` means processes, and `"docker"` is refused.
+   * An unpacked Apache ZooKeeper for the process provider, with its jars in `lib`; default
+   * `process.env.ZOOKEEPER_HOME`, otherwise Debian's package. If it is set, `"auto"` selects processes and `"docker"`
+   * is rejected.
    */
   readonly zookeeperHome?: string;
-  /** Further lines of zoo.cfg, which win over the ensemble's own. `${confDir}` stands for the member's configuration directory. */
+  /**
+   * Additional zoo.cfg settings, which override the defaults. `${confDir}` expands to the member's configuration
+   * directory.
+   */
   readonly config?: Readonly<Record<string, string | number | boolean>>;
   /** Java system properties, `-D` left out; values without white space. `${confDir}` as in `config`. */
   readonly systemProperties?: Readonly<Record<string, string | number | boolean>>;
   /** Files for every member's configuration directory, by name, such as a key store or jaas.conf. `${confDir}` as in `config`, in strings only. */
   readonly files?: Readonly<Record<string, string | Uint8Array>>;
-  /** Opens a TLS port beside the plain one: see `secureConnectString`. */
+  /** Opens a TLS port in addition to the plain one; see `secureConnectString`. */
   readonly tls?: EnsembleTls;
   /** Labels for the containers and networks of the docker provider, for cleaning up after a killed test run. */
   readonly labels?: Readonly<Record<string, string>>;
@@ -100,19 +110,19 @@ export interface MemberPlan {
 /** Whether a member votes. */
 export type MemberRole = "participant" | "observer";
 
-/** @throws InvalidArgumentError that names the option that can never work */
+/** @throws InvalidArgumentError that names the invalid option */
 export function planEnsemble(options: EnsembleOptions): EnsemblePlan {
   checkOptions(options, ensembleOptions, { op: "ensemble" });
   if (options.tls !== undefined) checkOptions(options.tls, tlsNames, { op: "ensemble: tls" });
-  const nodes = integer("nodes", options.nodes ?? 3, 1, 15);
-  const observers = integer("observers", options.observers ?? 0, 0, 15);
+  const nodes = checkInteger("nodes", options.nodes ?? 3, { min: 1, max: 15 });
+  const observers = checkInteger("observers", options.observers ?? 0, { min: 0, max: 15 });
   const provider = options.provider ?? "auto";
   if (!["docker", "process", "auto"].includes(provider)) {
-    throw new InvalidArgumentError(`provider must be "docker", "process" or "auto", not ${JSON.stringify(provider)}`);
+    throw invalidArgument("provider", '"docker", "process" or "auto"', provider);
   }
   const { zookeeperHome } = options;
   if (zookeeperHome !== undefined && provider === "docker") {
-    throw new InvalidArgumentError('zookeeperHome is for the provider "process"; the provider "docker" takes an image');
+    throw new InvalidArgumentError("option \"zookeeperHome\" requires the process provider; use \"image\" with the docker provider");
   }
   return {
     members: Array.from({ length: nodes + observers }, (_, index) => ({
@@ -120,17 +130,17 @@ export function planEnsemble(options: EnsembleOptions): EnsemblePlan {
       role: index < nodes ? "participant" : "observer",
     })),
     provider: zookeeperHome === undefined ? provider : "process",
-    tickTimeMs: integer("tickTimeMs", options.tickTimeMs ?? 500, 10, 60_000),
-    initLimit: integer("initLimit", options.initLimit ?? 20, 1, 10_000),
-    syncLimit: integer("syncLimit", options.syncLimit ?? 5, 1, 10_000),
+    tickTimeMs: checkInteger("tickTimeMs", options.tickTimeMs ?? 500, { min: 10, max: 60_000 }),
+    initLimit: checkInteger("initLimit", options.initLimit ?? 20, { min: 1, max: 10_000 }),
+    syncLimit: checkInteger("syncLimit", options.syncLimit ?? 5, { min: 1, max: 10_000 }),
     image: options.image ?? process.env["ZK_IMAGE"] ?? "zookeeper:3.9",
     zookeeperHome,
     config: written("config", { ...tlsConfig(options.tls), ...options.config }, /^[^\r\n]*$/, "one line"),
-    systemProperties: written("systemProperties", options.systemProperties ?? {}, /^\S*$/, "without white space"),
+    systemProperties: written("systemProperties", options.systemProperties ?? {}, /^\S*$/, "free of whitespace"),
     files: checkFiles({ ...tlsFiles(options.tls), ...options.files }),
     hasTls: options.tls !== undefined,
     labels: options.labels ?? {},
-    startTimeoutMs: integer("startTimeoutMs", options.startTimeoutMs ?? 60_000, 1, 3_600_000),
+    startTimeoutMs: checkInteger("startTimeoutMs", options.startTimeoutMs ?? 60_000, { min: 1, max: 3_600_000 }),
     signal: options.signal,
   };
 }
@@ -155,11 +165,6 @@ function tlsFiles(tls: EnsembleTls | undefined): Record<string, string> {
   return { "server.pem": `${tls.key.trim()}\n${tls.cert.trim()}\n`, "ca.pem": tls.ca };
 }
 
-function integer(name: string, value: number, min: number, max: number): number {
-  if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw new InvalidArgumentError(`${name} must be a whole number from ${min} to ${max}, not ${value}`);
-}
-
 function written(
   option: string,
   values: Readonly<Record<string, string | number | boolean>>,
@@ -167,7 +172,7 @@ function written(
   rule: string,
 ): Readonly<Record<string, string>> {
   for (const [key, value] of Object.entries(values)) {
-    if (!/^[^\s=]+$/.test(key)) throw new InvalidArgumentError(`${option}: ${JSON.stringify(key)} cannot be a key`);
+    if (!/^[^\s=]+$/.test(key)) throw invalidArgument(`a key of ${option}`, 'non-empty, without whitespace or "="', key);
     if (!allowed.test(String(value))) throw new InvalidArgumentError(`${option}: the value of ${key} must be ${rule}`);
   }
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, String(value)]));
@@ -178,7 +183,7 @@ function checkFiles(
 ): Readonly<Record<string, string | Uint8Array>> {
   for (const name of Object.keys(files)) {
     if (/^[\w.-]+$/.test(name) && !/^\.+$/.test(name) && name !== "zoo.cfg") continue;
-    throw new InvalidArgumentError(`files: ${JSON.stringify(name)} must be a plain file name, and not zoo.cfg`);
+    throw invalidArgument("a key of files", "a plain file name other than zoo.cfg", name);
   }
   return files;
 }

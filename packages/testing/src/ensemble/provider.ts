@@ -7,11 +7,11 @@ import { findJavaRuntime, javaRuntime, processAdvice } from "./process/java-runt
 /** The provider that runs the members. */
 export interface ChosenProvider {
   readonly provider: EnsembleProvider;
-  /** Why the provider is not Docker, although the user has set up containers. */
+  /** The reason for falling back to processes although the user has set up Docker. */
   readonly insteadOfDocker?: string;
 }
 
-const dockerAdvice = "start Docker (`docker info` must answer; on Debian or Ubuntu: apt-get install docker.io)";
+const dockerAdvice = "start Docker (`docker info` must succeed; on Debian or Ubuntu: apt-get install docker.io)";
 
 /** Starts the members with the requested provider. @throws EnsembleError that says what to install if it is not available */
 export async function startBackend(plan: EnsemblePlan): Promise<Backend> {
@@ -27,10 +27,10 @@ export async function startBackend(plan: EnsemblePlan): Promise<Backend> {
 }
 
 /**
- * Chooses the requested provider, ready to run members. `"auto"` prefers Docker, and takes processes if Docker does not answer or cannot get
- * the image.
+ * Resolves the requested provider and checks that it is available. `"auto"` prefers Docker, and falls back to processes
+ * if Docker is unreachable or cannot pull the image.
  *
- * @throws EnsembleError that says what to install if none is available
+ * @throws EnsembleError that says what to install if no provider is available
  */
 export async function chooseProvider({
   provider: asked,
@@ -46,13 +46,13 @@ export async function chooseProvider({
   const { cause, advice, isSurprising, error } = lack;
   if (asked === "docker") throw new EnsembleError(`${cause}: ${advice}`, { cause: error });
   if ((await findJavaRuntime()) === undefined) {
-    const local = `no Java with ZooKeeper's jars: ${processAdvice}`;
-    throw new EnsembleError(`neither Docker nor a local ZooKeeper can serve: ${cause}: ${advice}; or ${local}`);
+    const local = `cannot find Java or ZooKeeper's jars: ${processAdvice}`;
+    throw new EnsembleError(`neither Docker nor a local ZooKeeper is available: ${cause}: ${advice}; or ${local}`);
   }
-  return { provider: "process", ...(isSurprising && { insteadOfDocker: `${cause}: Java processes serve instead` }) };
+  return { provider: "process", ...(isSurprising && { insteadOfDocker: `${cause}: using Java processes instead` }) };
 }
 
-/** The reason why containers are not available, and the way to change that. */
+/** Why Docker is unavailable, and how to fix that. */
 interface Lack {
   readonly cause: string;
   readonly advice: string;
@@ -62,13 +62,13 @@ interface Lack {
 }
 
 async function lackOfDocker(image: string): Promise<Lack | undefined> {
-  // Testcontainers takes longer to load than the embedded server takes to start and serve, so only users of Docker wait for it.
+  // Loaded lazily: Testcontainers takes longer to load than the embedded server takes to start and serve.
   const docker = await tryDockerPackage(() => import("./docker/backend.ts"));
   if ("problem" in docker) return { ...docker.problem, isSurprising: docker.problem.isInstalled };
-  if (!(await docker.module.dockerAnswers())) return { cause: "no Docker", advice: dockerAdvice, isSurprising: false };
+  if (!(await docker.module.dockerAnswers())) return { cause: "Docker is not reachable", advice: dockerAdvice, isSurprising: false };
   const { whyNoImage } = await import("./docker/image.ts");
   const reason = await whyNoImage(image);
   if (reason === undefined) return undefined;
-  const advice = `try \`docker pull ${image}\`, or name another image by ZK_IMAGE`;
-  return { cause: `Docker has no image ${image} and cannot get it (${reason})`, advice, isSurprising: true };
+  const advice = `try \`docker pull ${image}\`, or set ZK_IMAGE to another image`;
+  return { cause: `Docker cannot pull the image ${image} (${reason})`, advice, isSurprising: true };
 }

@@ -15,33 +15,36 @@ import {
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
 import { type Backend, exitedError } from "./backend.ts";
-import { fourLetterWord, type MemberStatus, parseSrvr } from "./ensemble-member.ts";
+import { queryServer, type MemberStatus, parseSrvr } from "./ensemble-member.ts";
 import { type WaitOptions, waitFor } from "./wait.ts";
 
 const answerBoundMs = 2000;
 const probeBoundMs = 5000;
 
-/** Asks a running member past its proxy, so that faults set there do not count. */
+/** Queries a running member directly, so that faults injected in its proxy have no effect. */
 export async function statusOf(backend: Backend, id: number): Promise<MemberStatus> {
   try {
     const target = await backend.members.get(id)?.address("client");
-    const served = target && parseSrvr(await fourLetterWord(target, "srvr", answerBoundMs));
+    const served = target && parseSrvr(await queryServer(target, "srvr", answerBoundMs));
     return { id, mode: served?.mode ?? "unreachable", zxid: served?.zxid };
   } catch {
     return { id, mode: "unreachable", zxid: undefined };
   }
 }
 
-/** Finds the member that leads. Of two that claim to lead, this is the one with the later epoch: the other has not noticed yet. */
+/**
+ * Finds the leader. If two members claim to lead, the one with the earlier epoch has not yet noticed that it was
+ * deposed.
+ */
 export function leaderAmong(statuses: readonly MemberStatus[]): MemberStatus | undefined {
   const leaders = statuses.filter(({ mode }) => mode === "leader" || mode === "standalone");
   return leaders.sort((a, b) => ((a.zxid ?? 0n) < (b.zxid ?? 0n) ? 1 : -1))[0];
 }
 
 /**
- * Waits until these members all serve, exactly one of them leads, and a write has been served through each.
+ * Waits until these members are all serving, exactly one is the leader, and a write has succeeded through each.
  *
- * @throws EnsembleError at once when one of them has exited; TimeoutError; AbortedError
+ * @throws EnsembleError as soon as a member has exited; TimeoutError; AbortedError
  */
 export async function waitUntilReady(backend: Backend, ids: readonly number[], options: WaitOptions): Promise<void> {
   let last = "";
@@ -81,8 +84,9 @@ const createXid = 1;
 const closeXid = 2;
 
 /**
- * Answers that prove enough. A server that wants credentials has committed the session all the same, which is a write. A server that opens
- * local sessions has written nothing and takes no ephemeral znode, so this answer has to do.
+ * Errors that still count as success. A server that requires credentials has already committed the session, which is a
+ * write. A server with local sessions has written nothing, but it rejects ephemeral znodes, so this is the best
+ * available evidence.
  */
 const refusals: readonly number[] = [
   ErrorCode.EPHEMERAL_ON_LOCAL_SESSION,
@@ -92,12 +96,12 @@ const refusals: readonly number[] = [
 ];
 
 /**
- * Has one write committed through this server: it opens a session, creates an ephemeral znode and closes the session, which removes the
- * znode. It uses the protocol alone, so that a fault of the client under test cannot hide in the tool that tests it.
+ * Commits one write through this server: opens a session, creates an ephemeral znode, and closes the session, which
+ * deletes the znode. It uses only the protocol package, so that a bug in the client under test cannot affect the probe.
  *
  * @throws EnsembleError if that does not succeed within `timeoutMs`
  */
-export function probeWrite(target: ProxyTarget, timeoutMs: number): Promise<void> {
+function probeWrite(target: ProxyTarget, timeoutMs: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const socket = connect(target);
     const decoder = new FrameDecoder();
@@ -109,7 +113,7 @@ export function probeWrite(target: ProxyTarget, timeoutMs: number): Promise<void
       if (problem === undefined) resolve();
       else reject(new EnsembleError(`write probe: ${problem}`));
     };
-    const timer = realTimers.setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs);
+    const timer = realTimers.setTimeout(() => finish(`no response within ${timeoutMs} ms`), timeoutMs);
     const onFrame = (frame: Buffer): void => {
       const reader = new Reader(frame);
       if (!sawConnectResponse) {
@@ -135,7 +139,7 @@ export function probeWrite(target: ProxyTarget, timeoutMs: number): Promise<void
   });
 }
 
-/** One write holds all requests, because the server answers them in order. */
+/** All requests are pipelined in one write, because the server responds in order. */
 function probeRequests(): Uint8Array {
   const writer = new Writer();
   const acl = [{ perms: Permission.all, id: { scheme: "world", id: "anyone" } }];

@@ -12,19 +12,19 @@ export interface WaitOptions {
 const pollIntervalMs = 50;
 
 /**
- * Asks until there is a result.
+ * Polls until `check` returns a result.
  *
- * @throws TimeoutError with `describe()` once `timeoutMs` has passed; AbortedError when `signal` aborts; any error of `ask`
+ * @throws TimeoutError with `describe()` after `timeoutMs`; AbortedError if `signal` aborts; any error of `check`
  */
 export async function waitFor<T>(
-  ask: () => Promise<T | undefined>,
+  check: () => Promise<T | undefined>,
   describe: () => string,
   { timeoutMs, signal }: WaitOptions,
 ): Promise<T> {
   const deadlineMs = realTimers.performance.now() + timeoutMs;
   for (;;) {
     throwIfAborted(signal);
-    const result = await ask();
+    const result = await check();
     if (result !== undefined) return result;
     if (realTimers.performance.now() >= deadlineMs) throw new TimeoutError(`${describe()} after ${timeoutMs} ms`);
     await pause(pollIntervalMs);
@@ -45,8 +45,8 @@ function pause(durationMs: number): Promise<void> {
 const stopBoundMs = 10_000;
 
 /**
- * Waits until a process has stopped after SIGSTOP. The signal goes to the process and stops its threads one by one, so one of them may still
- * answer a request.
+ * Waits until a process has stopped after SIGSTOP. The signal stops its threads one by one, so a thread may still
+ * respond to a request after it was sent.
  *
  * @throws TimeoutError after 10 s
  */

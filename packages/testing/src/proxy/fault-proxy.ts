@@ -5,28 +5,32 @@ import { ReplyDrop, type ReplyMatch } from "./reply-drop.ts";
 import { ProxyCounters, type ProxyStats, Traffic } from "./traffic.ts";
 
 /**
- * `pass`: forwards. `refuse`: resets new connections at once; live ones go on (see `cut()`). `blackhole`: swallows bytes both ways; new
- * connections are accepted and stay silent.
+ * - `pass`: forwards traffic.
+ * - `refuse`: resets new connections immediately. Existing ones continue; see `cut()`.
+ * - `blackhole`: discards bytes in both directions. New connections are accepted and get no response.
  */
 export type ProxyMode = "pass" | "refuse" | "blackhole";
 
 export interface FaultProxyOptions {
-  /** The target of the connections. The proxy calls a function anew for each one, and resets the client's connection if it fails. */
+  /**
+   * The server to forward to. A function is called for each connection; if it fails, the proxy resets the client's
+   * connection.
+   */
   readonly target: ProxyTarget | (() => ProxyTarget | Promise<ProxyTarget>);
   /** Address to listen on; default `"127.0.0.1"`. */
   readonly host?: string;
   /** Port to listen on; default 0, which takes any free port. */
   readonly port?: number;
   /**
-   * How long, in milliseconds, the proxy retries a connection that the server refuses before it resets the client's; default 0. Clients of a
-   * proxy find it listening even before the server does, and some cannot cope with a reset.
+   * How long the proxy retries a refused connection to the server before it resets the client's, in milliseconds;
+   * default 0. The proxy accepts clients even before the server listens, and some clients cannot handle a reset.
    */
   readonly dialRetryMs?: number;
-  /** Whether to follow ZooKeeper's client protocol, for the request counters and `dropReply`; default true. */
+  /** Whether to parse ZooKeeper's client protocol, which the request counters and `dropReply` need; default true. */
   readonly parse?: boolean;
   /**
-   * Changes the bytes that clients send. The proxy calls it for each connection. The function it returns gets each piece as it comes, and
-   * returns the bytes for the server. Default: nothing changes.
+   * Rewrites the bytes that clients send. It is called once per connection, and returns a function that maps each
+   * incoming chunk to the bytes to forward. Default: no rewriting.
    */
   readonly rewrite?: () => (piece: Buffer) => Buffer;
 }
@@ -41,8 +45,8 @@ const proxyOptions: OptionNames<FaultProxyOptions> = defineOptions({
 });
 
 /**
- * A TCP proxy with a fixed address. It injects faults between ZooKeeper clients and a server, and counts the traffic. Faults take effect at
- * once, and last until the test changes them.
+ * A TCP proxy with a fixed address. It injects faults between ZooKeeper clients and a server, and counts the traffic.
+ * Faults take effect immediately, and last until the test changes them.
  */
 export class FaultProxy implements AsyncDisposable {
   readonly #server: Server;
@@ -65,8 +69,8 @@ export class FaultProxy implements AsyncDisposable {
   }
 
   /**
-   * Starts to listen. Rejects with the system's error if the address is not available, with InvalidArgumentError on an option that does not
-   * exist.
+   * Starts listening. Rejects with the system's error if the address is unavailable, or with InvalidArgumentError for
+   * an unknown option.
    */
   static async listen(options: FaultProxyOptions): Promise<FaultProxy> {
     checkOptions(options, proxyOptions, { op: "FaultProxy.listen" });
@@ -94,14 +98,14 @@ export class FaultProxy implements AsyncDisposable {
     return this.#mode;
   }
 
-  /** Leaving `blackhole` cuts the connections that have lost bytes, because nothing sensible could follow on them. */
+  /** Leaving `blackhole` closes the connections that lost bytes, because their streams are corrupt. */
   set mode(mode: ProxyMode) {
     const wasBlackhole = this.#mode === "blackhole";
     this.#mode = mode;
     if (wasBlackhole && mode !== "blackhole") this.#cutWhere((connection) => connection.hasLostBytes);
   }
 
-  /** Delay of everything in each direction, milliseconds; default 0. The order stays the same. */
+  /** The delay in each direction, in milliseconds; default 0. Order is preserved. */
   get delayMs(): number {
     return this.#delayMs;
   }
@@ -116,9 +120,10 @@ export class FaultProxy implements AsyncDisposable {
   }
 
   /**
-   * Drops one reply: the proxy forwards the next matching request as usual; when the server has answered it, the proxy swallows the answer
-   * and cuts the connection. So the client cannot know whether the server has applied the request. If the connection ends before the server
-   * has answered, the fault waits for another matching request. An armed fault has no effect on connections that the proxy cannot read (TLS).
+   * Drops one reply. The proxy forwards the next matching request, discards the server's response, and closes the
+   * connection, so the client cannot know whether the request was applied. If the connection ends before the server
+   * responds, the fault waits for another matching request. It has no effect on connections that the proxy cannot parse
+   * (TLS).
    */
   dropReply(match: ReplyMatch = {}): ReplyDrop {
     const drop = new ReplyDrop(match);
@@ -131,12 +136,12 @@ export class FaultProxy implements AsyncDisposable {
     return drop;
   }
 
-  /** The present counters. */
+  /** A snapshot of the counters. */
   stats(): ProxyStats {
     return this.#counters.snapshot(this.#connections.size);
   }
 
-  /** Cuts all connections and gives the port back. Idempotent. */
+  /** Closes all connections and releases the port. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       this.#server.close(() => resolve());

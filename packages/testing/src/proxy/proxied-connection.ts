@@ -8,12 +8,12 @@ export interface ProxyTarget {
   readonly port: number;
 }
 
-/** The proxy of a connection, as the connection sees it. */
+/** The proxy's settings and callbacks for one connection. */
 export interface ConnectionContext {
   target(): ProxyTarget | Promise<ProxyTarget>;
   /** How long to retry a connection that the server refuses. */
   readonly dialRetryMs: number;
-  /** Returns the bytes for the server in place of a piece from the client. */
+  /** Maps a chunk from the client to the bytes to forward. */
   rewrite(piece: Buffer): Buffer;
   delayMs(): number;
   isBlackhole(): boolean;
@@ -23,7 +23,7 @@ export interface ConnectionContext {
 
 const redialIntervalMs = 20;
 
-/** A client's connection, with the proxy's connection to the server for it. */
+/** A client connection and its upstream connection to the server. */
 export class ProxiedConnection {
   readonly #client: Socket;
   readonly #context: ConnectionContext;
@@ -35,14 +35,14 @@ export class ProxiedConnection {
     this.#client = client;
     this.#traffic = traffic;
     this.#context = context;
-    // The `close` that follows an error tells the other side.
+    // A `close` event follows every error and closes the other side.
     client.on("error", () => {});
     client.on("close", () => this.#onSocketClosed());
     if (context.isBlackhole()) this.#swallowAll();
     else void this.#dial();
   }
 
-  /** Whether the proxy has swallowed bytes, so that neither side could make sense of the next ones. */
+  /** Whether the proxy has discarded bytes, which corrupts the rest of the stream. */
   get hasLostBytes(): boolean {
     return this.#hasLostBytes;
   }
@@ -53,7 +53,7 @@ export class ProxiedConnection {
     this.#server?.destroy();
   }
 
-  /** Plays a server that accepts and does nothing: it reads, so that the client's bytes vanish. */
+  /** Acts as an unresponsive server: reads and discards the client's bytes. */
   #swallowAll(): void {
     this.#hasLostBytes = true;
     this.#client.resume();
@@ -127,28 +127,31 @@ export class ProxiedConnection {
   }
 }
 
-/** The owner of a pipe decides about every piece with these. */
-export interface PipeHooks {
-  /** Delay of a piece, milliseconds. */
+/** The callbacks that control a pipe. */
+interface PipeHooks {
+  /** The delay of a chunk, in milliseconds. */
   delayMs(): number;
-  /** Whether arriving pieces vanish. The pipe asks again when a delayed piece is due. */
+  /** Whether to discard chunks. Checked on arrival, and again when a delayed chunk is due. */
   swallows(): boolean;
-  /** A piece has vanished. */
+  /** Called when a chunk is discarded. */
   onLoss(): void;
-  /** Returns the part of the chunk that goes on; `isLast` ends the pipe after it. */
+  /** Returns the part of the chunk to forward. `isLast` closes the pipe after it. */
   filter(chunk: Buffer): { readonly pass: Buffer; readonly isLast: boolean };
 }
 
 type Piece =
   | { readonly kind: "bytes"; readonly bytes: Buffer; readonly dueAtMs: number }
-  /** The source has sent its end (`end`), or is gone altogether (`close`). */
+  /** The source has half-closed (`end`) or closed (`close`). */
   | { readonly kind: "end" | "close"; readonly dueAtMs: number };
 
-/** The pipe holds this many bytes before it asks the source to wait. */
+/** The pipe pauses the source once it has buffered this many bytes. */
 const highWaterBytes = 256 * 1024;
 
-/** One direction of a proxied connection: keeps order, holds pieces for the delay, and passes the sink's backpressure to the source. */
-export class Pipe {
+/**
+ * One direction of a proxied connection. It delays chunks without reordering them, and propagates backpressure to the
+ * source.
+ */
+class Pipe {
   readonly #source: Socket;
   readonly #sink: Socket;
   readonly #hooks: PipeHooks;
@@ -182,11 +185,11 @@ export class Pipe {
     realTimers.clearTimeout(this.#timer);
     this.#queue = [];
     this.#queuedBytes = 0;
-    // Reads on, because otherwise nobody would notice the end of the source.
+    // Keep reading, or the end of the source would go unnoticed.
     this.#source.resume();
   }
 
-  /** A piece waits for those before it, so the order stays the same with any delays. */
+  /** A chunk also waits for earlier chunks, so changing the delay cannot reorder them. */
   #due(): number {
     return realTimers.performance.now() + this.#hooks.delayMs();
   }

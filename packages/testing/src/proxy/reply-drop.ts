@@ -9,7 +9,7 @@ export interface ReplyMatch {
   readonly op?: WireOp | readonly WireOp[];
   /** The request's path as it goes over the wire (chroot included); of a `multi`, any of its operations' paths. */
   readonly path?: string | RegExp;
-  /** This many matching requests pass first. Default 0. */
+  /** The number of matching requests to let through first. Default 0. */
   readonly skip?: number;
 }
 
@@ -23,8 +23,10 @@ export interface SeenRequest {
 }
 
 /**
- * `armed`: waits for a matching request. `forwarded`: the request went to the server, and the reply has not come yet. `dropped`: the server
- * has answered, and the proxy has swallowed the reply and cut the connection. `cancelled`: by `cancel()` or the proxy's end.
+ * - `armed`: waiting for a matching request.
+ * - `forwarded`: the request was sent to the server, and the reply has not arrived yet.
+ * - `dropped`: the server responded, and the proxy discarded the reply and closed the connection.
+ * - `cancelled`: `cancel()` was called, or the proxy was closed.
  */
 export type ReplyDropState = "armed" | "forwarded" | "dropped" | "cancelled";
 
@@ -35,7 +37,7 @@ export class ReplyDrop {
   #state: ReplyDropState = "armed";
   /** Matching requests that still have to pass first. */
   #toPass: number;
-  /** Always fulfils, when the proxy has dropped the reply or the fault was cancelled. */
+  /** Resolves when the reply was dropped or the fault was cancelled. Never rejects. */
   readonly settled: Promise<"dropped" | "cancelled">;
 
   constructor(match: ReplyMatch) {
@@ -53,7 +55,7 @@ export class ReplyDrop {
     return this.#state;
   }
 
-  /** Lets replies pass again. Without effect once the proxy has dropped the reply. */
+  /** Disarms the fault. Does nothing once the reply has been dropped. */
   cancel(): void {
     this.#finish("cancelled");
   }
@@ -72,8 +74,8 @@ export class ReplyDrop {
   }
 
   /**
-   * @internal The connection ended before the server answered. Nobody knows whether the server applied the request, so the fault waits for
-   *   another one.
+   * @internal The connection ended before the server responded. The request's outcome is unknown, so the fault waits
+   *   for another one.
    */
   rearm(): void {
     if (this.#state === "forwarded") this.#state = "armed";

@@ -5,15 +5,15 @@ const opNames: ReadonlyMap<number, WireOp> = new Map(
   Object.entries(OpCode).map(([name, type]) => [type, name as WireOp]),
 );
 
-/** The part of a chunk of replies that goes on to the client, and whether the connection ends with it. */
+/** The part of a reply chunk to forward to the client, and whether to close the connection after it. */
 export interface ReplyVerdict {
   readonly pass: Buffer;
   readonly cut: boolean;
 }
 
 /**
- * Follows one connection's frames: it counts requests, and finds the reply to drop. It holds bytes up only while such a reply is awaited. It
- * ignores a connection that does not speak ZooKeeper's protocol in the clear (TLS, four-letter words) from its first odd frame on.
+ * Parses one connection's frames to count requests and find the reply to drop. It buffers bytes only while waiting for
+ * that reply. It stops parsing at the first invalid frame, so TLS and four-letter words pass through unchanged.
  */
 export class Traffic {
   readonly #counters: ProxyCounters;
@@ -25,9 +25,9 @@ export class Traffic {
   #sawConnectRequest = false;
   #sawConnectResponse = false;
   #answeredSinceRequest = true;
-  /** Reply bytes that wait here while a reply to drop is awaited: never more than one incomplete frame. */
+  /** Reply bytes buffered while waiting for a reply to drop. At most one incomplete frame. */
   #held: Buffer = Buffer.alloc(0);
-  /** Length of the part of the incoming reply frame that has gone on already. */
+  /** How many bytes of the current reply frame have already been forwarded. */
   #passedOfFrame = 0;
 
   constructor(counters: ProxyCounters, drops: ReadonlySet<ReplyDrop>) {
@@ -35,7 +35,7 @@ export class Traffic {
     this.#drops = drops;
   }
 
-  /** Notes bytes on their way to the server. */
+  /** Inspects bytes on their way to the server. */
   request(chunk: Buffer): void {
     this.#counters.requestChunks++;
     this.#counters.requestBytes += chunk.length;
@@ -45,7 +45,7 @@ export class Traffic {
     });
   }
 
-  /** Decides about bytes on their way to the client. */
+  /** Filters bytes on their way to the client. */
   reply(chunk: Buffer): ReplyVerdict {
     this.#counters.replyChunks++;
     this.#counters.replyBytes += chunk.length;
@@ -69,7 +69,7 @@ export class Traffic {
     return { pass: bytes.subarray(0, passedBytes), cut };
   }
 
-  /** The connection is over. */
+  /** Called when the connection has closed. */
   end(): void {
     for (const drop of this.#awaited.values()) drop.rearm();
     this.#awaited.clear();
@@ -110,7 +110,7 @@ export class Traffic {
     }
   }
 
-  /** Whether this reply must not get through. */
+  /** Returns true if this reply must be dropped. */
   #onReply(frame: Buffer): boolean {
     const xid = new Reader(frame).int();
     if (xid !== Xid.ping) this.#answeredSinceRequest = true;
@@ -129,7 +129,7 @@ export class Traffic {
   }
 }
 
-/** @throws ProtocolError on a body that does not belong to this request */
+/** @throws ProtocolError if the body does not match the request type */
 function pathsOf(type: number, body: Reader): readonly string[] {
   const name = operationName(type);
   if (name === undefined) return [];
@@ -138,25 +138,22 @@ function pathsOf(type: number, body: Reader): readonly string[] {
   return parts.flatMap((part) => ("path" in part && typeof part.path === "string" ? [part.path] : []));
 }
 
-/** The proxy's counts since it was made. Subtract two snapshots to measure a stretch. */
+/** The proxy's cumulative counters. Subtract two snapshots to measure an interval. */
 export interface ProxyStats {
   /** Accepted connections, without refused ones. */
   readonly connections: number;
   readonly liveConnections: number;
-  /**
-   * Requests after the handshake, without pings. Connections that do not speak ZooKeeper's protocol in the clear (TLS, four-letter words) add
-   * none.
-   */
+  /** Requests after the handshake, excluding pings. TLS connections and four-letter words are not counted. */
   readonly requests: number;
   readonly requestsByOp: Readonly<Partial<Record<WireOp | "unknown", number>>>;
   /**
-   * Counts the requests that set out after an answer or a watch event had come since the request before. So requests that travel together
-   * make one round trip. Pings do not count.
+   * The number of requests sent after a response or watch event had arrived since the previous request. Pipelined
+   * requests therefore count as one round trip. Pings are not counted.
    */
   readonly roundTrips: number;
   /** Notifications of watches that fired. */
   readonly watchEvents: number;
-  /** Reads from the clients' sockets, which tell roughly how often the clients wrote. Handshakes and pings are included. */
+  /** Reads from client sockets, which approximate the number of client writes. Includes handshakes and pings. */
   readonly requestChunks: number;
   readonly replyChunks: number;
   readonly requestBytes: number;

@@ -8,7 +8,10 @@ interface Listener {
   readonly accept: Accept;
 }
 
-/** The servers by their names, and the links between the hosts of a world. Clients use it as the transport of `connect()`. */
+/**
+ * The simulated network: servers by name, and the links between hosts. It is the default transport of `connect()` in a
+ * world.
+ */
 export class Network implements Transport {
   readonly #timeline: Timeline;
   readonly #random: SeededRandom;
@@ -17,7 +20,7 @@ export class Network implements Transport {
   /** By the ids of both hosts. */
   readonly #links = new Map<number, Link>();
   readonly #connections = new Set<Connection>();
-  /** By the host's name, because a process that starts again is on the same machine as before. */
+  /** Keyed by host name, because a restarted process is on the same machine. */
   readonly #addresses = new Map<string, string>();
   #lastPort = 0;
 
@@ -43,7 +46,7 @@ export class Network implements Transport {
     return link;
   }
 
-  /** Ends the connections of a host: those with one other host, or all. */
+  /** Breaks a host's connections: those to `other`, or all of them. */
   breakConnections(host: Host, other?: Host): void {
     for (const connection of [...this.#connections]) {
       if (connection.isOf(host) && (other === undefined || connection.isOf(other))) connection.break();
@@ -52,14 +55,14 @@ export class Network implements Transport {
 
   async resolve(name: string): Promise<readonly string[]> {
     if (this.#listeners.has(name)) return [name];
-    const message = `getaddrinfo ENOTFOUND ${name}: no server of the simulation has this name`;
+    const message = `getaddrinfo ENOTFOUND ${name}: no simulated server has this name`;
     throw Object.assign(new Error(message), { code: "ENOTFOUND" });
   }
 
   connect({ address }: StreamTarget, events: StreamEvents): ByteStream {
     const client = this.#timeline.current;
     const listener = this.#listeners.get(address);
-    if (listener === undefined) throw new Error(`no server of the simulation is at ${address}`);
+    if (listener === undefined) throw new Error(`no simulated server listens at ${address}`);
     const { host: server, accept } = listener;
     const connection = new Connection({
       client,
@@ -86,8 +89,8 @@ export class Network implements Transport {
   }
 }
 
-/** Takes a connection; undefined refuses it. */
-export type Accept = (stream: ServerStream) => ServerStreamEvents | undefined;
+/** Accepts a connection. Returns undefined to refuse it. */
+type Accept = (stream: ServerStream) => ServerStreamEvents | undefined;
 
 interface Ends {
   readonly client: Host;
@@ -98,19 +101,19 @@ interface Ends {
   readonly clientPort: number;
   readonly events: StreamEvents;
   readonly accept: Accept;
-  /** Both ends know that the connection is over. */
+  /** Called once both ends have closed. */
   over(): void;
 }
 
 /** A TCP connection between a client's host and a server's. */
-export class Connection {
+class Connection {
   readonly #ends: Ends;
   #server: ServerStreamEvents | undefined;
-  /** Whether each end still listens. An end hears nothing once it has closed, or has heard of the end. */
+  /** Whether each end is open. An end receives no events after it has closed or seen the connection close. */
   #isOpen = { client: true, server: true };
-  /** Bytes that have arrived while the server does not read. */
+  /** Bytes that arrived while the server was not reading. */
   #unread: Uint8Array[] | undefined;
-  /** The messages on their way to the server, the oldest first. */
+  /** The messages in flight to the server, oldest first. */
   readonly #underWay: (() => void)[] = [];
   readonly #readNext = reading(() => this.#underWay.shift()?.());
 
@@ -168,7 +171,7 @@ export class Connection {
     };
   }
 
-  /** Ends the connection against the will of both ends: one of them died, or something between them forgot it. */
+  /** Resets the connection, as when one end dies or a middlebox drops its state. */
   break(): void {
     this.#toServer(() => this.#tellServer());
     this.#ends.toClient.send(() => this.#tellClient("read ECONNRESET"));
@@ -184,7 +187,7 @@ export class Connection {
     else if (this.#isOpen.server) this.#server?.data(bytes);
   }
 
-  /** The server lets go. The client hears of it after everything that was written before. */
+  /** Closes the server's end. The client sees the close after all previously written bytes. */
   #reset(cause: string): void {
     if (!this.#isOpen.server) return;
     this.#isOpen.server = false;
@@ -242,11 +245,14 @@ export class Link {
     }
     const now = this.#now();
     this.#lastArrival = Math.max(this.#lastArrival, now + this.#between(leastLatencyMs, mostLatencyMs) + this.delayMs);
-    // This is the exact moment. A delay from now may round to an earlier moment than that of the message before.
+    // Use the absolute time. A relative delay could round to before the previous message.
     this.#to.at(this.#lastArrival, deliver);
   }
 
-  /** Makes the link silent: nothing arrives, and nobody hears of that. TCP repeats its messages, so they all arrive when the silence ends. */
+  /**
+   * While a link is silent, nothing arrives and neither end gets an error. TCP retransmits, so all messages arrive
+   * afterwards.
+   */
   setSilent(isSilent: boolean): void {
     this.#isSilent = isSilent;
     if (isSilent) return;
@@ -256,8 +262,8 @@ export class Link {
   }
 }
 
-/** Makes an error without a trace. The trace takes most of the time, and for errors that are many it tells nothing. */
-export function withoutTrace<Made extends Error>(make: () => Made): Made {
+/** Creates an error without a stack trace. Capturing one is slow, and useless for these frequent errors. */
+function withoutTrace<Made extends Error>(make: () => Made): Made {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {

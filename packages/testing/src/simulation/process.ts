@@ -2,7 +2,7 @@ import { type Duration, millisecondsOf } from "./time/duration.ts";
 import { checkClockOffset, type Host } from "./time/host.ts";
 import type { Stage } from "./world-context.ts";
 
-/** A program of yours on a machine of its own. */
+/** One of your programs, running on its own simulated machine. */
 export class SimulatedProcess {
   readonly name: string;
   readonly #ground: Stage;
@@ -28,33 +28,33 @@ export class SimulatedProcess {
     return this.#host.isAlive;
   }
 
-  /** Kills the program as SIGKILL does: it stops at once, and the servers see its connections close. */
+  /** Kills the program like SIGKILL: it stops immediately, and the servers see its connections close. */
   kill(): void {
     this.#tell("is killed");
     this.#host.kill();
   }
 
-  /** Kills the program if it lives, and starts it anew: it calls `main` again. */
+  /** Kills the program if it is alive, and calls `main` again. */
   restart(): void {
     if (this.isAlive) this.kill();
-    this.#tell("starts again");
+    this.#tell("restarts");
     this.#host = this.#start();
   }
 
-  /** Stops the program until `resume()`, while time goes on: SIGSTOP, or a long garbage collection. */
+  /** Pauses the program until `resume()` while its clocks keep running, like SIGSTOP or a long garbage collection. */
   pause(): void {
     this.#tell("is paused");
     this.#host.freeze();
   }
 
-  /** Puts the machine to sleep until `resume()`, as a laptop sleeps: its monotonic clock stands still. */
+  /** Suspends the machine until `resume()`, like a sleeping laptop: its monotonic clock stops. */
   suspend(): void {
     this.#tell("sleeps");
     this.#host.suspend();
   }
 
   resume(): void {
-    if (this.#host.isAlive && !this.#host.isRunning) this.#tell("goes on");
+    if (this.#host.isAlive && !this.#host.isRunning) this.#tell("resumes");
     this.#host.thaw();
   }
 
@@ -90,7 +90,7 @@ export class SimulatedProcess {
     crash();
   }
 
-  /** Lets the program's last start run on. */
+  /** Ends the crash loop and leaves the program running. */
   stopCrashLoop(): void {
     this.#crashLoop = undefined;
   }

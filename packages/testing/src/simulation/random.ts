@@ -1,14 +1,14 @@
 import type { RandomSource } from "@quorate/core";
 
-/** The digits of each byte. */
+/** The hex digits of each byte. */
 const hexadecimal: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
-/** The digits of the last eight bits. */
+/** The hex digits of the lowest eight bits. */
 function digits(bits: number): string {
   return hexadecimal[bits & 255] as string;
 }
 
-/** Numbers that follow from a seed alone (sfc32, which is quick and passes the usual tests). */
+/** A deterministic random number generator (sfc32, which is fast and passes the standard statistical tests). */
 export class SeededRandom implements RandomSource {
   #a: number;
   #b = 0x9e3779b9;

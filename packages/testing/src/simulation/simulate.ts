@@ -1,75 +1,76 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { types } from "node:util";
 import { InvalidArgumentError } from "@quorate/core";
-import { isSimulationRunning } from "@quorate/core/internal";
+import { checkInteger, invalidArgument, isSimulationRunning } from "@quorate/core/internal";
 import { QuorateError } from "@quorate/protocol";
 import type { Course } from "./faults/draw-faults.ts";
 import { takeOver } from "./time/takeover.ts";
 import { SimulatedWorld, type World } from "./world.ts";
 
 export interface SimulateOptions {
-  /** The number of worlds, each with the next seed. Default 100, or 1 with a seed alone. */
+  /** The number of runs, with consecutive seeds. Default 100, or 1 if `seed` is given. */
   readonly runs?: number;
-  /** The first seed. Default 1, so that a test that has passed passes again. */
+  /** The first seed. Default 1, so that tests are reproducible. */
   readonly seed?: number;
 }
 
-/** A run failed: `cause` is the error of its body, or of one of its processes. */
+/** A run failed. `cause` is the error thrown by the callback or by one of its processes. */
 export class SimulationError extends QuorateError {
   static override readonly name: string = "SimulationError";
   readonly code = "SIMULATION";
-  /** Repeats the run: `simulate({ seed }, ...)`. */
+  /** Pass it to `simulate({ seed }, ...)` to reproduce the run. */
   readonly seed: number;
-  /** The last events of the run with the fewest faults that still fails, one on each line. */
+  /** The last events, one per line, of the failing run after it was shrunk to the fewest faults. */
   readonly timeline: string;
 
   constructor(seed: number, timeline: string, cause: unknown) {
     const reason = cause instanceof Error || types.isNativeError(cause) ? cause.message : String(cause);
-    super(`${reason}\n\n${timeline}\n\nsimulate({ seed: ${seed} }, ...) repeats it`, { cause });
+    super(`${reason}\n\n${timeline}\n\nsimulate({ seed: ${seed} }, ...) reproduces it`, { cause });
     this.seed = seed;
     this.timeline = timeline;
   }
 }
 
 /**
- * Runs `body` in one world after the other, each with its own order of events and faults.
+ * Runs `scenario` in a series of simulated worlds, each with its own order of events and faults.
  *
- * @throws SimulationError of the first run that fails; InvalidArgumentError, also while another simulation runs in this thread
+ * @throws SimulationError for the first run that fails; InvalidArgumentError for invalid options, or if another
+ *   simulation is running in this thread
  */
 export async function simulate(
   { seed, runs = seed === undefined ? 100 : 1 }: SimulateOptions,
-  body: (world: World) => unknown,
+  scenario: (world: World) => unknown,
 ): Promise<void> {
-  if (!(Number.isSafeInteger(runs) && runs > 0)) throw new InvalidArgumentError(`runs: ${runs} is no count`);
+  checkInteger("runs", runs, { min: 1, max: Number.MAX_SAFE_INTEGER });
   const first = seed ?? 1;
-  if (!Number.isSafeInteger(first)) throw new InvalidArgumentError(`seed: ${first} is no whole number`);
+  if (!Number.isSafeInteger(first)) throw invalidArgument("seed", "a safe integer", first);
   if (isSimulationRunning()) {
-    throw new InvalidArgumentError("another simulation has the clocks of this thread: run one after the other");
+    throw new InvalidArgumentError("another simulation is running in this thread: run simulations one at a time");
   }
-  // The asynchronous context tells the simulation's code from real clients, servers and timers that run meanwhile.
+  // The async context distinguishes simulated code from real clients, servers and timers that run concurrently.
   const context = new AsyncLocalStorage<boolean>();
-  // One takeover serves all worlds.
+  // The globals are patched once for all runs.
   const giveBack = takeOver({ isInside: () => context.getStore() === true, exit: (run) => context.run(false, run) });
   try {
-    await context.run(true, () => runSeeds(first, runs, body));
+    await context.run(true, () => runSeeds(first, runs, scenario));
   } finally {
     giveBack();
     context.disable();
   }
 }
 
-async function runSeeds(first: number, runs: number, body: (world: World) => unknown): Promise<void> {
+async function runSeeds(first: number, runs: number, scenario: (world: World) => unknown): Promise<void> {
   for (let seed = first; seed < first + runs; seed++) {
     const course: Course = { seed, spared: new Set() };
-    const failure = await withoutTraces(() => failureOf(course, body));
+    const failure = await withoutTraces(() => failureOf(course, scenario));
     if (failure === undefined) continue;
-    // Repeats the run to get the trace of its error.
-    const { world, error } = await shrunk((await failureOf(course, body)) ?? failure, body);
+    // Repeat the run with stack traces enabled.
+    const { world, error } = await shrunk((await failureOf(course, scenario)) ?? failure, scenario);
     throw new SimulationError(seed, world.story.toString(), error);
   }
 }
 
-/** Faults cause many errors, and their traces take a fifth of the time. */
+/** Faults cause many errors, and capturing their stack traces takes a fifth of the run time. */
 async function withoutTraces<T>(run: () => Promise<T>): Promise<T> {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
@@ -85,22 +86,22 @@ interface Failure {
   readonly error: unknown;
 }
 
-async function failureOf(course: Course, body: (world: World) => unknown): Promise<Failure | undefined> {
+async function failureOf(course: Course, scenario: (world: World) => unknown): Promise<Failure | undefined> {
   const world = new SimulatedWorld(course);
   try {
-    await world.play(body);
+    await world.play(scenario);
     return undefined;
   } catch (error) {
     return { world, error };
   }
 }
 
-/** Leaves out one fault after the other, the last ones first, as long as the run still fails. */
-async function shrunk(failure: Failure, body: (world: World) => unknown): Promise<Failure> {
+/** Shrinks a failure: removes faults one at a time, last first, keeping each removal if the run still fails. */
+async function shrunk(failure: Failure, scenario: (world: World) => unknown): Promise<Failure> {
   let least = failure;
   for (const fault of [...failure.world.struck].toReversed()) {
     const { seed, spared } = least.world.course;
-    const smaller = await failureOf({ seed, spared: new Set([...spared, fault]) }, body);
+    const smaller = await failureOf({ seed, spared: new Set([...spared, fault]) }, scenario);
     if (smaller !== undefined) least = smaller;
   }
   return least;

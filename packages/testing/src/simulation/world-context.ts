@@ -9,11 +9,13 @@ export interface Ground {
   readonly random: SeededRandom;
   readonly network: Network;
   readonly story: Story;
-  /** Makes another machine, for a program unless told otherwise. */
+  /** Creates a host. By default it runs a program. */
   host(name: string, use?: Use): Host;
-  /** Runs something after the code that runs now, before time passes. Servers use it, because only programs have promises. */
+  /**
+   * Defers a callback until the current code has returned, without advancing time. Servers use it instead of promises.
+   */
   readonly soon: (run: () => void) => void;
-  /** Calls an action. If it fails, the run fails. */
+  /** Runs an action, and fails the run if it throws or rejects. */
   watch(name: string, action: () => unknown, isWanted?: () => boolean): void;
 }
 
@@ -25,27 +27,27 @@ export interface Stage extends Ground {
   beginQuietPeriod(): () => void;
 }
 
-/** People read no more events than this. */
+/** The number of events that the log keeps. */
 const kept = 60;
 
-/** The last events of a run. The story makes their words only if somebody wants to read them. */
+/** The most recent events of a run. Their messages are formatted lazily. */
 export class Story {
   readonly #now: () => number;
-  #events: { readonly at: number; readonly tell: () => string }[] = [];
+  #events: { readonly at: number; readonly format: () => string }[] = [];
 
   constructor(now: () => number) {
     this.#now = now;
   }
 
-  add(tell: () => string): void {
-    this.#events.push({ at: this.#now(), tell });
+  add(format: () => string): void {
+    this.#events.push({ at: this.#now(), format });
     if (this.#events.length >= 2 * kept) this.#events = this.#events.slice(-kept);
   }
 
   toString(): string {
     return this.#events
       .slice(-kept)
-      .map(({ at, tell }) => `${(at / 1000).toFixed(3).padStart(9)} s  ${tell()}`)
+      .map(({ at, format }) => `${(at / 1000).toFixed(3).padStart(9)} s  ${format()}`)
       .join("\n");
   }
 }

@@ -11,31 +11,31 @@ import { Schedule } from "./time/schedule.ts";
 import { type Surroundings, surroundWith, takeOver } from "./time/takeover.ts";
 import { Story } from "./world-context.ts";
 
-/** A cluster and its clients in one process, in virtual time. One seed decides all that happens. */
+/** An ensemble and its clients in one process, in virtual time. One seed determines everything that happens. */
 export interface World {
   /** Milliseconds since this world began. */
   readonly now: number;
-  /** Starts ZooKeeper servers, three unless told otherwise. */
+  /** Starts ZooKeeper servers, three by default. */
   ensemble(options?: EnsembleSettings): SimulatedEnsemble;
-  /** Runs `main` as a process on a machine of its own. If it throws or rejects, the run fails. */
+  /** Runs `main` as a process on its own machine. If it throws or rejects, the run fails. */
   process(name: string, main: () => unknown): SimulatedProcess;
   /**
-   * From now on servers, processes and the network between them fail, as the seed decides.
+   * Starts injecting faults into servers, processes and the network, as determined by the seed.
    *
-   * @throws InvalidArgumentError on an unknown kind or an invalid path
+   * @throws InvalidArgumentError for an unknown kind or an invalid path
    */
   faults(options?: FaultOptions): void;
   /** Starts a quiet period: `waitWhileQuiet()` blocks, and at the end the servers delete their empty containers. */
   quiet(duration: Duration): void;
   /** Resolves when no quiet period is in progress. Await it wherever your simulation generates load. */
   waitWhileQuiet(): Promise<void>;
-  /** Runs an action at a time of this world. */
+  /** Runs an action at a simulated time. */
   at(time: Duration, action: () => unknown): void;
-  /** Resolves when this much time of this world has passed. */
+  /** Resolves after this much simulated time. */
   run(duration: Duration): Promise<void>;
 }
 
-/** After this many occurrences, everything else that goes on in this process gets its chance. */
+/** The maximum number of events to run before yielding to other work in this process. */
 const occurrencesInARow = 64;
 
 /** The time that healthy servers need to delete their empty containers, milliseconds. */
@@ -48,10 +48,10 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
   readonly story: Story = new Story(() => this.now);
   readonly ensembles: SimulatedEnsemble[] = [];
   readonly processes: SimulatedProcess[] = [];
-  /** Faults that have happened, by their number. */
+  /** The numbers of the faults that were injected. */
   readonly struck: Set<number> = new Set();
   readonly #timeline: Timeline;
-  /** The host for the code of the simulation's body. */
+  /** The host that runs the scenario itself. */
   readonly #outside: Host;
   readonly #following: (() => void)[] = [];
   readonly soon = (run: () => void): void => void this.#following.push(run);
@@ -125,14 +125,14 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
 
   at(time: Duration, action: () => unknown): void {
     const delayMs = Math.max(0, millisecondsOf(time) - this.now);
-    this.#outside.after(delayMs, () => this.watch(`what was to happen at ${time}`, action));
+    this.#outside.after(delayMs, () => this.watch(`the action scheduled at ${time}`, action));
   }
 
   run(duration: Duration): Promise<void> {
     return new Promise((resolve) => this.#outside.after(millisecondsOf(duration), resolve));
   }
 
-  /** Makes another machine. */
+  /** Creates a host. */
   host(name: string, use: Use = "program"): Host {
     return new Host(name, ++this.#lastHostId, this.#timeline, use);
   }
@@ -142,7 +142,7 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
     this.#outside.after(delayMs, action);
   }
 
-  /** Calls an action. If it fails, the run fails. */
+  /** Runs an action, and fails the run if it throws or rejects. */
   watch(name: string, action: () => unknown, isWanted: () => boolean = () => true): void {
     new Promise((resolve) => resolve(action())).catch((error: unknown) => {
       if (!isWanted()) return;
@@ -152,25 +152,25 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
   }
 
   /**
-   * Runs `body` here, then gives the process its own clocks and sockets back. Rejects with the error of the body, or of the first process
-   * that fails.
+   * Runs `scenario` in this world, then restores the process's real clocks and sockets. Rejects with the error of the
+   * scenario, or of the first process that fails.
    */
-  async play(body: (world: World) => unknown): Promise<void> {
+  async play(scenario: (world: World) => unknown): Promise<void> {
     const giveBack = takeOver();
     const leave = surroundWith(this);
     try {
-      await this.#play(body);
+      await this.#play(scenario);
     } finally {
       leave();
       giveBack();
     }
   }
 
-  #play(body: (world: World) => unknown): Promise<void> {
+  #play(scenario: (world: World) => unknown): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#outside.after(0, () =>
         this.watch("the simulation", async () => {
-          await body(this);
+          await scenario(this);
           this.#isOver = true;
         }),
       );
@@ -186,14 +186,19 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
     });
   }
 
-  /** Runs the next occurrences, up to one that more may follow from. @returns whether all is over. @throws the error that makes the run fail */
+  /**
+   * Runs events until one may leave asynchronous work.
+   *
+   * @returns whether the run has finished
+   * @throws the error that fails the run
+   */
   #goOn(): boolean {
     if (this.#failure !== undefined) throw this.#failure.error;
     this.#follow();
     if (this.#isOver) return true;
     for (let left = occurrencesInARow; left > 0; left--) {
       const next = this.#timeline.schedule.take();
-      if (next === undefined) throw new Error("nothing will happen any more, and the simulation still waits");
+      if (next === undefined) throw new Error("the simulation is deadlocked: it is still waiting, but no events are scheduled");
       this.#timeline.now = next.dueAt;
       if (next.run !== undefined) next.place.enter(next.run);
       if (!next.place.isPlain) break;
@@ -207,7 +212,7 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
   }
 }
 
-/** Mixes 32 bits, so that the result looks nothing like the input (the end of MurmurHash3). */
+/** Mixes 32 bits (MurmurHash3's finalizer). */
 function mixed(bits: number): number {
   let hash = bits;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
@@ -216,7 +221,7 @@ function mixed(bits: number): number {
 }
 
 /** Periods in which a simulation's load generators send no work. */
-export class QuietPeriods {
+class QuietPeriods {
   #open = 0;
   #waiting: { readonly host: Host; readonly resume: () => void }[] = [];
 

@@ -35,7 +35,7 @@ afterEach(async () => {
 const alice = { scheme: "digest", credential: "alice:secret" } as const;
 const bob = { scheme: "digest", credential: "bob:secret" } as const;
 
-it("passwords in ACLs are hashed by the algorithm that the server is set to", async () => {
+it("digest ACLs use the server's digestAlgorithm", async () => {
   await start({ digestAlgorithm: "SHA-256" });
   const owner = await as(alice);
   await owner.create("/sha-256", "x", { acl: [digestAcl("alice", "secret", undefined, { algorithm: "SHA-256" })] });
@@ -44,10 +44,10 @@ it("passwords in ACLs are hashed by the algorithm that the server is set to", as
   await expect(owner.get("/sha-1")).rejects.toBeInstanceOf(NoAuthError);
 });
 
-describe("permissions", () => {
+describe("ACL enforcement", () => {
   beforeEach(() => start({ superDigest: digestOf("super:admin") }));
 
-  it("are those of whoever an entry names, each for itself", async () => {
+  it("each identity gets only the permissions of its own entry", async () => {
     const [owner, other] = [await as(alice), await as(bob)];
     const acl = [digestAcl("alice", "secret"), digestAcl("bob", "secret", Permission.read)];
     await owner.create("/a", "x", { acl });
@@ -58,11 +58,11 @@ describe("permissions", () => {
     await expect(other.delete("/a/b")).rejects.toBeInstanceOf(NoAuthError);
     await expect(other.transaction().delete("/a/b").commit()).rejects.toBeInstanceOf(NoAuthError);
     await expect((await as()).get("/a")).rejects.toBeInstanceOf(NoAuthError);
-    // To servers from 3.8.4 and 3.9.2 on it is a secret that there is a znode.
+    // From 3.8.4 and 3.9.2 on, exists() requires read permission.
     await expect((await as()).exists("/a")).rejects.toBeInstanceOf(NoAuthError);
   });
 
-  it("belong to the creator by every identity it has, and are hidden from who may only read", async () => {
+  it("creatorAcl expands to every identity of the creator, and getAcl() hides digests without admin permission", async () => {
     const owner = await as([alice, bob]);
     await owner.create("/mine", "", { acl: creatorAcl });
     expect((await owner.getAcl("/mine")).acl.map(({ id }) => id.id).sort()).toEqual([
@@ -76,7 +76,7 @@ describe("permissions", () => {
     await expect((await as()).create("/nobody", "", { acl: creatorAcl })).rejects.toBeInstanceOf(InvalidAclError);
   });
 
-  it("do not bind the super user", async () => {
+  it("the superuser bypasses ACLs", async () => {
     await (await as(alice)).create("/a", "", { acl: creatorAcl });
     const admin = await as({ scheme: "digest", credential: "super:admin" });
     await admin.set("/a", "x");
@@ -86,16 +86,16 @@ describe("permissions", () => {
   });
 
   it.each([
-    ["nobody", { scheme: "nope", id: "x" }],
-    ["no digest", { scheme: "digest", id: "alice" }],
-    ["no address", { scheme: "ip", id: "1.2.3" }],
-    ["SASL without SASL", { scheme: "sasl", id: "alice" }],
-    ["another world", { scheme: "world", id: "someone" }],
-  ])("name somebody: %s", async (_, id) => {
+    ["an unknown scheme", { scheme: "nope", id: "x" }],
+    ["a digest id without a hash", { scheme: "digest", id: "alice" }],
+    ["a malformed IP address", { scheme: "ip", id: "1.2.3" }],
+    ["a SASL id on a server without SASL", { scheme: "sasl", id: "alice" }],
+    ["a world id other than anyone", { scheme: "world", id: "someone" }],
+  ])("create() fails with InvalidAclError for %s", async (_, id) => {
     await expect((await as()).create("/x", "", { acl: [{ perms: 31, id }] })).rejects.toBeInstanceOf(InvalidAclError);
   });
 
-  it("are refused with the connection to who shows a credential nobody knows", async () => {
+  it("connect() fails for credentials with an unknown scheme", async () => {
     await expect(as({ scheme: "nope", credential: "x" })).rejects.toMatchObject({ code: "CONNECT" });
     expect(server.stats.dropped.auth).toBe(1);
   });
@@ -104,7 +104,7 @@ describe("permissions", () => {
 describe("SASL", () => {
   const sasl = (password: string) => ({ scheme: "sasl", username: "bob", password }) as const;
 
-  it("knows its users, and they its ACLs", async () => {
+  it("authenticates configured users, enforces their ACLs and rejects a wrong password", async () => {
     await start({ saslUsers: { bob: "secret", jürgen: "pässword" } });
     const client = await as(sasl("secret"));
     await client.create("/b", "", { acl: [{ perms: 31, id: { scheme: "sasl", id: "bob" } }] });
@@ -115,7 +115,7 @@ describe("SASL", () => {
     expect(server.stats.dropped.auth).toBe(1);
   });
 
-  it("can be asked of everybody", async () => {
+  it("requireSasl disconnects clients that have not authenticated", async () => {
     await start({ saslUsers: { bob: "secret" }, requireSasl: true });
     await (await as(sasl("secret"))).create("/b");
     const anonymous = await RawSession.start(server.port);
@@ -127,7 +127,7 @@ describe("SASL", () => {
     expect(guess).toMatchObject({ code: "CONNECT" });
   });
 
-  it("has nothing to say without users", async () => {
+  it("connect() with SASL fails if the server has no saslUsers", async () => {
     await start();
     await expect(as(sasl("secret"))).rejects.toMatchObject({ code: "CONNECT" });
   });

@@ -29,7 +29,7 @@ async function session(timeOut = 10_000): Promise<RawSession> {
 beforeEach(() => start());
 afterEach(async () => {
   for (const each of raw.splice(0)) each.socket.destroy();
-  // Whatever happened, everybody else was served all the time.
+  // The well-behaved client must still be served.
   await client.create("/still-served");
   expect(client.state).toBe("connected");
   await client.close();
@@ -42,7 +42,7 @@ const int = (value: number): Buffer => {
   return bytes;
 };
 
-describe("a first frame that is none", () => {
+describe("an invalid first frame", () => {
   it.each([
     ["a huge length", int(0x7fffffff), "handshake"],
     ["a negative length", int(-1), "handshake"],
@@ -50,13 +50,13 @@ describe("a first frame that is none", () => {
     ["an empty frame", int(0), "handshake"],
     ["HTTP", Buffer.from("GET / HTTP/1.1\r\n\r\n"), "handshake"],
     ["a TLS hello", Buffer.from([0x16, 0x03, 0x01, 0x02, 0x00, 0x01]), "handshake"],
-    ["a handshake cut short", Buffer.concat([int(20), Buffer.alloc(20)]), "handshake"],
+    ["a truncated handshake", Buffer.concat([int(20), Buffer.alloc(20)]), "handshake"],
     [
       "a password longer than its frame",
       frameOf((w) => [w.int(0), w.long(0n), w.int(1), w.long(0n), w.int(500)]),
       "handshake",
     ],
-  ] as const)("is dropped and counted: %s", async (_, bytes, reason) => {
+  ] as const)("closes the connection and is counted in stats.dropped: %s", async (_, bytes, reason) => {
     const bad = await connection();
     bad.write(bytes);
     await bad.closed();
@@ -65,8 +65,8 @@ describe("a first frame that is none", () => {
   });
 });
 
-describe("a session's frame that is none", () => {
-  it("is dropped when its length is out of bounds, and the session lives on", async () => {
+describe("an invalid frame in a session", () => {
+  it("closes the connection but keeps the session if its length is out of range", async () => {
     for (const length of [0x100000, -5]) {
       const bad = await session();
       bad.write(int(length));
@@ -76,26 +76,26 @@ describe("a session's frame that is none", () => {
     expect(server.stats.sessions).toBe(3);
   });
 
-  it("is dropped when it is too short for a header", async () => {
+  it("closes the connection if it is shorter than a header", async () => {
     const bad = await session();
     bad.write(Buffer.concat([int(3), Buffer.alloc(3)]));
     await bad.closed();
     expect(server.stats.dropped.garbage).toBe(1);
   });
 
-  it("is told what is wrong where its header can be read, and goes on", async () => {
+  it("gets MARSHALLING_ERROR and keeps the connection if only its body is malformed", async () => {
     const bad = await session();
     for (const type of [OpCode.create, OpCode.multi, OpCode.setWatches2, OpCode.getData, OpCode.sync]) {
       const { lastZxid } = server.stats;
       bad.send(type, (w) => w.int(1000));
       expect((await bad.reply()).err).toBe(-5);
-      // Whatever is a write takes a zxid, as on a real server.
+      // A malformed write consumes a zxid, as on a real server.
       expect(server.stats.lastZxid - lastZxid).toBe(type === OpCode.create || type === OpCode.multi ? 1n : 0n);
     }
     expect(await bad.request("sync", { path: "/" })).toEqual({ path: "/" });
   });
 
-  it("is dropped behind the answer when it asks for what nobody knows", async () => {
+  it("gets UNIMPLEMENTED and closes the connection if its opcode is unknown", async () => {
     for (const type of [99, OpCode.notification]) {
       const bad = await session();
       bad.send(type, (w) => w.int(1000));
@@ -105,7 +105,7 @@ describe("a session's frame that is none", () => {
     expect(server.stats.dropped["malformed-request"]).toBe(2);
   });
 
-  it("takes as much data as jute.maxbuffer allows, and no more", async () => {
+  it("closes the connection if it exceeds jute.maxbuffer, while a frame at the limit is accepted", async () => {
     const fits = await session();
     const overhead = 8 + 4 + "/big".length + 4 + 4 + (4 + 4 + 5 + 4 + 6) + 4;
     const data = Buffer.alloc(0xfffff - overhead);
@@ -121,11 +121,11 @@ describe("a session's frame that is none", () => {
 });
 
 describe("half-open clients", () => {
-  it("are dropped when they say nothing in time, or only half of something", async () => {
+  it("are disconnected if their handshake is missing or incomplete after handshakeTimeoutMs", async () => {
     await client.close();
     await server.close();
     await start({ handshakeTimeoutMs: 200 });
-    // On a busy machine the client itself may have taken too long at first.
+    // On a busy machine, the well-behaved client's first attempt may have timed out too.
     const before = server.stats.dropped["half-open"];
     const silent = await connection();
     const slow = await connection();
@@ -136,7 +136,7 @@ describe("half-open clients", () => {
     expect(server.stats.dropped["half-open"]).toBe(before + 3);
   });
 
-  it("lose their session when its time is up, whatever they have begun to say", async () => {
+  it("lose their session after its timeout even if they have sent part of a frame", async () => {
     const bad = await session(300);
     bad.write(Buffer.concat([int(100), Buffer.alloc(10)]));
     await bad.closed();
@@ -148,7 +148,7 @@ describe("half-open clients", () => {
 describe("slow readers", () => {
   const big = Buffer.alloc(1_000_000);
 
-  it("get no more answers than they read, and all of them once they do", async () => {
+  it("do not make the server buffer all responses, and receive them after they resume reading", async () => {
     await client.create("/big", big);
     const slow = await session(30_000);
     slow.socket.pause();
@@ -161,7 +161,7 @@ describe("slow readers", () => {
     for (let i = 0; i < 80; i++) expect((await slow.reply()).body.length).toBeGreaterThan(1_000_000);
   });
 
-  it("are dropped when events pile up", async () => {
+  it("are disconnected when their queued events exceed maxQueuedBytes", async () => {
     await client.close();
     await server.close();
     await start({ maxQueuedBytes: 50_000 });
@@ -170,7 +170,7 @@ describe("slow readers", () => {
     slow.socket.pause();
     const name = "x".repeat(5000);
     const path = (await client.create(`/${name}`)).path;
-    // The system's own buffers fill up first.
+    // The kernel's socket buffers fill up first.
     for (let i = 0; i < 5000 && server.stats.dropped["slow-reader"] === 0; i++) {
       await Promise.all(Array.from({ length: 50 }, () => client.set(path, "")));
     }
@@ -179,7 +179,7 @@ describe("slow readers", () => {
     expect(server.leaks().watches).toEqual([]);
   });
 
-  it("are dropped when their session's time is up", async () => {
+  it("are disconnected when their session expires", async () => {
     await client.create("/big", big);
     const slow = await session(500);
     slow.socket.pause();
@@ -189,8 +189,8 @@ describe("slow readers", () => {
   });
 });
 
-describe("requests that ask for much with little", () => {
-  it("get no answer that is larger than any client takes", async () => {
+describe("expensive requests", () => {
+  it("multiRead fails with MARSHALLING_ERROR if its response would exceed the client's frame limit", async () => {
     await client.create("/big", Buffer.alloc(1_000_000));
     const greedy = await session();
     const reads = Array.from({ length: 70 }, () => ({ op: "getData", path: "/big", watch: false }) as const);
@@ -199,7 +199,7 @@ describe("requests that ask for much with little", () => {
     expect(few).toHaveProperty("results.length", 3);
   });
 
-  it("are served in their time: a long ACL, a deep tree", async () => {
+  it("the server handles an ACL with 40,000 entries and a tree that is 1,000 levels deep", async () => {
     const acl = Array.from({ length: 40_000 }, (_, perms) => ({
       perms: perms << 5,
       id: { scheme: "world", id: "anyone" },
@@ -216,8 +216,8 @@ describe("requests that ask for much with little", () => {
   });
 });
 
-describe("any bytes at all", () => {
-  it("harm nobody, before a handshake", async () => {
+describe("arbitrary input", () => {
+  it("random bytes before the handshake do not affect other clients", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 5 }), async (chunks) => {
         const bad = await connection();
@@ -230,7 +230,7 @@ describe("any bytes at all", () => {
     expect(server.stats.sessions).toBe(1);
   });
 
-  it("harm nobody, within a session", async () => {
+  it("random requests in a session do not affect other clients or leak watches", async () => {
     const types = fc.oneof(fc.constantFrom(...Object.values(OpCode)), fc.integer({ min: -20, max: 120 }));
     const requests = fc.array(fc.tuple(types, fc.uint8Array({ maxLength: 60 })), { minLength: 1, maxLength: 6 });
     await fc.assert(
@@ -250,7 +250,7 @@ describe("any bytes at all", () => {
     expect(server.leaks().watches).toEqual([]);
   });
 
-  it("are cut into frames wherever they are cut", async () => {
+  it("frames are parsed correctly for any chunk boundaries", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1, maxLength: 8 }), async (sizes) => {
         const whole = await session();

@@ -5,7 +5,7 @@ import { resolveServerOptions } from "../../src/embedded/options.ts";
 import { ServerCore } from "../../src/embedded/server-core.ts";
 import { frameOf, newSession } from "./support/raw-session.ts";
 
-/** A client's end that takes nothing. */
+/** A stream whose client never reads. */
 class StuckStream implements ServerStream {
   readonly remoteAddress = "127.0.0.1";
   readonly remotePort = 1;
@@ -44,7 +44,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it("a client that says goodbye and takes no answer is not waited for", () => {
+it("the server destroys the connection of a client that sends closeSession and never reads the response", () => {
   const stream = new StuckStream();
   core.accept(stream).data(Buffer.concat([hello, request(OpCode.closeSession)]));
   expect(stream.calls).toEqual(["end"]);
@@ -55,7 +55,7 @@ it("a client that says goodbye and takes no answer is not waited for", () => {
   expect(core.dropCounts.all["half-open"]).toBe(0);
 });
 
-it("nobody runs out of time for a handshake while the server is frozen", () => {
+it("a handshake does not time out until a frozen server thaws", () => {
   const stream = new StuckStream();
   core.accept(stream);
   core.freeze();
@@ -66,7 +66,7 @@ it("nobody runs out of time for a handshake while the server is frozen", () => {
   expect(core.dropCounts.all["half-open"]).toBe(1);
 });
 
-it("nothing is read while too much is unread, and all of it once that has gone", async () => {
+it("the server stops reading requests while too many response bytes are queued, and resumes after they drain", async () => {
   const stream = new StuckStream();
   const events = core.accept(stream);
   events.data(hello);
@@ -83,7 +83,7 @@ it("nothing is read while too much is unread, and all of it once that has gone",
   expect(stream.isPaused).toBe(false);
 });
 
-it("goes on where the stream has taken everything at once, and so never says that it has drained", async () => {
+it("the server resumes reading if the stream accepts all bytes immediately and emits no drain event", async () => {
   const stream = new StuckStream();
   stream.write = () => {};
   const events = core.accept(stream);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { EmbeddedServer } from "../../src/index.ts";
 
 test.for(["close", "stop", Symbol.asyncDispose] as const)(
-  "EmbeddedServer's %s drops the clients and frees the port",
+  "EmbeddedServer's %s disconnects the clients and frees the port",
   async (method) => {
     const server = await EmbeddedServer.start();
     const client = await connect(server.connectString);

@@ -29,7 +29,7 @@ const steps = fc.array(
   { maxLength: 12 },
 );
 
-/** Does what can be done. */
+/** Applies the step if it is valid in the current tree. */
 function apply(tree: DataTree, { kind, path, lifetime }: Step, zxid: bigint): void {
   const node = tree.get(path);
   const transaction = { zxid, time: zxid };
@@ -42,7 +42,7 @@ function apply(tree: DataTree, { kind, path, lifetime }: Step, zxid: bigint): vo
   }
 }
 
-/** All there is, in an order of its own. */
+/** The whole state of the tree, in a canonical order. */
 function stateOf(tree: DataTree): unknown {
   return {
     znodes: takeSnapshot(tree, 0n).znodes.toSorted((a, b) => (a.path < b.path ? -1 : 1)),
@@ -52,7 +52,7 @@ function stateOf(tree: DataTree): unknown {
   };
 }
 
-it("a transaction that fails leaves nothing, whatever it did before", () => {
+it("atomically() rolls back every change if the callback throws", () => {
   fc.assert(
     fc.property(steps, steps, (before, during) => {
       const changes: TreeChange[] = [];
@@ -68,14 +68,14 @@ it("a transaction that fails leaves nothing, whatever it did before", () => {
       expect(failing).toThrow("the last one fails");
       expect(stateOf(tree)).toEqual(state);
       expect(changes).toEqual([]);
-      // And nothing of it comes up later.
+      // The rolled-back changes must not be reported later either.
       tree.create("/later", { data: null, acl: openAcl, lifetime: { kind: "persistent" } }, { zxid: 101n, time: 0n });
       expect(changes.map(({ path }) => path)).toEqual(["/later"]);
     }),
   );
 });
 
-it("a transaction that succeeds does what its steps do one by one", () => {
+it("atomically() has the same effect and events as the same steps run individually", () => {
   fc.assert(
     fc.property(steps, (all) => {
       const seen: [TreeChange[], TreeChange[]] = [[], []];
@@ -93,7 +93,7 @@ it("a transaction that succeeds does what its steps do one by one", () => {
   );
 });
 
-it("every znode is its parent's child, and in the lists of its lifetime", () => {
+it("child lists and lifetime indexes stay consistent with the znodes", () => {
   fc.assert(
     fc.property(steps, (all) => {
       const tree = new DataTree(() => {});

@@ -2,10 +2,10 @@ import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { DigestMd5Conversation } from "../../src/embedded/connection/digest-md5.ts";
 
-describe("the SASL conversation", () => {
+describe("DigestMd5Conversation", () => {
   const md5 = (text: string | Buffer): Buffer => createHash("md5").update(text).digest();
 
-  /** What a client says that knows RFC 2831 and differs from a good one by `change`. */
+  /** A valid RFC 2831 client response, with the directives in `change` overridden. */
   function answer(change: Readonly<Record<string, string>> = {}): Buffer {
     const said: Record<string, string> = {
       username: "bob",
@@ -34,31 +34,31 @@ describe("the SASL conversation", () => {
 
   const empty = new Uint8Array(0);
 
-  it("ends well for who knows the password", () => {
+  it("succeeds with the correct password", () => {
     expect(talk(empty, answer())).toBe("challenge done");
     expect(talk(empty, answer({ authzid: "bob" }))).toBe("challenge done");
     expect(talk(empty, answer({ "digest-uri": "ZooKeeper/ZK-SASL-MD5" }))).toBe("challenge done");
   });
 
   it.each([
-    ["another nonce", answer({ nonce: "M" })],
-    ["another count", answer({ nc: "00000002" })],
-    ["another realm", answer({ realm: "elsewhere" })],
-    ["another server", answer({ "digest-uri": "zookeeper/elsewhere" })],
-    ["a layer", answer({ qop: "auth-int" })],
-    ["a user nobody knows", answer({ username: "eve" })],
-    ["a user all objects have", answer({ username: "constructor" })],
-    ["another proof", answer({ response: "0".repeat(32) })],
-    ["a proof of other letters", answer({ response: "ä".repeat(32) })],
-    ["something twice", Buffer.concat([answer(), Buffer.from(',nonce="N"')])],
-    ["too much", answer({ cnonce: "C".repeat(4096) })],
-    ["nothing", empty],
+    ["the wrong nonce", answer({ nonce: "M" })],
+    ["the wrong nonce count", answer({ nc: "00000002" })],
+    ["the wrong realm", answer({ realm: "elsewhere" })],
+    ["the wrong digest-uri", answer({ "digest-uri": "zookeeper/elsewhere" })],
+    ["an unsupported qop", answer({ qop: "auth-int" })],
+    ["an unknown user", answer({ username: "eve" })],
+    ["a user named after an Object.prototype property", answer({ username: "constructor" })],
+    ["the wrong digest", answer({ response: "0".repeat(32) })],
+    ["a non-ASCII digest", answer({ response: "ä".repeat(32) })],
+    ["a duplicate directive", Buffer.concat([answer(), Buffer.from(',nonce="N"')])],
+    ["an oversized token", answer({ cnonce: "C".repeat(4096) })],
+    ["an empty token", empty],
     ["garbage", Buffer.from([0xff, 0, 1])],
-  ])("ends badly for who says %s", (_, said) => {
+  ])("rejects a response with %s", (_, said) => {
     expect(talk(empty, said)).toBe("challenge refused");
   });
 
-  it("has two steps, in their order", () => {
+  it("rejects steps that are out of order or repeated", () => {
     expect(talk(answer())).toBe("refused");
     expect(talk(empty, answer(), answer())).toBe("challenge done refused");
     expect(talk(empty, answer({ nonce: "M" }), answer())).toBe("challenge refused refused");

@@ -25,7 +25,7 @@ function queue(intervalMs = 100): { queue: ExpiryQueue<string>; expired: Expired
   };
 }
 
-it("expires what is not touched, after its time and within one interval", () => {
+it("ExpiryQueue expires an item within one interval after its timeout", () => {
   const { queue: items, expired } = queue();
   items.touch("a", 250);
   vi.advanceTimersByTime(200);
@@ -38,7 +38,7 @@ it("expires what is not touched, after its time and within one interval", () => 
   expect(expired[1]?.atMs).toSatisfy((atMs: number) => atMs > 450 && atMs <= 550);
 });
 
-it("gives more time, or less, with every touch", () => {
+it("touch() can extend or shorten an item's timeout", () => {
   const { queue: items, expired } = queue();
   items.touch("more", 200);
   items.touch("less", 5000);
@@ -50,7 +50,7 @@ it("gives more time, or less, with every touch", () => {
   expect(expired.map(({ item }) => item)).toEqual(["less"]);
 });
 
-it("has a timer only while something is in it", () => {
+it("ExpiryQueue runs a timer only while it has items", () => {
   const { queue: items } = queue();
   expect(vi.getTimerCount()).toBe(0);
   items.touch("a", 100);
@@ -64,7 +64,7 @@ it("has a timer only while something is in it", () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it("holds everything while paused, and lets go of what is due then", () => {
+it("pause() suspends expiry, and resume() expires the overdue items", () => {
   const { queue: items, expired } = queue();
   items.touch("due", 100);
   items.touch("not due", 5000);
@@ -79,7 +79,7 @@ it("holds everything while paused, and lets go of what is due then", () => {
   expect(expired.map(({ item }) => item)).toEqual(["due", "new", "not due"]);
 });
 
-it("waits for more than a timer can", () => {
+it("ExpiryQueue supports timeouts above the setTimeout() limit", () => {
   const { queue: items, expired } = queue();
   items.touch("long", 2 ** 31);
   vi.advanceTimersByTime(2 ** 31 - 1);
@@ -88,7 +88,7 @@ it("waits for more than a timer can", () => {
   expect(expired).toHaveLength(1);
 });
 
-it("a thousand sessions expire each within one tick after its time", () => {
+it("each of 1,000 sessions expires within one tick after its timeout", () => {
   const tickTimeMs = 500;
   const openedAt = new Map<bigint, number>();
   const lateMs: number[] = [];

@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 describe("expireSession", () => {
-  it("ends the session and what belongs to it; its client goes on in a new one", async () => {
+  it("deletes the session's ephemeral znodes, and the client continues in a new session", async () => {
     await client.create("/e", "", { mode: "ephemeral" });
     const { session } = client;
     server.expireSession(session?.id ?? 0n);
@@ -33,13 +33,13 @@ describe("expireSession", () => {
     expect(await client.exists("/e")).toBeUndefined();
   });
 
-  it("says when there is no such session", () => {
+  it("throws for an unknown session", () => {
     expect(() => server.expireSession(1n)).toThrow(EmbeddedServerError);
   });
 });
 
 describe("dropConnections", () => {
-  it("cuts connections, not sessions", async () => {
+  it("closes connections but keeps their sessions", async () => {
     const other = await open();
     await client.create("/e", "", { mode: "ephemeral" });
     const { session } = client;
@@ -54,7 +54,7 @@ describe("dropConnections", () => {
 });
 
 describe("freeze", () => {
-  it.each(["tcp", "memory"] as const)("answers nothing over %s until it thaws, then everything", async (way) => {
+  it.each(["tcp", "memory"] as const)("withholds responses over %s until thaw()", async (way) => {
     const driver = way === "memory" ? { driver: wireDriver({ transport: server.transport }) } : {};
     const frozen = await open(driver);
     await frozen.create("/a");
@@ -73,7 +73,7 @@ describe("freeze", () => {
     await read;
   });
 
-  it("lets those expire who ran out of time meanwhile, before they are heard", async () => {
+  it("thaw() expires the sessions that timed out during the freeze before it reads their requests", async () => {
     const other = await open({ sessionTimeoutMs: 400 });
     const { session } = other;
     server.freeze();
@@ -96,12 +96,12 @@ describe("restart", () => {
     expect(client.session?.id).toBe(session?.id);
   });
 
-  it("wakes up a frozen server, and restores watches by their clients", async () => {
+  it("ends a freeze, and clients restore their watches", async () => {
     const watch = client.watch("/w");
     await watch.ready;
     server.freeze();
     await server.restart();
-    // Reads are retried until the client is back; a write may be the one that notices.
+    // Reads are retried until the client reconnects. A write could fail with a connection loss.
     await client.exists("/w");
     await client.create("/w");
     const types: string[] = [];
@@ -114,7 +114,7 @@ describe("restart", () => {
 });
 
 describe("failNext", () => {
-  it("loses the request before it is applied, or its reply afterwards", async () => {
+  it("drops the request with when: \"before\", and the response with when: \"after\"", async () => {
     await client.create("/n", "0");
     const before = server.failNext({ op: "setData", path: "/n", when: "before" });
     await expect(client.set("/n", "1")).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
@@ -126,7 +126,7 @@ describe("failNext", () => {
     expect((await client.get("/n")).stat.version).toBe(1);
   });
 
-  it("strikes once, what it is told to, members of a transaction among it", async () => {
+  it("triggers once, on a matching request, including an operation in a multi", async () => {
     await client.create("/n", "0");
     const failure = server.failNext({ op: ["create2", "multi"], path: /^\/inner/, when: "after" });
     await client.create("/other");
@@ -138,7 +138,7 @@ describe("failNext", () => {
     expect(await client.children("/inner")).toEqual(["b"]);
   });
 
-  it("still answers what was asked before", async () => {
+  it("still responds to earlier pipelined requests", async () => {
     await client.create("/n", "0");
     server.failNext({ op: "delete", when: "before" });
     const replies = await Promise.allSettled([client.exists("/n"), client.delete("/n"), client.set("/n", "x")]);
@@ -146,7 +146,7 @@ describe("failNext", () => {
     expect((await client.get("/n")).stat.version).toBe(0);
   });
 
-  it("can be taken back, and is when the server stops", async () => {
+  it("is cancelled by cancel() and by closing the server", async () => {
     const failure = server.failNext({ op: "create2", when: "before" });
     failure.cancel();
     await client.create("/n");
@@ -158,7 +158,7 @@ describe("failNext", () => {
 });
 
 describe("delay", () => {
-  it("holds back what the server says, in order", async () => {
+  it("delays responses without reordering them", async () => {
     server.delay(150);
     const startedAt = performance.now();
     const order: string[] = [];
@@ -171,14 +171,14 @@ describe("delay", () => {
     expect(performance.now() - startedAt).toBeGreaterThanOrEqual(149);
   });
 
-  it("is none without end", () => {
+  it("throws for a negative or infinite delay", () => {
     expect(() => server.delay(-1)).toThrow(EmbeddedServerError);
     expect(() => server.delay(Number.POSITIVE_INFINITY)).toThrow(EmbeddedServerError);
   });
 });
 
 describe("readOnly", () => {
-  it("serves reads, to those who accept it, in sessions of their own; the others come back to theirs", async () => {
+  it("serves reads to read-only clients in local sessions, and other clients resume their sessions afterwards", async () => {
     await client.create("/a", "x", { mode: "ephemeral" });
     const { session } = client;
     server.readOnly(true);
@@ -197,7 +197,7 @@ describe("readOnly", () => {
     await reader.create("/b");
   });
 
-  it("lets no session expire that cannot be reached, until it can be", async () => {
+  it("suspends the expiry of ordinary sessions until the server is writable again", async () => {
     const { port } = server;
     const other = await RawSession.start(port, { timeOut: 300 });
     server.readOnly(true);
@@ -210,7 +210,7 @@ describe("readOnly", () => {
 });
 
 describe("snapshot and load", () => {
-  it("brings a tree back as it was, stats included, as JSON", async () => {
+  it("load() restores a JSON snapshot, including stats", async () => {
     const acl = [{ perms: 31, id: { scheme: "ip", id: "127.0.0.1" } }];
     await client.create("/a", Buffer.from([0, 255]), { acl });
     await client.create("/a/s-", null, { mode: "persistent-sequential" });
@@ -231,7 +231,7 @@ describe("snapshot and load", () => {
     await there.close();
   });
 
-  it("shows watches what is different, and keeps the ephemeral znodes of those who live", async () => {
+  it("load() triggers watches for the differences, and keeps only the ephemeral znodes of open sessions", async () => {
     await client.create("/stays", "0");
     await client.create("/e", "", { mode: "ephemeral" });
     const dying = await open();
@@ -260,8 +260,8 @@ describe("snapshot and load", () => {
   });
 });
 
-describe("what it tells", () => {
-  it("dumps all it knows but the data", async () => {
+describe("dump", () => {
+  it("lists the znodes without their data", async () => {
     await client.create("/a", "password");
     await client.create("/e", "", { mode: "ephemeral" });
     const dump = server.dump();

@@ -1,12 +1,12 @@
 import { connect } from "@quorate/core";
 import { expect, it } from "vitest";
-import { fourLetterWord, parseSrvr } from "../../src/ensemble/ensemble-member.ts";
+import { queryServer, parseSrvr } from "../../src/ensemble/ensemble-member.ts";
 import { EmbeddedServer } from "../../src/index.ts";
 import { RawConnection } from "./support/raw-session.ts";
 
 const words = ["ruok", "isro", "srvr", "stat", "mntr", "conf", "envi", "cons", "wchs", "wchc", "wchp", "dump"];
 
-it("answers every word over its port, and hangs up", async () => {
+it("the server responds to each four-letter word on its port, then closes the connection", async () => {
   await using server = await EmbeddedServer.start();
   const client = await connect(server.connectString);
   await client.create("/e", "", { mode: "ephemeral" });
@@ -14,7 +14,7 @@ it("answers every word over its port, and hangs up", async () => {
   await watch.ready;
   const answers = new Map<string, string>();
   for (const word of words) {
-    answers.set(word, await fourLetterWord({ host: "127.0.0.1", port: server.port }, word, 5000));
+    answers.set(word, await queryServer({ host: "127.0.0.1", port: server.port }, word, 5000));
   }
   const session = `0x${client.session?.id.toString(16)}`;
   expect(answers.get("ruok")).toBe("imok");
@@ -36,7 +36,7 @@ it("answers every word over its port, and hangs up", async () => {
   await client.close();
 });
 
-it("forgets what it has counted, of connections or of itself", async () => {
+it("crst resets the connection counters, and srst resets the server counters", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   await client.exists("/");
@@ -48,7 +48,7 @@ it("forgets what it has counted, of connections or of itself", async () => {
   expect(server.fourLetterWord("srvr")).toContain("\nReceived: 0\nSent: 0\n");
 });
 
-it("knows a word that comes in pieces, and takes no other for one", async () => {
+it("the server recognizes a word that is split across chunks, and ignores an unknown word", async () => {
   await using server = await EmbeddedServer.start();
   const pieces = await RawConnection.open(server.port);
   pieces.write(Buffer.from("ru"));

@@ -39,7 +39,7 @@ function dial(takes = true): ByteStream {
   return stream;
 }
 
-it("carries bytes both ways, in order, never within the call", async () => {
+it("MemoryTransport delivers bytes in both directions, asynchronously and in order", async () => {
   const client = dial();
   await turn();
   expect(events).toEqual(["open"]);
@@ -54,7 +54,7 @@ it("carries bytes both ways, in order, never within the call", async () => {
   expect(client.queuedBytes).toBe(0);
 });
 
-it("holds back what a paused server is sent", async () => {
+it("bytes for a paused server are buffered until resume()", async () => {
   const client = dial();
   await turn();
   serverEnd?.pause();
@@ -69,7 +69,7 @@ it("holds back what a paused server is sent", async () => {
   expect(events).toEqual(["open", "server got a"]);
 });
 
-it("tells the client of the end, behind what was written before", async () => {
+it("after the server's end(), the client receives the pending bytes and then the close event", async () => {
   const client = dial();
   await turn();
   serverEnd?.write(Buffer.from("bye"));
@@ -84,7 +84,7 @@ it("tells the client of the end, behind what was written before", async () => {
   ]);
 });
 
-it("tells neither side of its own end, nor of the other's afterwards", async () => {
+it("a side that calls destroy() receives no further events", async () => {
   const client = dial();
   await turn();
   client.write(Buffer.from("dropped"));
@@ -103,7 +103,7 @@ it("tells neither side of its own end, nor of the other's afterwards", async () 
   expect(events).toEqual(["open"]);
 });
 
-it("refuses where nothing is served, unless the client has gone before", async () => {
+it("connecting to a server that is down fails with ECONNREFUSED, unless the client has destroyed the stream", async () => {
   dial(false);
   await turn();
   expect(events).toEqual(["client closed: connect ECONNREFUSED: the embedded server is down"]);
@@ -113,7 +113,7 @@ it("refuses where nothing is served, unless the client has gone before", async (
   expect(events).toEqual([]);
 });
 
-it("carries more than the server sends at once", async () => {
+it("MemoryTransport delivers responses that exceed the server's high-water mark", async () => {
   await using server = await EmbeddedServer.start({ listen: false });
   const client = await connect("embedded:1", { driver: wireDriver({ transport: server.transport }) });
   await client.create("/big", Buffer.alloc(1_000_000));

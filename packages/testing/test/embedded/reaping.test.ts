@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { expect, it } from "vitest";
 import { EmbeddedServer } from "../../src/index.ts";
 
-it("reaps containers that have lost their last child, and TTL nodes nobody has changed for long enough", async () => {
+it("reapContainers() deletes containers that lost their last child, and expired TTL nodes", async () => {
   await using server = await EmbeddedServer.start();
   const client = await connect(server.connectString);
   await client.create("/fresh", "", { mode: "container" });
@@ -20,13 +20,13 @@ it("reaps containers that have lost their last child, and TTL nodes nobody has c
     .not.toContain("/short");
   const left = await client.children("/");
   expect([...left].sort()).toEqual(["fresh", "full", "long", "parent", "zookeeper"]);
-  // Owners are nobody's to see, as on a real server.
+  // As on a real server, containers and TTL nodes report no owner.
   expect((await client.get("/full")).stat.ephemeralOwner).toBe(0n);
   expect((await client.get("/long")).stat.ephemeralOwner).toBe(0n);
   await client.close();
 });
 
-it("looks for them by itself, and has a timer only while there may be some", async () => {
+it("the server deletes an empty container automatically after containerCheckIntervalMs", async () => {
   await using server = await EmbeddedServer.start({ containerCheckIntervalMs: 20 });
   const client = await connect(server.connectString);
   await client.create("/c", "", { mode: "container" });

@@ -33,7 +33,7 @@ it("children() lists names in the order of a real server's hash set", async () =
 });
 
 describe("the sequence counter at 2^31 - 1", () => {
-  it("stays there, and so does the parent's pzxid", async () => {
+  it("stops increasing, and so does the parent's pzxid", async () => {
     const { server, client } = await start();
     await client.create("/a");
     server.setSequenceCounter("/a", max - 1);
@@ -45,7 +45,7 @@ describe("the sequence counter at 2^31 - 1", () => {
     expect(await client.exists("/a")).toMatchObject({ cversion: -5, pzxid });
   });
 
-  it("turns negative within one multi, and returns afterwards", async () => {
+  it("wraps to negative numbers within one multi, and returns to the maximum afterwards", async () => {
     const { server, client } = await start();
     await client.create("/a");
     server.setSequenceCounter("/a", max);
@@ -58,7 +58,7 @@ describe("the sequence counter at 2^31 - 1", () => {
   const concurrently = (client: Client): Promise<string[]> =>
     Promise.all(["/a/x-", "/a/y-"].map((prefix) => next(client, prefix)));
 
-  it("turns negative for a create that overlaps another", async () => {
+  it("wraps to a negative number for concurrent creates", async () => {
     const { server, client } = await start();
     await client.create("/a");
     server.setSequenceCounter("/a", max);
@@ -99,7 +99,7 @@ describe("a session whose ephemeral paths exceed twice jute.maxbuffer", () => {
     }
   }
 
-  it("takes the server down when it ends, and makes stop() reject", async () => {
+  it("takes the server down when it ends, and makes close() reject", async () => {
     const { server, client } = await start({ maxRequestBytes });
     await own(client, 5);
     server.expireSession(client.session?.id ?? 0n);
@@ -107,13 +107,13 @@ describe("a session whose ephemeral paths exceed twice jute.maxbuffer", () => {
     await expect(server.close()).rejects.toThrow("owns 5 ephemeral znodes");
   });
 
-  it("makes stop() reject while it is still open", async () => {
+  it("makes close() reject while the session is still open", async () => {
     const { server, client } = await start({ maxRequestBytes });
     await own(client, 5);
     await expect(server.close()).rejects.toThrow("ZOOKEEPER-4306");
   });
 
-  it("is harmless after it has deleted enough of them", async () => {
+  it("causes no error after it has deleted enough of its znodes", async () => {
     const { server, client } = await start({ maxRequestBytes });
     await own(client, 5);
     await client.delete(`/0${"x".repeat(900)}`);
@@ -151,7 +151,7 @@ describe("a hard quota", () => {
     expect(await usage()).toBe("count=3,bytes=6");
   });
 
-  it("lets one multi exceed it, and then accepts only writes that keep the size or get below it", async () => {
+  it("can be exceeded by one multi, and then allows only writes that keep the size or return below the limit", async () => {
     const { client, usage } = await withQuota({ enforceQuota: true });
     await client.transaction().create("/q/2", "1234").create("/q/3", "1234").create("/q/4", "1234").commit();
     await client.set("/q/2", "4321");
@@ -160,7 +160,7 @@ describe("a hard quota", () => {
     expect(await usage()).toBe("count=4,bytes=13");
   });
 
-  it("only counts without enforceQuota", async () => {
+  it("tracks usage but rejects nothing without enforceQuota", async () => {
     const { client, usage } = await withQuota({});
     await client.create("/q/2", "x".repeat(20));
     expect(await usage()).toBe("count=3,bytes=25");

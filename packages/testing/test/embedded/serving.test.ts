@@ -18,7 +18,7 @@ describe.each(["tcp", "memory"] as const)("over %s", (way) => {
     await server.close();
   });
 
-  it("keeps what clients write", async () => {
+  it("the server supports create, set, get and delete", async () => {
     await client.create("/a", "first");
     await client.set("/a", "second", { version: 0 });
     const { data, stat } = await client.get("/a");
@@ -29,7 +29,7 @@ describe.each(["tcp", "memory"] as const)("over %s", (way) => {
     await expect(client.get("/a")).rejects.toBeInstanceOf(NoNodeError);
   });
 
-  it("numbers sequential znodes by its parent's creations, deleted ones included", async () => {
+  it("sequence numbers count all children ever created, including deleted ones", async () => {
     await client.create("/q");
     const paths: string[] = [];
     for (let i = 0; i < 3; i++) {
@@ -41,7 +41,7 @@ describe.each(["tcp", "memory"] as const)("over %s", (way) => {
     expect(await client.exists("/q")).toMatchObject({ cversion: 6, numChildren: 0 });
   });
 
-  it("serves what it is asked within one tick in one order", async () => {
+  it("pipelined requests are applied in order", async () => {
     const replies = await Promise.all([
       client.create("/p"),
       client.create("/p/q", "x"),
@@ -53,7 +53,7 @@ describe.each(["tcp", "memory"] as const)("over %s", (way) => {
     expect(replies[4]).toBeUndefined();
   });
 
-  it("forgets everything of a session that closes", async () => {
+  it("closing a session removes its ephemeral znodes and watches", async () => {
     await client.create("/e", "", { mode: "ephemeral" });
     const other = await connect(server.connectString, options());
     const watch = other.watch("/e", { mode: "recursive" });
@@ -71,7 +71,7 @@ describe.each(["tcp", "memory"] as const)("over %s", (way) => {
 });
 
 describe("EmbeddedServer", () => {
-  it("serves clients over TLS, and knows who has no certificate", async () => {
+  it("serves TLS clients, and rejects a client without a certificate", async () => {
     const { ca, server: own, client: theirs } = await makeCertificates();
     await using server = await EmbeddedServer.start({
       tls: { ...own, ca, requestCert: true, rejectUnauthorized: true },
@@ -84,7 +84,7 @@ describe("EmbeddedServer", () => {
     expect(server.stats.connections).toBe(0);
   });
 
-  it("does not wait for clients that never finish their TLS handshake when it stops", async () => {
+  it("close() does not wait for unfinished TLS handshakes", async () => {
     const { server: own } = await makeCertificates();
     const server = await EmbeddedServer.start({ tls: own });
     const half = await RawConnection.open(server.port);
@@ -94,7 +94,7 @@ describe("EmbeddedServer", () => {
     await half.closed();
   });
 
-  it("has the znodes that a new server has", async () => {
+  it("starts with the same znodes as a new ZooKeeper server", async () => {
     await using server = await EmbeddedServer.start();
     const client = await connect(server.connectString);
     expect(await client.children("/")).toEqual(["zookeeper"]);
@@ -107,7 +107,7 @@ describe("EmbeddedServer", () => {
     await client.close();
   });
 
-  it("listens where it is told to, and says so when it cannot", async () => {
+  it("start() listens on loopback, and throws if the port is in use", async () => {
     await using first = await EmbeddedServer.start();
     expect(first.connectString).toBe(`127.0.0.1:${first.port}`);
     const taken = EmbeddedServer.start({ port: first.port });
@@ -121,11 +121,11 @@ describe("EmbeddedServer", () => {
     { minSessionTimeoutMs: 5000, maxSessionTimeoutMs: 4000 },
     { maxRequestBytes: -1 },
     { containerCheckIntervalMs: Number.NaN },
-  ])("refuses %o", async (options) => {
+  ])("start() rejects the invalid options %o", async (options) => {
     await expect(EmbeddedServer.start(options)).rejects.toThrow(EmbeddedServerError);
   });
 
-  it("cuts everybody off when it stops, and stays down", async () => {
+  it("close() disconnects all clients, and the server cannot be restarted", async () => {
     const server = await EmbeddedServer.start();
     const client = await connect(server.connectString, { sessionTimeoutMs: 4000 });
     await Promise.all([server.close(), server.close()]);

@@ -15,7 +15,7 @@ describe("sessions", () => {
     [1, 200],
     [5000, 5000],
     [1_000_000, 60_000],
-  ])("ask for %i ms and get %i", async (timeOut, negotiated) => {
+  ])("a requested timeout of %i ms is negotiated to %i ms", async (timeOut, negotiated) => {
     const session = await RawSession.start(server.port, { timeOut });
     expect(session.response?.timeOut).toBe(negotiated);
     session.socket.destroy();
@@ -24,14 +24,14 @@ describe("sessions", () => {
   it.each([
     [{}, 40_000],
     [{ tickTimeMs: 3_000 }, 60_000],
-  ])("last as long as a real server's unless it is told otherwise: %o", async (options, longest) => {
+  ])("the default maximum timeout matches a real server's with %o", async (options, longest) => {
     await using other = await EmbeddedServer.start(options);
     const session = await RawSession.start(other.port, { timeOut: 1_000_000 });
     expect(session.response?.timeOut).toBe(longest);
     session.socket.destroy();
   });
 
-  it("are resumed with their ephemeral znodes, by id and password", async () => {
+  it("a session resumed with its id and password keeps its ephemeral znodes", async () => {
     const first = await RawSession.start(server.port);
     await first.request("create", { path: "/e", data: null, acl: open, flags: 1 });
     const { sessionId = 0n, passwd = null } = first.response ?? {};
@@ -44,7 +44,7 @@ describe("sessions", () => {
     again.socket.destroy();
   });
 
-  it("negotiate their timeout anew when they are resumed", async () => {
+  it("resuming a session renegotiates its timeout", async () => {
     const first = await RawSession.start(server.port, { timeOut: 60_000 });
     const { sessionId = 0n, passwd = null } = first.response ?? {};
     const second = await RawSession.start(server.port, { sessionId, passwd, timeOut: 300 });
@@ -54,7 +54,7 @@ describe("sessions", () => {
     first.socket.destroy();
   });
 
-  it("are refused by a read-only server, but for new ones of those who accept it", async () => {
+  it("a read-only server accepts only new sessions from clients that allow read-only mode", async () => {
     const before = await RawSession.start(server.port);
     const { sessionId = 0n, passwd = null } = before.response ?? {};
     server.readOnly(true);
@@ -78,7 +78,7 @@ describe("sessions", () => {
     again.socket.destroy();
   });
 
-  it("have one connection: the next one takes over", async () => {
+  it("resuming a session closes its previous connection", async () => {
     const first = await RawSession.start(server.port);
     const { sessionId = 0n, passwd = null } = first.response ?? {};
     const second = await RawSession.start(server.port, { sessionId, passwd });
@@ -89,10 +89,10 @@ describe("sessions", () => {
   });
 
   it.each([
-    ["another password", { passwd: new Uint8Array(16) }],
+    ["the wrong password", { passwd: new Uint8Array(16) }],
     ["no password", { passwd: null }],
     ["an unknown id", { sessionId: 42n }],
-  ])("are not resumed by %s", async (_, change) => {
+  ])("resuming fails with %s", async (_, change) => {
     const first = await RawSession.start(server.port);
     const { sessionId = 0n, passwd = null } = first.response ?? {};
     const second = await RawSession.start(server.port, { sessionId, passwd, ...change });
@@ -102,7 +102,7 @@ describe("sessions", () => {
     second.socket.destroy();
   });
 
-  it("are not opened for who has seen more than the server has", async () => {
+  it("the server rejects a client that has seen a later zxid", async () => {
     const connection = await RawConnection.open(server.port, "frames");
     connection.frame((w) => ConnectRequest.write(w, { ...newSession, lastZxidSeen: 1000n }));
     await connection.closed();
@@ -110,7 +110,7 @@ describe("sessions", () => {
     expect(server.stats.dropped.refused).toBe(1);
   });
 
-  it("are answered as they ask: clients from before 3.4 know nothing of read-only servers", async () => {
+  it("the connect response omits the read-only flag for clients older than 3.4", async () => {
     const connection = await RawConnection.open(server.port, "frames");
     connection.frame((w) => {
       w.int(0);
@@ -131,7 +131,7 @@ describe("expiry", () => {
     vi.useRealTimers();
   });
 
-  it("follows fake timers, to the tick", async () => {
+  it("a frozen server expires a timed-out session on thaw() under fake timers", async () => {
     await using server = await EmbeddedServer.start({ listen: false, tickTimeMs: 100 });
     vi.useFakeTimers();
     const connecting = connect("embedded:1", {

@@ -8,7 +8,7 @@ afterEach(() => {
 
 const nothing: Leaks = { sessions: [], watches: [], ephemerals: [] };
 
-it("has a server of its own, or a chroot on a shared one, which goes in the end", async () => {
+it("TestZooKeeper.open() starts a server or creates a chroot on a shared one, and close() removes it", async () => {
   await using server = await EmbeddedServer.start();
   const [own, silent, first, second] = await Promise.all([
     TestZooKeeper.open(),
@@ -31,14 +31,14 @@ it("has a server of its own, or a chroot on a shared one, which goes in the end"
   await expect(connect(own.connectString, { connectTimeoutMs: 300 })).rejects.toMatchObject({ code: "CONNECT" });
 });
 
-it("closes what tests have left open", async () => {
+it("close() closes the clients that are still open", async () => {
   const zookeeper = await TestZooKeeper.open();
   const client = await zookeeper.connect();
   await zookeeper.close();
   expect(client.state).toBe("closed");
 });
 
-it.each(["own", "object", "string"] as const)("finds what is left on a server (%s)", async (kind) => {
+it.each(["own", "object", "string"] as const)("checkLeaks() reports only the new leaks within the chroot (server: %s)", async (kind) => {
   await using server = await EmbeddedServer.start();
   const shared = kind === "object" ? { shared: server } : kind === "string" ? { shared: server.connectString } : {};
   await using zookeeper = await TestZooKeeper.open(shared);
@@ -70,7 +70,7 @@ it.each(["own", "object", "string"] as const)("finds what is left on a server (%
   await elsewhere.close();
 });
 
-it("waits for what is on its way out, under fake timers too", async () => {
+it("verify() waits graceMs for pending cleanup, even under fake timers", async () => {
   vi.useFakeTimers();
   let calls = 0;
   const check = await LeakCheck.start(() => ({ ...nothing, sessions: calls++ > 0 && calls < 5 ? [1n] : [] }));

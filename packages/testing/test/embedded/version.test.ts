@@ -2,7 +2,7 @@ import { connect, creatorAcl, NoAuthError } from "@quorate/core";
 import { expect, test } from "vitest";
 import { EmbeddedServer, EmbeddedServerError } from "../../src/index.ts";
 
-/** What a stranger learns of a znode that only its creator may read. */
+/** Returns the information that another client can observe about a znode that only its creator may read. */
 async function learnt(version: string | undefined): Promise<unknown> {
   await using server = await EmbeddedServer.start(version === undefined ? {} : { version });
   await using owner = await connect(server.connectString, {
@@ -30,17 +30,17 @@ test.each([
   ["3.9.1", { exists: true, first: "deleted" }],
   ["3.9.2", { exists: "NO_AUTH", first: "created" }],
   [undefined, { exists: "NO_AUTH", first: "created" }],
-])("version %s decides what one learns of a znode one may not read", async (version, expected) => {
+])("version %s determines the exists() result and watch events for a client without read permission", async (version, expected) => {
   expect(await learnt(version)).toEqual(expected);
 });
 
-test("the server says which version it poses as", async () => {
+test("srvr reports the emulated version", async () => {
   await using server = await EmbeddedServer.start({ version: "3.8.4" });
   expect(server.fourLetterWord("srvr")).toMatch(/^Zookeeper version: 3\.8\.4-/);
 });
 
 test.each(["", "3.9", "3.3.6", "4.0.0", "latest", "3.8.0+CVE-1999-0001", "3.9.6\n", 3.9 as unknown as string])(
-  "%j is no version it can pose as",
+  "start() rejects the version %j",
   async (version) => {
     await expect(EmbeddedServer.start({ version })).rejects.toThrow(EmbeddedServerError);
   },

@@ -15,7 +15,7 @@ interface Assertion {
 const here = dirname(fileURLToPath(import.meta.url));
 const vitest = join(dirname(createRequire(import.meta.url).resolve("vitest/package.json")), "vitest.mjs");
 
-/** Runs the fixture's file by a vitest of its own. */
+/** Runs the fixture file in a separate vitest process. */
 async function run(shared: object): Promise<readonly Assertion[]> {
   const root = join(here, "fixtures");
   const env = { ...process.env, SHARED: JSON.stringify(shared), VITEST: undefined, VITEST_WORKER_ID: undefined };
@@ -31,12 +31,12 @@ async function run(shared: object): Promise<readonly Assertion[]> {
 
 function check(results: readonly Assertion[]): void {
   expect(results.map(({ title, status }) => `${title}: ${status}`)).toEqual([
-    "clean: passed",
-    "clean in the end: passed",
-    "leaves a session: failed",
-    "leaves a watch and an ephemeral: failed",
-    "is not blamed for what others left: passed",
-    "fails for its own reason: failed",
+    "leaks nothing: passed",
+    "closes its client within the grace period: passed",
+    "leaks a session: failed",
+    "leaks a watch and an ephemeral znode: failed",
+    "runs after tests that leaked: passed",
+    "fails an assertion: failed",
   ]);
   const [, , session, both, , own] = results.map(({ failureMessages }) => failureMessages.join("\n"));
   expect(session).toMatch(/LeakError: left behind on the server:\nsessions still open: 0x[0-9a-f]+\n/);
@@ -46,11 +46,11 @@ function check(results: readonly Assertion[]): void {
   expect(own).toContain("expected 1 to be 2");
 }
 
-it("gives each file a server, and fails the tests that leave something on it", async () => {
+it("zookeeperTest() gives each file a server, and fails the tests that leak", async () => {
   check(await run({}));
 }, 60_000);
 
-it("gives each file a chroot on a shared server of another process", async () => {
+it("zookeeperTest({ shared }) gives each file a chroot on a server in another process", async () => {
   await using server = await EmbeddedServer.start();
   const other = await connect(server.connectString);
   await other.create("/elsewhere", "", { mode: "ephemeral" });

@@ -20,7 +20,7 @@ async function begin(): Promise<RawSession> {
   return opened;
 }
 
-/** All that a session has been told, until now. */
+/** Returns the watch events that the session has received since the last call. */
 async function told(session: RawSession): Promise<string[]> {
   session.send(OpCode.ping, () => {}, -2);
   const events: string[] = [];
@@ -34,7 +34,7 @@ const persistent = 0;
 const recursive = 1;
 
 describe("watches", () => {
-  it("tell of a change before any reply that shows it", async () => {
+  it("an event arrives before any response that reflects the change", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     await writer.request("create", { path: "/order", data: null, acl: open, flags: 0 });
     await watcher.request("getData", { path: "/order", watch: true });
@@ -44,7 +44,7 @@ describe("watches", () => {
       w.boolean(false);
     });
     expect([(await watcher.said()).kind, (await watcher.said()).kind]).toEqual(["event", "reply"]);
-    // The writer's own watch, too, before the reply of its own write.
+    // The writer's own event also arrives before the response to its write.
     await writer.request("exists", { path: "/order", watch: true });
     writer.send(OpCode.delete, (w) => {
       w.string("/order");
@@ -53,7 +53,7 @@ describe("watches", () => {
     expect([(await writer.said()).kind, (await writer.said()).kind]).toEqual(["event", "reply"]);
   });
 
-  it("strike once, unless they stay", async () => {
+  it("a one-shot watch triggers once, and a persistent watch triggers on every change", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     await watcher.request("exists", { path: "/once", watch: true });
     await watcher.request("addWatch", { path: "/stays", mode: persistent });
@@ -65,7 +65,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["1 /once", "1 /stays", "3 /stays", "2 /stays"]);
   });
 
-  it("tell of a whole subtree, but not of lists of children", async () => {
+  it("a recursive watch reports the whole subtree, without childrenChanged events", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     await watcher.request("addWatch", { path: "/tree", mode: recursive });
     for (const path of ["/tree", "/tree/a", "/tree/a/b", "/treehouse"]) {
@@ -75,7 +75,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["1 /tree", "1 /tree/a", "1 /tree/a/b", "2 /tree/a/b"]);
   });
 
-  it("have one mode for a path: a one-shot watch takes the place of one that stays (ZOOKEEPER-4466)", async () => {
+  it("a one-shot watch replaces a persistent watch on the same path (ZOOKEEPER-4466)", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     await writer.request("create", { path: "/mode", data: null, acl: open, flags: 0 });
     await watcher.request("addWatch", { path: "/mode", mode: persistent });
@@ -85,7 +85,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["3 /mode"]);
   });
 
-  it("tell nothing to those who may not read the znode", async () => {
+  it("a client without read permission gets no events", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     const unreadable = [{ perms: 30, id: { scheme: "world", id: "anyone" } }];
     await watcher.request("addWatch", { path: "/", mode: recursive });
@@ -94,7 +94,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["1 /shown"]);
   });
 
-  it("are seen by nobody when a transaction fails", async () => {
+  it("a failed multi triggers no watches", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     await watcher.request("addWatch", { path: "/multi", mode: recursive });
     const member = { op: "create", path: "/multi", data: null, acl: open, flags: 0 } as const;
@@ -113,7 +113,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["1 /multi"]);
   });
 
-  it("are set again by zxid: what changed meanwhile is told at once, the rest waits", async () => {
+  it("setWatches2 immediately triggers the watches whose znodes changed after relativeZxid, and restores the rest", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     for (const path of ["/changed", "/parent", "/gone", "/same"]) {
       await writer.request("create", { path, data: null, acl: open, flags: 0 });
@@ -142,7 +142,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["1 /awaited", "3 /same"]);
   });
 
-  it("of a list of children see the parent go, once", async () => {
+  it("a child watch reports the deletion of its znode exactly once", async () => {
     const [writer, watcher] = [await begin(), await begin()];
     await writer.request("create", { path: "/list", data: null, acl: open, flags: 0 });
     await watcher.request("getChildren", { path: "/list", watch: true });
@@ -154,7 +154,7 @@ describe("watches", () => {
     expect(await told(watcher)).toEqual(["2 /list"]);
   });
 
-  it("go with their connection", async () => {
+  it("closing a connection removes its watches", async () => {
     const watcher = await begin();
     await watcher.request("getChildren", { path: "/", watch: true });
     expect(server.leaks().watches).toContainEqual({ path: "/", sessionId: watcher.id });

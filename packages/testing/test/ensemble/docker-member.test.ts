@@ -3,7 +3,7 @@ import { DockerMember } from "../../src/ensemble/docker/member.ts";
 
 type Container = ConstructorParameters<typeof DockerMember>[1];
 
-/** A container whose runtime refuses to pause it, with these words one after the other, before it does. */
+/** A container whose pause() fails with each of these messages in turn, and then succeeds. */
 function refusing(...refusals: string[]): Container {
   const pause = async (): Promise<void> => {
     const refusal = refusals.shift();
@@ -14,14 +14,14 @@ function refusing(...refusals: string[]): Container {
 
 const frozenTooSlowly = "Cannot pause container 8e1a: OCI runtime pause failed: unable to freeze: unknown";
 
-describe("a member in a container", () => {
-  test("is paused although the runtime gave up at first, as it does on busy machines", async () => {
+describe("DockerMember.pause()", () => {
+  test("retries when the runtime is unable to freeze the container", async () => {
     const refusals = [frozenTooSlowly, frozenTooSlowly];
     const member = new DockerMember(1, refusing(...refusals), "localhost", { client: 2181, secure: 2281 });
     await expect(member.pause()).resolves.toBeUndefined();
   });
 
-  test("tells any other refusal at once", async () => {
+  test("rejects immediately for any other error", async () => {
     const member = new DockerMember(1, refusing("no such container"), "localhost", { client: 2181, secure: 2281 });
     await expect(member.pause()).rejects.toThrow("no such container");
   });

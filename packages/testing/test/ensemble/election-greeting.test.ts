@@ -13,25 +13,25 @@ const one = greeting(-65_536n, "127.0.0.1:13888");
 const expected = greeting(-65_536n, "0.0.0.0:13888");
 const rest = Buffer.from("notifications");
 
-test("the address becomes the unspecified one, and what follows stays", () => {
+test("withoutOwnAddress() replaces the greeting's host with 0.0.0.0 and passes later bytes unchanged", () => {
   const rewrite = withoutOwnAddress();
   expect(rewrite(Buffer.concat([one, rest]))).toEqual(Buffer.concat([expected, rest]));
   expect(rewrite(one)).toEqual(one);
 });
 
-test("in whatever pieces it comes", () => {
+test("withoutOwnAddress() rewrites a greeting that arrives byte by byte", () => {
   const rewrite = withoutOwnAddress();
   const passed = [...one, ...rest].map((byte) => rewrite(Buffer.of(byte)));
   expect(Buffer.concat(passed)).toEqual(Buffer.concat([expected, rest]));
 });
 
-test("with several addresses", () => {
+test("withoutOwnAddress() rewrites a greeting with several addresses", () => {
   expect(withoutOwnAddress()(greeting(-65_535n, "127.0.0.1:1|127.0.0.1:13888"))).toEqual(
     greeting(-65_535n, "0.0.0.0:13888"),
   );
 });
 
-test("a member of ZooKeeper 3.4 begins with its id, which passes at once", () => {
+test("withoutOwnAddress() passes a ZooKeeper 3.4 greeting through unchanged", () => {
   const id = Buffer.alloc(8);
   id.writeBigInt64BE(3n);
   expect(withoutOwnAddress()(id)).toEqual(id);

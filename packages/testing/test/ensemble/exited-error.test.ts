@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { exitedError } from "../../src/ensemble/backend.ts";
 
-test("the reason that Java names last comes first, the log after it", () => {
+test("exitedError() puts the last Java exception on the first line, followed by the log", () => {
   const log = [
-    "java.io.IOException: the port could not be had",
+    "java.io.IOException: cannot bind the port",
     "\tat java.base/sun.nio.ch.Net.bind0(Native Method)",
     "Caused by: java.net.BindException: Address already in use",
     "[main] ERROR org.apache.zookeeper.util.ServiceUtils - Exiting JVM with code 1",

@@ -1,14 +1,14 @@
 import { expect, test, vi } from "vitest";
 import { isFree } from "../../src/ensemble/free-ports.ts";
 
-/** As another process has it that begins its search at the same place. */
+/** Simulates another process that starts its search at the same block. */
 async function reservationOfAnother() {
   vi.resetModules();
   const { PortReservation } = await import("../../src/ensemble/free-ports.ts");
   return new PortReservation();
 }
 
-test("nobody else finds a port that its owner has not used yet", async () => {
+test("two reservations never return the same port", async () => {
   await using one = await reservationOfAnother();
   await using other = await reservationOfAnother();
   const ports = [...(await one.take(100)), ...(await other.take(100)), ...(await one.take(100))];
@@ -16,7 +16,7 @@ test("nobody else finds a port that its owner has not used yet", async () => {
   expect(await Promise.all(ports.map(isFree))).toEqual(ports.map(() => true));
 });
 
-test("others may have them when the owner is done", async () => {
+test("the ports of a disposed reservation can be reserved again", async () => {
   const one = await reservationOfAnother();
   const ports = await one.take(10);
   await one[Symbol.asyncDispose]();

@@ -28,7 +28,7 @@ function lines(options: EnsembleOptions, memberId = 1, where: MemberLayout = lay
   return zooCfg(plan, member, where, peersOf(plan)).trimEnd().split("\n");
 }
 
-test("a voting member's zoo.cfg", () => {
+test("zooCfg() writes the settings and server lines of a voting member", () => {
   expect(lines({ tickTimeMs: 400, initLimit: 9, syncLimit: 3 })).toEqual([
     "tickTime=400",
     "initLimit=9",
@@ -49,7 +49,7 @@ test("a voting member's zoo.cfg", () => {
   ]);
 });
 
-test("observers are marked in every member's list, and know it of themselves", () => {
+test("zooCfg() marks observers in every server list, and sets peerType only for them", () => {
   const options = { nodes: 1, observers: 1 };
   expect(lines(options, 1)).toContain("server.2=h2:2888:3888:observer");
   expect(lines(options, 1)).not.toContain("peerType=observer");
@@ -57,25 +57,25 @@ test("observers are marked in every member's list, and know it of themselves", (
   expect(lines(options, 2)).toContain("server.1=h1:2888:3888");
 });
 
-test("a standalone server has no server lines, or ZooKeeper would take it for an ensemble of one", () => {
+test("zooCfg() omits server lines for a standalone server", () => {
   const standalone = lines({ nodes: 1 });
   expect(standalone.filter((line) => line.startsWith("server."))).toEqual([]);
   expect(standalone).not.toContain("standaloneEnabled=false");
 });
 
-test("config adds lines and replaces ours, each key once", () => {
+test("the config option adds settings and overrides defaults without duplicating keys", () => {
   const result = lines({ config: { maxClientCnxns: 5, "authProvider.sasl": "a.B", reconfigEnabled: true } });
   expect(result.filter((line) => line.startsWith("maxClientCnxns="))).toEqual(["maxClientCnxns=5"]);
   expect(result).toContain("authProvider.sasl=a.B");
   expect(result).toContain("reconfigEnabled=true");
 });
 
-test("what Java would read otherwise is escaped, so that a directory is the one it names", () => {
+test("zooCfg() escapes backslashes and non-ASCII characters for Java properties", () => {
   const where = { ...layout, dataDir: "/home/josé/zk\\1 ü𝄞" };
   expect(lines({}, 1, where)).toContain(String.raw`dataDir=/home/jos\u00e9/zk\u005c1 \u00fc\ud834\udd1e`);
 });
 
-test("a TLS port appears with tls only, at the same address as the plain one", () => {
+test("zooCfg() opens a TLS port only with the tls option, on the same address as the plain port", () => {
   const tls = { key: "", cert: "", ca: "" };
   expect(lines({}).join()).not.toContain("secure");
   expect(lines({ tls })).toContain("secureClientPort=2281");
@@ -85,7 +85,7 @@ test("a TLS port appears with tls only, at the same address as the plain one", (
   expect(result).toContain("ssl.keyStore.location=/c/server.pem");
 });
 
-test("${confDir} is replaced in config, system properties and text files, and in no binary file", () => {
+test("${confDir} is replaced in config, system properties and text files, but not in binary files", () => {
   const binary = Buffer.from("${confDir}");
   const plan = planEnsemble({
     config: { a: "${confDir}/x:${confDir}/y" },

@@ -5,7 +5,7 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-test("the defaults: three voting members, Docker Hub's image", () => {
+test("planEnsemble() defaults to three voting members and Docker Hub's image", () => {
   vi.stubEnv("ZK_IMAGE", undefined);
   expect(planEnsemble({})).toMatchObject({
     members: [1, 2, 3].map((id) => ({ id, role: "participant" })),
@@ -16,20 +16,20 @@ test("the defaults: three voting members, Docker Hub's image", () => {
   });
 });
 
-test("ZK_IMAGE names the image unless the option does", () => {
+test("ZK_IMAGE selects the image unless the image option is set", () => {
   vi.stubEnv("ZK_IMAGE", "mirror/zookeeper:1");
   expect(planEnsemble({}).image).toBe("mirror/zookeeper:1");
   expect(planEnsemble({ image: "other" }).image).toBe("other");
 });
 
-test("with a ZooKeeper of its own an ensemble is made of processes", () => {
+test("zookeeperHome selects the process provider", () => {
   expect(planEnsemble({ zookeeperHome: "/opt/zookeeper" })).toMatchObject({
     provider: "process",
     zookeeperHome: "/opt/zookeeper",
   });
 });
 
-test("observers follow the voting members", () => {
+test("observers get the ids after those of the voting members", () => {
   const { members } = planEnsemble({ nodes: 2, observers: 2 });
   expect(members.map(({ id, role }) => `${id} ${role}`)).toEqual([
     "1 participant",
@@ -39,7 +39,7 @@ test("observers follow the voting members", () => {
   ]);
 });
 
-test("tls becomes files and settings, which config may override", () => {
+test("the tls option produces files and settings that config can override", () => {
   const tls = { key: "KEY\n", cert: "CERT", ca: "CA", clientAuth: "need" } as const;
   const plan = planEnsemble({ tls, config: { "ssl.protocol": "TLSv1.3", "ssl.clientAuth": "want" } });
   expect(plan.hasTls).toBe(true);
@@ -53,20 +53,20 @@ test("tls becomes files and settings, which config may override", () => {
 });
 
 test.each<[EnsembleOptions, RegExp]>([
-  [{ nodes: 0 }, /^nodes must be .* not 0$/],
+  [{ nodes: 0 }, /^nodes must be .* got 0$/],
   [{ nodes: 2.5 }, /^nodes/],
   [{ observers: -1 }, /^observers/],
   [{ tickTimeMs: Number.NaN }, /^tickTimeMs/],
   [{ startTimeoutMs: 0 }, /^startTimeoutMs/],
   [{ provider: "podman" as never }, /^provider .*"podman"/],
-  [{ provider: "docker", zookeeperHome: "/opt/zookeeper" }, /^zookeeperHome is for the provider "process"/],
-  [{ config: { "a=b": "c" } }, /^config: "a=b"/],
+  [{ provider: "docker", zookeeperHome: "/opt/zookeeper" }, /^option "zookeeperHome" requires the process provider/],
+  [{ config: { "a=b": "c" } }, /^a key of config must be .* got "a=b"$/],
   [{ config: { secret: "one\ntwo" } }, /^config: the value of secret must be one line$/],
-  [{ systemProperties: { a: "b c" } }, /^systemProperties: the value of a must be without white space$/],
-  [{ files: { "../escape": "" } }, /^files: "..\/escape"/],
-  [{ files: { "..": "" } }, /^files/],
-  [{ files: { "zoo.cfg": "" } }, /^files: "zoo.cfg"/],
-])("%j is refused at once", (options, message) => {
+  [{ systemProperties: { a: "b c" } }, /^systemProperties: the value of a must be free of whitespace$/],
+  [{ files: { "../escape": "" } }, /^a key of files must be .* got "..\/escape"$/],
+  [{ files: { "..": "" } }, /^a key of files/],
+  [{ files: { "zoo.cfg": "" } }, /^a key of files must be .* got "zoo.cfg"$/],
+])("planEnsemble() rejects %j", (options, message) => {
   expect(() => planEnsemble(options)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
   expect(() => planEnsemble(options)).toThrow(message);
 });

@@ -35,7 +35,7 @@ async function setUp(chunkBytes?: number) {
 }
 
 test.each([1, 2, 3, 4, 5, 9, 13, 20, 1000])(
-  "of pipelined requests drops the matching one's reply and passes those before it, replies in pieces of %i bytes",
+  "dropReply() drops the matching reply of a pipeline and passes earlier ones, with %i-byte chunks",
   async (chunkBytes) => {
     await using setup = await setUp(chunkBytes);
     const client = setup.client();
@@ -48,7 +48,7 @@ test.each([1, 2, 3, 4, 5, 9, 13, 20, 1000])(
   },
 );
 
-test("the request may arrive byte by byte", async () => {
+test("dropReply() matches a request that arrives byte by byte", async () => {
   await using setup = await setUp();
   const client = setup.client();
   setup.proxy.dropReply({ path: /^\/b/ });
@@ -57,7 +57,7 @@ test("the request may arrive byte by byte", async () => {
   expect(client.answered).toEqual([1]);
 });
 
-test("lets so many matching requests pass first, over connections too", async () => {
+test("dropReply({ skip }) counts matching requests across connections", async () => {
   await using setup = await setUp();
   const drop = setup.proxy.dropReply({ op: "getData", skip: 2 });
   const client = setup.client();
@@ -70,7 +70,7 @@ test("lets so many matching requests pass first, over connections too", async ()
   expect(drop.state).toBe("dropped");
 });
 
-test("drops one reply only: the next connection is served", async () => {
+test("dropReply() drops only one reply, and the next connection is served", async () => {
   await using setup = await setUp();
   setup.proxy.dropReply({ op: ["create", "getData"] });
   const first = setup.client();
@@ -81,7 +81,7 @@ test("drops one reply only: the next connection is served", async () => {
   await expect.poll(() => second.answered).toEqual([1]);
 });
 
-test("a match without conditions takes no ping", async () => {
+test("dropReply() without conditions does not match pings", async () => {
   await using setup = await setUp();
   const drop = setup.proxy.dropReply();
   const client = setup.client();
@@ -92,7 +92,7 @@ test("a match without conditions takes no ping", async () => {
   expect(drop.state).toBe("dropped");
 });
 
-test("a multi matches by any of its paths", async () => {
+test("dropReply() matches a multi by any of its paths", async () => {
   await using setup = await setUp();
   const drop = setup.proxy.dropReply({ op: "multi", path: "/second" });
   const client = setup.client();
@@ -118,7 +118,7 @@ test("a cancelled drop lets the reply through", async () => {
   expect(await drop.settled).toBe("cancelled");
 });
 
-test("waits for another request when the connection ends before the server has answered", async () => {
+test("dropReply() rearms if the connection ends before the server responds", async () => {
   await using setup = await setUp();
   const drop = setup.proxy.dropReply({ path: "/a" });
   setup.proxy.delayMs = 60_000;
@@ -134,7 +134,7 @@ test("waits for another request when the connection ends before the server has a
   expect(drop.state).toBe("dropped");
 });
 
-test("an armed drop that never matches disturbs nothing", async () => {
+test("an armed drop that never matches does not affect traffic", async () => {
   await using setup = await setUp(3);
   setup.proxy.dropReply({ path: "/elsewhere" });
   const client = setup.client();

@@ -13,7 +13,10 @@ export interface FakeServer extends AsyncDisposable {
   readonly sockets: ReadonlySet<Socket>;
 }
 
-/** Answers a connect request and every request after it with an empty reply; `chunkBytes` cuts what it sends into pieces of that size. */
+/**
+ * Responds to the connect request, then sends an empty reply to every request. `chunkBytes` splits its output into
+ * chunks.
+ */
 export async function fakeServer(options: { readonly chunkBytes?: number } = {}): Promise<FakeServer> {
   const received: Received[] = [];
   const sockets = new Set<Socket>();

@@ -45,8 +45,8 @@ const eventually = (check: () => void): Promise<void> =>
   expect.poll(() => (check(), true), { timeout: 10_000 }).toBe(true);
 const quiet = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 100));
 
-describe("passing", () => {
-  test("forwards both ways and counts", async () => {
+describe("FaultProxy forwarding", () => {
+  test("forwards in both directions and counts the traffic", async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a"), get(2, "/b"), ping]));
@@ -62,7 +62,7 @@ describe("passing", () => {
     );
   });
 
-  test.each([1, 2, 3, 5, 7])("counts right when both sides send %i bytes at a time", async (chunkBytes) => {
+  test.each([1, 2, 3, 5, 7])("counts requests correctly when both sides send %i bytes at a time", async (chunkBytes) => {
     const { proxy } = await proxiedServer(chunkBytes);
     const one = client(proxy);
     const bytes = session([get(1, "/a"), get(2, "/b")]);
@@ -71,7 +71,7 @@ describe("passing", () => {
     expect(proxy.stats().requests).toBe(2);
   });
 
-  test("a function as target is asked anew for each connection, and its failure resets the client", async () => {
+  test("calls a target function for each connection, and resets the client if it throws", async () => {
     const servers = [keep(await fakeServer()), keep(await fakeServer())];
     let turn = 0;
     const target = (): { host: string; port: number } => {
@@ -89,14 +89,14 @@ describe("passing", () => {
     expect(await client(proxy).closed).toEqual({ hadError: true });
   });
 
-  test("resets the client when the server refuses, at once or after dialRetryMs", async () => {
+  test("resets the client if the server refuses the connection, immediately or after dialRetryMs", async () => {
     const gone = await fakeServer();
     await gone[Symbol.asyncDispose]();
     expect(await client(await proxyTo(gone.port)).closed).toEqual({ hadError: true });
     expect(await client(await proxyTo(gone.port, { dialRetryMs: 60 })).closed).toEqual({ hadError: true });
   });
 
-  test("dialRetryMs bridges the time until the server listens", async () => {
+  test("retries for up to dialRetryMs until the server listens", async () => {
     let port = 0;
     const target = (): { host: string; port: number } => ({ host: "127.0.0.1", port });
     const proxy = await proxyTo(0, { target, dialRetryMs: 10_000 });
@@ -108,7 +108,7 @@ describe("passing", () => {
     await eventually(() => expect(one.answered).toEqual([1]));
   });
 
-  test("hands the end of either side on", async () => {
+  test("propagates a half-close in both directions", async () => {
     const echo = keep(await listen((socket) => socket.pipe(socket)));
     const proxy = await proxyTo(echo.port);
     const one = client(proxy, { frames: false });
@@ -119,7 +119,7 @@ describe("passing", () => {
     expect(proxy.stats().requests).toBe(0);
   });
 
-  test("passes what it cannot read: TLS", async () => {
+  test("forwards TLS traffic unchanged", async () => {
     const echo = keep(await listen((socket) => socket.pipe(socket)));
     const proxy = await proxyTo(echo.port);
     proxy.dropReply();
@@ -129,7 +129,7 @@ describe("passing", () => {
     await eventually(() => expect(one.received.equals(hello)).toBe(true));
   });
 
-  test.each([0, 5])("megabytes come through whole, delay %i ms", async (delayMs) => {
+  test.each([0, 5])("forwards 3 MB intact with a delay of %i ms", async (delayMs) => {
     const echo = keep(await listen((socket) => socket.pipe(socket)));
     const proxy = await proxyTo(echo.port, { parse: false });
     proxy.delayMs = delayMs;
@@ -141,7 +141,7 @@ describe("passing", () => {
     expect(proxy.stats()).toMatchObject({ requestChunks: 0, replyBytes: 0 });
   });
 
-  test("keeps memory bounded against a client that does not read", async () => {
+  test("applies backpressure when the client does not read", async () => {
     let sent = 0;
     const firehose = keep(
       await listen((socket) => {
@@ -157,7 +157,7 @@ describe("passing", () => {
     const proxy = await proxyTo(firehose.port, { parse: false });
     const one = client(proxy, { frames: false });
     one.socket.pause();
-    // Kernel buffers take some; what matters is that it comes to a stand.
+    // Kernel buffers absorb some data, but the sender must eventually stall.
     let before = -1;
     await expect
       .poll(
@@ -175,8 +175,8 @@ describe("passing", () => {
   });
 });
 
-describe("faults", () => {
-  test("refuse resets new connections and leaves live ones alone", async () => {
+describe("FaultProxy faults", () => {
+  test("\"refuse\" mode resets new connections and keeps existing ones", async () => {
     const { proxy } = await proxiedServer();
     const live = client(proxy);
     live.socket.write(session([get(1, "/a")]));
@@ -188,7 +188,7 @@ describe("faults", () => {
     await eventually(() => expect(live.answered).toEqual([1, 2]));
   });
 
-  test("cut destroys the live connections on both sides", async () => {
+  test("cut() destroys both sides of every connection", async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a")]));
@@ -200,7 +200,7 @@ describe("faults", () => {
     expect(proxy.cut()).toBe(0);
   });
 
-  test("blackhole swallows both ways, accepts in silence, and cuts on leaving what has lost bytes", async () => {
+  test("\"blackhole\" mode discards traffic, and leaving it closes the connections that lost bytes", async () => {
     const { proxy, server } = await proxiedServer();
     const [busy, idle] = [client(proxy), client(proxy)];
     for (const one of [busy, idle]) {
@@ -221,7 +221,7 @@ describe("faults", () => {
     await eventually(() => expect(idle.answered).toEqual([1, 3]));
   });
 
-  test("in a blackhole the server does not learn that the client has gone", async () => {
+  test("\"blackhole\" mode hides a client's disconnect from the server", async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a")]));
@@ -234,7 +234,7 @@ describe("faults", () => {
     await eventually(() => expect(server.sockets.size).toBe(0));
   });
 
-  test("delay holds everything, in order, and a shorter delay overtakes nothing", async () => {
+  test("delayMs delays traffic, and lowering it does not reorder requests", async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     proxy.delayMs = 150;
@@ -249,7 +249,7 @@ describe("faults", () => {
     expect(performance.now() - startMs).toBeGreaterThan(145);
   });
 
-  test("close cuts, frees the port and cancels what is armed", async () => {
+  test("close() closes the connections, frees the port and cancels armed faults", async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a")]));

@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { ConnectRequest, FrameDecoder, Reader, Writer } from "@quorate/protocol";
 
-/** A bare connection that records what comes in. */
+/** A raw connection that records the bytes it receives. */
 export class RawClient {
   readonly socket: Socket;
   readonly frames: Buffer[] = [];
@@ -21,13 +21,13 @@ export class RawClient {
     });
   }
 
-  /** xids of the replies so far, the connect response left out. */
+  /** The xids of the replies so far, excluding the connect response. */
   get answered(): readonly number[] {
     return this.frames.slice(1).map((frame) => new Reader(frame).int());
   }
 }
 
-/** The bytes of a connect request and the given requests, each a header with whatever `body` writes. */
+/** Encodes a connect request followed by the given requests. */
 export function session(requests: readonly WireRequest[]): Buffer {
   const writer = new Writer();
   const hello = { protocolVersion: 0, lastZxidSeen: 0n, timeOut: 6000, sessionId: 0n, passwd: null, readOnly: false };

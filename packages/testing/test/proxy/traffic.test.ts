@@ -28,7 +28,7 @@ function reply(xid: number, bodyBytes: number): Buffer {
   });
 }
 
-/** Cuts bytes at the given places, wrapped around so that any number names one. */
+/** Splits bytes at the given offsets, modulo their length. */
 function cutAt(bytes: Buffer, places: readonly number[]): Buffer[] {
   const offsets = [0, ...places.map((place) => place % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
   return offsets.slice(1).map((end, index) => bytes.subarray(offsets[index], end));
@@ -36,7 +36,7 @@ function cutAt(bytes: Buffer, places: readonly number[]): Buffer[] {
 
 const places = fc.array(fc.nat(), { maxLength: 30 });
 
-test("whatever the chunks, what precedes the dropped reply passes and nothing else", () => {
+test("Traffic passes exactly the bytes before the dropped reply, for any chunk boundaries", () => {
   const bodies = fc.array(fc.nat({ max: 40 }), { minLength: 1, maxLength: 6 });
   fc.assert(
     fc.property(bodies, fc.nat(), places, places, fc.boolean(), (sizes, pick, requestCuts, replyCuts, isLate) => {
@@ -55,7 +55,7 @@ test("whatever the chunks, what precedes the dropped reply passes and nothing el
           return verdict.cut;
         });
 
-      // The hello's reply may be half through when the request comes.
+      // The connect response may be partly forwarded when the request arrives.
       const early = isLate ? hello.subarray(0, pick % hello.length) : Buffer.alloc(0);
       feed(early);
       const drop = new ReplyDrop({ path: "/drop" });
@@ -70,7 +70,7 @@ test("whatever the chunks, what precedes the dropped reply passes and nothing el
   );
 });
 
-test("with nothing to drop every chunk passes as it came", () => {
+test("Traffic passes every chunk unchanged if no drop is armed", () => {
   const stream = Buffer.concat([hello, reply(1, 30), reply(Xid.notification, 5), reply(2, 0)]);
   fc.assert(
     fc.property(places, (cuts) => {
@@ -80,7 +80,7 @@ test("with nothing to drop every chunk passes as it came", () => {
   );
 });
 
-test("garbage passes too, in either direction and with a drop armed", () => {
+test("Traffic passes unparsable bytes unchanged, even with a drop armed", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 50 })), (chunks) => {
       const traffic = new Traffic(new ProxyCounters(), new Set([new ReplyDrop({ path: "/a" })]));
@@ -92,7 +92,7 @@ test("garbage passes too, in either direction and with a drop armed", () => {
   );
 });
 
-test("a cancelled drop gives back what was held", () => {
+test("cancelling a drop releases the buffered bytes", () => {
   const drop = new ReplyDrop({});
   const traffic = new Traffic(new ProxyCounters(), new Set([drop]));
   traffic.request(session([exists(1, "/a")]));
@@ -104,7 +104,7 @@ test("a cancelled drop gives back what was held", () => {
   expect(Buffer.concat([first.pass, second.pass])).toEqual(bytes);
 });
 
-test("a watch event counts as an answer for the round trips, a ping's reply does not", () => {
+test("a watch event ends a round trip, but a ping reply does not", () => {
   const counters = new ProxyCounters();
   const traffic = new Traffic(counters, new Set());
   traffic.request(session([exists(1, "/a")]));

@@ -26,7 +26,7 @@ it("delete() removes a subtree in one commit, and waits for a leader", () =>
   }));
 
 describe("restore()", () => {
-  it("returns to the backup's znodes, and a session of the backup resumes", () =>
+  it("restores the backup's znodes, and a session from the backup resumes", () =>
     once(async (world) => {
       const ensemble = world.ensemble();
       const client = await connect(ensemble.connectString, patient);
@@ -63,7 +63,7 @@ describe("restore()", () => {
     }));
 });
 
-it("setClockOffset() of a process moves Date only, also after a restart", () =>
+it("a process's setClockOffset() shifts only Date, and survives a restart", () =>
   once(async (world) => {
     const ahead: number[] = [];
     const origin = Date.now() - performance.now();
@@ -75,7 +75,7 @@ it("setClockOffset() of a process moves Date only, also after a restart", () =>
     expect(ahead).toEqual([0, dayMs]);
   }));
 
-it("setClockOffset() of the leader moves mtime", () =>
+it("setClockOffset() on the leader shifts mtime", () =>
   once(async (world) => {
     const ensemble = world.ensemble({ members: 1 });
     const client = await connect(ensemble.connectString);
@@ -115,7 +115,7 @@ describe("faults()", () => {
     ["restores", /an operator restores/],
     ["clock-steps", /struck has a wall clock that is off/],
     ["server-clock-steps", /zk\d has a wall clock that is off/],
-    ["crash-loops", /struck starts again/],
+    ["crash-loops", /struck restarts/],
   ])("draws %s within the given paths and processes, and ends them at `until`", ([kind, event]) =>
     once(async (world) => {
       const ensemble = world.ensemble();
@@ -127,7 +127,7 @@ describe("faults()", () => {
       await world.run("12s");
       const story = storyOf(world);
       expect(story).toMatch(event);
-      expect(story).not.toMatch(/spared (has|is|starts)|deletes \/spared/);
+      expect(story).not.toMatch(/spared (has|is|restarts)|deletes \/spared/);
       await world.waitWhileQuiet();
       expect([ensemble.leader !== undefined, struck.host.clockOffsetMs]).toEqual([true, 0]);
     }),

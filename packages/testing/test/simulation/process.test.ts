@@ -6,7 +6,7 @@ import { connect } from "@quorate/core";
 import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 
-test("of a process that was killed not a line runs any more, and its session ends", () =>
+test("kill() stops all code of a process, and its session expires", () =>
   simulate({ seed: 1 }, async (world) => {
     const zookeeper = world.ensemble();
     let ticks = 0;
@@ -28,7 +28,7 @@ test("of a process that was killed not a line runs any more, and its session end
     expect(await client.exists("/alive")).toBeDefined();
   }));
 
-test("a paused process does all that was due when it goes on, and its clocks went on", () =>
+test("a paused process runs its overdue timers on resume(), and its clocks keep running", () =>
   simulate({ seed: 1 }, async (world) => {
     const seen: string[] = [];
     const process = world.process("service", async () => {
@@ -47,7 +47,7 @@ test("a paused process does all that was due when it goes on, and its clocks wen
     expect(seen).toEqual(["10500 10500", "11500 11500"]);
   }));
 
-test("while a machine sleeps its monotonic clock stands still, and timers with it", () =>
+test("suspend() stops the monotonic clock and the timers, but not the wall clock", () =>
   simulate({ seed: 1 }, async (world) => {
     const seen: string[] = [];
     const process = world.process("laptop", async () => {
@@ -65,7 +65,7 @@ test("while a machine sleeps its monotonic clock stands still, and timers with i
     expect(seen).toEqual(["1000 11000"]);
   }));
 
-test("a clock whose rate changes while its machine sleeps does not go back", () =>
+test("setClockRate() during a suspension does not move the clock backwards", () =>
   simulate({ seed: 1 }, async (world) => {
     const seen: number[] = [];
     const process = world.process("laptop", async () => {
@@ -84,7 +84,7 @@ test("a clock whose rate changes while its machine sleeps does not go back", () 
     expect(seen).toEqual([1_000, 2_000]);
   }));
 
-test("a clock that runs fast has its timers early", () =>
+test("timers fire early on a fast clock", () =>
   simulate({ seed: 1 }, async (world) => {
     let at = 0;
     const process = world.process("hasty", async () => {
@@ -97,7 +97,7 @@ test("a clock that runs fast has its timers early", () =>
     expect(Math.round(at)).toBe(7_500);
   }));
 
-test("timers of Node.js in all their forms go by the clock of the world", () =>
+test("all Node.js timer APIs use simulated time", () =>
   simulate({ seed: 1 }, async (world) => {
     const at = (): number => Math.round(world.now);
     const seen: unknown[] = [];
@@ -118,7 +118,7 @@ test("timers of Node.js in all their forms go by the clock of the world", () =>
     await expect(scheduler.wait(1_000, { signal: AbortSignal.timeout(10) })).rejects.toThrow("aborted");
   }));
 
-test("what would leave the world is an error that names it", () =>
+test("real connections and DNS lookups fail with an error that names the target", () =>
   simulate({ seed: 1 }, async () => {
     expect(() => connectSocket({ host: "db.example", port: 5432 })).toThrow(
       "a connection to db.example:5432 would leave",
@@ -128,11 +128,11 @@ test("what would leave the world is an error that names it", () =>
       cause: { message: expect.stringContaining("would leave the simulation") },
     });
     await expect(connect("zk9:2181", { connectTimeoutMs: 100 })).rejects.toThrow(
-      "no server of the simulation has this name",
+      "no simulated server has this name",
     );
   }));
 
-test("no time of the world passes while a file is read", async () => {
+test("simulated time does not advance during a file read", async () => {
   const took: number[] = [];
   await simulate({ seed: 1 }, async (world) => {
     world.process("reader", async () => {

@@ -5,7 +5,7 @@ import { SimulationError, simulate, type World } from "@quorate/testing/simulati
 import { expect, test } from "vitest";
 import { failureOf } from "../../../../test/support/failures.ts";
 
-/** Three services take turns, and all that can fail does. */
+/** Three services compete for a mutex while faults are injected. */
 async function takingTurns(world: World, turns: string[]): Promise<void> {
   const zookeeper = world.ensemble({ members: 3 });
   for (const name of ["a", "b", "c"]) {
@@ -26,7 +26,7 @@ async function takingTurns(world: World, turns: string[]): Promise<void> {
   await world.run("1m");
 }
 
-test("a seed decides all that happens, whatever ran before", async () => {
+test("a seed produces the same run regardless of earlier runs", async () => {
   const alone: string[] = [];
   await simulate({ seed: 4 }, (world) => takingTurns(world, alone));
   const all: string[][] = [];
@@ -43,7 +43,7 @@ test("a seed decides all that happens, whatever ran before", async () => {
 const numberAt = async (client: Client): Promise<number> =>
   Number(new TextDecoder().decode((await client.get("/orders")).data ?? undefined));
 
-/** Counts orders, and takes what it read for what is there still. */
+/** Counts orders with an unconditional read-modify-write, which loses updates. */
 async function countingBadly(world: World): Promise<void> {
   const zookeeper = world.ensemble();
   let orders = 0;
@@ -63,7 +63,7 @@ async function countingBadly(world: World): Promise<void> {
   expect(await numberAt(client)).toBe(orders);
 }
 
-test("a run that fails tells its seed, what happened and why, and fails again", async () => {
+test("SimulationError has the seed, the timeline and the cause, and the seed reproduces the failure", async () => {
   const error = (await failureOf(simulate({ runs: 50 }, countingBadly))) as SimulationError;
   expect(error).toBeInstanceOf(SimulationError);
   expect(error.code).toBe("SIMULATION");
@@ -77,7 +77,7 @@ test("a run that fails tells its seed, what happened and why, and fails again", 
   expect(again.timeline).toBe(error.timeline);
 });
 
-test("the smallest set of faults that still fails is told", async () => {
+test("the timeline shows the smallest set of faults that still fails", async () => {
   const error = (await failureOf(
     simulate({ runs: 100 }, async (world) => {
       const zookeeper = world.ensemble();
@@ -95,7 +95,7 @@ test("the smallest set of faults that still fails is told", async () => {
   expect(faults).toEqual([expect.stringMatching(/ s {2}service is killed$/)]);
 });
 
-test("clocks, timers and sockets are given back, also after a failure", async () => {
+test("simulate() restores the real clocks, timers and randomness, even after a failure", async () => {
   const own = () => [
     setTimeout,
     setImmediate,
@@ -112,11 +112,11 @@ test("clocks, timers and sockets are given back, also after a failure", async ()
   expect(own().every((each, index) => each === before[index])).toBe(true);
 });
 
-test("a second simulation at the same time is refused, and the first goes on", async () => {
+test("a concurrent simulate() is rejected, and the first one continues", async () => {
   const first = simulate({ runs: 2 }, (world) => world.run("1m"));
   const second = simulate({ runs: 1 }, () => {});
   expect(await Promise.allSettled([first, second])).toMatchObject([
     { status: "fulfilled" },
-    { reason: { code: "INVALID_ARGUMENT", message: expect.stringContaining("one after the other") } },
+    { reason: { code: "INVALID_ARGUMENT", message: expect.stringContaining("one at a time") } },
   ]);
 });

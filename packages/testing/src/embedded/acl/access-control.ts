@@ -2,18 +2,21 @@ import { type Acl, type ClientInfo, ErrorCode, type Id, Permission } from "@quor
 import { refusal } from "../requests/outcome.ts";
 import { type Scheme, schemes } from "./schemes.ts";
 
-/** Checks permissions, as the server's authentication schemes decide. */
+/** Checks permissions according to the server's authentication schemes. */
 export class AccessControl {
   readonly #schemes: ReadonlyMap<string, Scheme>;
 
-  /** @param options `withSasl`: whether ACLs can name users of SASL, which a server of 3.8 allows only by a setting */
+  /**
+   * @param options `withSasl`: whether ACLs can name SASL users. A 3.8 server allows that only if it is configured for
+   *   SASL.
+   */
   constructor(options: { readonly withSasl: boolean }) {
     this.#schemes = schemes(options);
   }
 
   /**
-   * @param permission bits; one of them is enough
-   * @throws Refusal NO_AUTH
+   * @param permission a bit mask; any one of its bits is sufficient
+   * @throws RequestError NO_AUTH
    */
   check(acl: readonly Acl[], permission: number, identities: readonly Id[]): void {
     if (!this.permits(acl, permission, identities)) throw refusal(ErrorCode.NO_AUTH);
@@ -30,9 +33,9 @@ export class AccessControl {
   }
 
   /**
-   * Makes the list that a znode gets: without duplicates, and with the creator's identities in place of `auth`.
+   * Returns the ACL to store for a znode: removes duplicates, and replaces `auth` with the creator's identities.
    *
-   * @throws Refusal INVALID_ACL on an empty list, unknown schemes and malformed ids
+   * @throws RequestError INVALID_ACL for an empty list, an unknown scheme or a malformed id
    */
   resolve(asked: readonly Acl[], identities: readonly Id[]): readonly Acl[] {
     const [first] = asked;
@@ -42,7 +45,7 @@ export class AccessControl {
     return [...distinct.values()].flatMap((entry) => this.#resolveEntry(entry, identities));
   }
 
-  /** The answer to `whoAmI`. */
+  /** The response to `whoAmI`. */
   clientInfo(identities: readonly Id[]): readonly ClientInfo[] {
     return identities.map(({ scheme, id }) => ({
       authScheme: scheme,
@@ -63,7 +66,7 @@ export class AccessControl {
   }
 }
 
-/** Hides the digests from clients that may read a list but not administer it. */
+/** Hides the digests from clients that have read permission but no admin permission. */
 export function withoutDigests(acl: readonly Acl[]): readonly Acl[] {
   return acl.map((entry) =>
     entry.id.scheme === "digest" ? { ...entry, id: { ...entry.id, id: entry.id.id.replace(/:.*/s, ":x") } } : entry,
@@ -72,13 +75,13 @@ export function withoutDigests(acl: readonly Acl[]): readonly Acl[] {
 
 const anyone = { scheme: "world", id: "anyone" } as const;
 
-/** Anyone may do anything. */
+/** `world:anyone` with all permissions. */
 export const openAcl: readonly Acl[] = [{ perms: Permission.all, id: anyone }];
 
-/** The ACL of `/zookeeper/config`: anyone may read. */
+/** The ACL of `/zookeeper/config`: `world:anyone` with read permission. */
 export const configAcl: readonly Acl[] = [{ perms: Permission.read, id: anyone }];
 
-/** Most znodes are open to anyone, so they share one list. */
+/** Interns the open ACL, which most znodes have. */
 export function shared(acl: readonly Acl[]): readonly Acl[] {
   const [entry] = acl;
   const isOpen = acl.length === 1 && entry?.perms === Permission.all && entry.id.scheme === "world";

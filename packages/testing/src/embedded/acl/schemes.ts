@@ -6,14 +6,14 @@ export interface Scheme {
   isValid(id: string): boolean;
   /** Whether an ACL's `id` covers a client that is authenticated as `identity`. */
   matches(identity: string, id: string): boolean;
-  /** Whether the identity is worth more than an address, so that an entry of the scheme `auth` stands for it. */
+  /** Whether the identity counts as authenticated, so that an `auth` entry expands to it. An IP address does not. */
   readonly isAuthenticated: boolean;
   /** The name that `whoAmI` shows for an identity. */
   userName(identity: string): string;
 }
 
 const digest: Scheme = {
-  // Java splits the text like this: an empty password leaves no second part.
+  // Matches Java's `split(":")`, which drops a trailing empty part, so an empty password is invalid.
   isValid: (id) => /^[^:]*:[^:]+:*$/.test(id),
   matches: (identity, id) => identity === id,
   isAuthenticated: true,
@@ -35,7 +35,7 @@ const sasl: Scheme = {
   userName: (identity) => identity,
 };
 
-/** The schemes by name. `world` and `auth` are no schemes of their own: nobody is authenticated as them. */
+/** The schemes by name. `world` and `auth` are missing, because a client cannot authenticate with them. */
 export function schemes({ withSasl }: { readonly withSasl: boolean }): ReadonlyMap<string, Scheme> {
   const known = new Map([
     ["digest", digest],
@@ -45,9 +45,10 @@ export function schemes({ withSasl }: { readonly withSasl: boolean }): ReadonlyM
 }
 
 /**
- * `user:base64(hash(user:password))` of `user:password` (org.apache.zookeeper.server.auth.DigestAuthenticationProvider).
+ * Converts `user:password` to `user:base64(hash(user:password))`
+ * (org.apache.zookeeper.server.auth.DigestAuthenticationProvider).
  *
- * @param algorithm by Java's name: SHA-256 is sha256 to Node.js
+ * @param algorithm the Java name, such as `SHA-256`
  */
 export function digestOf(credential: string, algorithm: string = "SHA1"): string {
   const user = credential.split(":")[0] ?? "";
@@ -55,7 +56,7 @@ export function digestOf(credential: string, algorithm: string = "SHA1"): string
   return `${user}:${hash.update(credential, "utf8").digest("base64")}`;
 }
 
-/** Four bytes of an IPv4 address; undefined for anything else. ZooKeeper 3.8 knows no ACLs for IPv6. */
+/** Parses an IPv4 address; undefined for anything else. ZooKeeper 3.8 does not support IPv6 in ACLs. */
 function addressBytes(text: string): number[] | undefined {
   const parts = text.split(".");
   if (parts.length !== 4) return undefined;
@@ -80,7 +81,7 @@ function parse(pattern: string): Pattern | undefined {
   return bytes === undefined || !(bits >= 0 && bits <= 32) ? undefined : { address: asNumber(bytes), bits };
 }
 
-/** Whether it is `a.b.c.d` or `a.b.c.d/bits`. */
+/** Whether the string is `a.b.c.d` or `a.b.c.d/bits`. */
 export function isAddressPattern(text: string): boolean {
   return parse(text) !== undefined;
 }

@@ -3,13 +3,19 @@ import { digestOf } from "../acl/schemes.ts";
 import type { ConnectionHost } from "./connection-host.ts";
 import { DigestMd5Conversation } from "./digest-md5.ts";
 
-/** The answer to a credential. Any code other than 0 ends the connection. Even then a SASL answer has a token, which is null. */
+/**
+ * The response to credentials. A nonzero `err` closes the connection. A SASL response then still has a token, which is
+ * null.
+ */
 export interface AuthAnswer {
   readonly err: number;
   readonly token?: Uint8Array | null;
 }
 
-/** The identities of one connection: its address first, then those that it has proved. They are lost with the connection. */
+/**
+ * The identities of one connection: its address, then those that it authenticated as. They do not survive the
+ * connection.
+ */
 export class Authentication {
   readonly #host: Pick<ConnectionHost, "options" | "random">;
   readonly #address: string;
@@ -26,12 +32,12 @@ export class Authentication {
     return this.#identities;
   }
 
-  /** Whether the client has proved enough for the server to serve its requests. */
+  /** Whether the client is sufficiently authenticated for the server to process its requests. */
   get isSufficient(): boolean {
     return !this.#host.options.requireSasl || this.#identities.some(({ scheme }) => scheme === "sasl");
   }
 
-  /** An `auth` packet. */
+  /** Handles an `auth` packet. */
   authenticate(reader: Reader): AuthAnswer {
     const { scheme, auth } = AuthPacket.read(reader);
     if (scheme === "ip") this.#add({ scheme, id: this.#address });
@@ -41,15 +47,15 @@ export class Authentication {
   }
 
   /**
-   * A step of a SASL conversation.
+   * Handles one step of a SASL exchange.
    *
-   * @throws ProtocolError when there is no token
+   * @throws ProtocolError if the request has no token
    */
   converse(reader: Reader): AuthAnswer {
     const { token } = GetSaslRequest.read(reader);
-    if (token === null) throw new ProtocolError("a SASL request without a token");
+    if (token === null) throw new ProtocolError("the SASL request has no token");
     const { saslUsers, requireSasl } = this.#host.options;
-    // A server without users answers with a null token.
+    // A server without SASL users responds with a null token.
     if (saslUsers === undefined) return { err: 0, token: null };
     this.#sasl ??= new DigestMd5Conversation(saslUsers, Buffer.from(this.#host.random.uuid()).toString("base64"));
     const step = this.#sasl.next(token);

@@ -22,19 +22,19 @@ import { type Answer, carryOut } from "./process-request.ts";
 import type { ServerStream, ServerStreamEvents } from "./server-stream.ts";
 import { ConnectionTraffic, type DropReason, lastOperation } from "./statistics.ts";
 
-/** The server reads no more requests while more bytes of answers than this are unread. */
+/** The server stops reading requests while more than this many response bytes are unread. */
 const highWaterBytes = 1024 * 1024;
 
 type Phase =
   | { readonly name: "silent"; readonly probe: WordProbe }
-  /** The client has said which session it wants, and waits for it. */
+  /** The client has sent its connect request and is waiting for the session. */
   | { readonly name: "opening" }
   | { readonly name: "serving"; readonly caller: Caller }
-  /** Earlier answers still go out. */
+  /** The connection is closing. Queued responses are still sent. */
   | { readonly name: "leaving" }
   | { readonly name: "over" };
 
-/** One client, from its first byte to its last. Whatever it sends, it harms only itself. */
+/** The server side of one client connection. Invalid input closes this connection and affects no other. */
 export class ClientConnection implements ServedClient, Watcher, SessionConnection, ServerStreamEvents {
   readonly #host: ConnectionHost;
   readonly #stream: ServerStream;
@@ -42,7 +42,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   readonly #decoder: FrameDecoder;
   readonly #authentication: Authentication;
   readonly #onFrame = (frame: Buffer): void => this.#frame(frame);
-  /** Frames that wait while the server handles none. */
+  /** Frames that arrived while request processing was blocked. */
   readonly #held: Buffer[] = [];
   readonly #turns = new Turns();
   readonly traffic: ConnectionTraffic = new ConnectionTraffic();
@@ -105,7 +105,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
     });
   }
 
-  /** Hangs up at once. Earlier answers still go out, as far as the client takes them immediately. */
+  /** Closes the connection immediately. Queued responses are sent only if the stream accepts them right away. */
   drop(reason: DropReason): void {
     const isStuck = this.#outbox.queuedBytes > highWaterBytes;
     this.#outbox.flush();
@@ -184,7 +184,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
     this.#send((writer) => handshake.reply(writer));
     if (handshake.kind === "expired") return this.#leave("expired");
     const { session } = handshake;
-    // Another connection may have asked for the session just before.
+    // Another connection may have resumed the session just before.
     session.connection?.drop("moved");
     session.connection = this;
     this.#host.silent.remove(this);
@@ -236,11 +236,11 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
     this.#outbox.add(write);
   }
 
-  /** Hangs up after the earlier answers. */
+  /** Closes the connection after sending the queued responses. */
   #leave(reason: DropReason): void {
     this.#left(reason);
     this.#phase = { name: "leaving" };
-    // The server does not wait for a client that takes none of them.
+    // Times out if the client does not read them.
     this.#host.silent.touch(this, this.#host.options.handshakeTimeoutMs);
     this.#outbox.end();
   }
@@ -260,7 +260,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   }
 }
 
-/** State of the connection, in every event of a server. */
+/** The `SyncConnected` state, which the server puts in every watch event. */
 const connected = 3;
 const eventTypes: Readonly<Record<WatchEventType, number>> = {
   created: 1,
@@ -270,15 +270,18 @@ const eventTypes: Readonly<Record<WatchEventType, number>> = {
 };
 
 interface Turn {
-  /** Undefined until the request can be answered. */
+  /** Undefined until the response is ready. */
   take: (() => void) | undefined;
 }
 
-/** The requests of one connection that are under way. They are answered in order, and each sees the changes of those before it. */
-export class Turns {
+/**
+ * The in-flight requests of one connection. Responses are sent in request order, and each request sees the writes
+ * before it.
+ */
+class Turns {
   readonly #waiting: Turn[] = [];
 
-  /** Takes the next place. @returns a function to call when the request can be answered, with the function that answers it */
+  /** Enqueues a request. @returns a function to call when the response is ready, with the function that sends it */
   add(): (take: () => void) => void {
     const turn: Turn = { take: undefined };
     this.#waiting.push(turn);
@@ -288,7 +291,7 @@ export class Turns {
     };
   }
 
-  /** Answers no request any more. */
+  /** Discards all pending requests. */
   clear(): void {
     this.#waiting.length = 0;
   }

@@ -27,15 +27,15 @@ export interface ConnectionHost {
   readonly failures: Failures;
   readonly random: RandomSource;
   readonly traffic: Traffic;
-  /** Connections that must not take too long: for their handshake, or for the last answers before the server hangs up. */
+  /** Connections that time out: those in their handshake, and those that are flushing their last responses. */
   readonly silent: ExpiryQueue<ServedClient>;
-  /** Runs something after the code that runs now. */
+  /** Defers a callback until the current code has returned. */
   readonly soon: (run: () => void) => void;
-  /** The answer to a four-letter word; undefined for any other text. */
+  /** The response to a four-letter word; undefined for any other string. */
   fourLetterWord(word: string): string | undefined;
-  /** A connection no longer serves a client. Each connection reports this once. */
+  /** Called once per connection, when it stops serving its client. */
   left(reason: DropReason): void;
-  /** The connection's stream is closed too. */
+  /** Called when the connection's stream has closed too. */
   gone(connection: ServedClient): void;
 }
 
@@ -47,8 +47,8 @@ export interface ServedClient {
   readonly session: Session | undefined;
   readonly traffic: ConnectionTraffic;
   drop(reason: DropReason): void;
-  /** Reads nothing more. */
+  /** Stops reading. */
   freeze(): void;
-  /** Reads and writes again. */
+  /** Resumes reading and writing. */
   thaw(): void;
 }

@@ -1,10 +1,10 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 
-/** The name of ZooKeeper's server in SASL, as realm and as host of `digest-uri`. */
+/** The SASL name of a ZooKeeper server, used as the realm and as the host in `digest-uri`. */
 const serverName = "zk-sasl-md5";
 const digestUri = `zookeeper/${serverName}`;
 const nonceCount = "00000001";
-/** A client's tokens are shorter (RFC 2831, 2.1.2). */
+/** A client's token must be shorter than this (RFC 2831, 2.1.2). */
 const maxTokenBytes = 4096;
 
 export type SaslStep =
@@ -14,13 +14,13 @@ export type SaslStep =
 
 const refused: SaslStep = { kind: "refused" };
 
-/** The server's side of one SASL DIGEST-MD5 conversation (RFC 2831), as Java's provider holds it for ZooKeeper. */
+/** The server side of one SASL DIGEST-MD5 exchange (RFC 2831), as Java's provider implements it for ZooKeeper. */
 export class DigestMd5Conversation {
   readonly #users: Readonly<Record<string, string>>;
   readonly #nonce: string;
   #state: "new" | "challenged" | "over" = "new";
 
-  /** @param nonce used for this conversation only */
+  /** @param nonce must be unique to this exchange */
   constructor(users: Readonly<Record<string, string>>, nonce: string) {
     this.#users = users;
     this.#nonce = nonce;
@@ -74,13 +74,13 @@ function isEqual(a: string, b: string): boolean {
   return left.length === right.length && timingSafeEqual(left, right);
 }
 
-/** RFC 2831, 2.1.2.1: text that fits ISO 8859-1 is hashed in that encoding. */
+/** RFC 2831, 2.1.2.1: a string that can be encoded in ISO 8859-1 is hashed in that encoding. */
 function hashed(text: string): Buffer {
   return Buffer.from(text, /^[\u0000-\u00ff]*$/.test(text) ? "latin1" : "utf8");
 }
 
-/** Reads SASL's `name=value,name="quoted"` list; undefined when a name comes twice. */
-export function parseDirectives(text: string): ReadonlyMap<string, string> | undefined {
+/** Parses SASL's `name=value,name="quoted"` list; undefined if a name occurs twice. */
+function parseDirectives(text: string): ReadonlyMap<string, string> | undefined {
   const directives = new Map<string, string>();
   for (const [, name = "", quoted, plain = ""] of text.matchAll(/([^\s=,"]+)=(?:"((?:[^"\\]|\\.)*)"|([^\s,"]*))/gs)) {
     if (directives.has(name.toLowerCase())) return undefined;

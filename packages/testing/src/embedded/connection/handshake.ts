@@ -4,19 +4,21 @@ import type { ConnectionHost } from "./connection-host.ts";
 
 export type Handshake =
   | { readonly kind: "open"; readonly session: Session; reply(writer: Writer): void }
-  /** The requested session has ended, or its password differs. */
+  /** The requested session has ended, or the password is wrong. */
   | { readonly kind: "expired"; reply(writer: Writer): void }
-  /** This server cannot serve the client, and hangs up without a word. */
+  /** This server cannot serve the client, and closes the connection without a response. */
   | { readonly kind: "refused" };
 
 const noPassword = new Uint8Array(16);
-/** Bytes of a ConnectRequest besides its password. The flag, which clients from before 3.4 do not send, adds one more. */
+/**
+ * The size of a ConnectRequest without its password. The read-only flag, which clients before 3.4 omit, adds one byte.
+ */
 const requestBytes = 28;
 
 /**
- * Answers a client's first frame: with a new session, with an old one resumed, or not at all.
+ * Handles a client's first frame: opens a session, resumes one, or rejects the connection.
  *
- * @throws ProtocolError when the frame is none of this
+ * @throws ProtocolError if the frame is not a ConnectRequest
  */
 export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handshake: Handshake) => void): void {
   const request = ConnectRequest.read(new Reader(frame));
@@ -26,9 +28,9 @@ export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handsha
   const isRefused =
     !authority.isServing ||
     (conditions.isReadOnly && !request.readOnly) ||
-    // The client knows more than this server does.
+    // The client has seen a later zxid than this server.
     (request.lastZxidSeen > state.lastZxid && request.lastZxidSeen > authority.initialZxid) ||
-    // A read-only server knows only sessions of its own.
+    // A read-only server accepts only its own local sessions.
     (conditions.isReadOnly && session?.isLocal === false);
   if (isRefused) return shaken({ kind: "refused" });
   const answered = (granted: Session | undefined): void => {
@@ -43,7 +45,7 @@ export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handsha
   };
   const timeoutMs = Math.min(Math.max(request.timeOut, options.minSessionTimeoutMs), options.maxSessionTimeoutMs);
   if (request.sessionId === 0n) return authority.openSession(timeoutMs, answered);
-  // As in 3.8, a client that names a session ends that session's connection, even with a wrong password.
+  // As in 3.8, an attempt to resume a session closes that session's current connection, even if the password is wrong.
   session?.connection?.drop("moved");
   const { sessionId, passwd } = request;
   authority.resumeSession({ sessionId, password: passwd ?? noPassword, timeoutMs }, answered);
@@ -51,11 +53,11 @@ export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handsha
 
 const wordLength = 4;
 
-/** Collects a connection's first four bytes: a word for people, or the length of a first frame. */
+/** Buffers a connection's first four bytes, which are either a four-letter word or the length of the first frame. */
 export class WordProbe {
   #bytes: Buffer = Buffer.alloc(0);
 
-  /** The four bytes as text, with all bytes that have come; undefined until there are four. */
+  /** Returns the four bytes as a string, and all bytes received so far; undefined until four have arrived. */
   push(chunk: Uint8Array): { readonly word: string; readonly bytes: Buffer } | undefined {
     if (this.#bytes.length >= wordLength) return { word: "", bytes: Buffer.from(chunk) };
     this.#bytes = Buffer.concat([this.#bytes, chunk]);

@@ -15,9 +15,9 @@ export interface ListenerOptions {
 /** A listening socket. */
 export class Listener {
   readonly #server: Server;
-  /** Includes connections in their TLS handshake, which the server above does not know yet. */
+  /** Includes sockets that are still in their TLS handshake, which the embedded server has not seen yet. */
   readonly #sockets = new Set<Socket>();
-  /** Set by the first connection: the session of a client can outlive its socket, and has to expire in real time. */
+  /** Set on the first connection. A session can outlive its socket, and must still expire in real time. */
   #releaseRealTime: (() => void) | undefined;
 
   private constructor(server: Server) {
@@ -40,11 +40,11 @@ export class Listener {
     const server =
       tls === undefined
         ? createServer({ noDelay: true }, onSocket)
-        : // The module loads on demand, because it adds milliseconds to a process's start.
+        : // Loaded on demand, because it adds milliseconds to process startup.
           process
             .getBuiltinModule("node:tls")
             .createServer({ ...tls, handshakeTimeout: handshakeTimeoutMs, noDelay: true }, onSocket);
-    // A client that does not finish its TLS handshake harms only itself.
+    // A failed TLS handshake closes only that client's socket.
     server.on("tlsClientError", (_error, socket) => socket.destroy());
     const listener = new Listener(server);
     await new Promise<void>((resolve, reject) => {

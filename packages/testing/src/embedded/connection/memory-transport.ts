@@ -2,7 +2,7 @@ import type { ByteStream, StreamEvents, StreamTarget, Transport } from "@quorate
 import { realTimers } from "@quorate/core/internal";
 import type { ServerStream, ServerStreamEvents } from "./server-stream.ts";
 
-/** Every host and port leads to the one server. */
+/** An in-memory transport that routes every host and port to the same server. */
 export class MemoryTransport implements Transport {
   readonly #accept: Accept;
   #clientPort = 0;
@@ -20,17 +20,17 @@ export class MemoryTransport implements Transport {
   }
 }
 
-/** Takes a new connection; undefined while the server takes none. */
+/** Accepts a connection. Returns undefined while the server is down. */
 export type Accept = (stream: ServerStream) => ServerStreamEvents | undefined;
 
-/** Both ends of one connection in memory. */
-export class MemoryConnection {
+/** Both ends of one in-memory connection. */
+class MemoryConnection {
   readonly #events: StreamEvents;
   readonly #toServer: MemoryPipe;
   readonly #toClient: MemoryPipe;
   #server: ServerStreamEvents | undefined;
   #isOver = false;
-  /** The client has let go of its end, and hears nothing more. */
+  /** The client has destroyed its end and receives no more events. */
   #isClientGone = false;
 
   constructor(accept: Accept, events: StreamEvents, clientPort: number) {
@@ -95,7 +95,7 @@ export class MemoryConnection {
     if (!this.#isClientGone) this.#events.close(new Error(cause));
   }
 
-  /** Drops all bytes under way in both directions; false when the connection is over already. */
+  /** Discards the bytes in flight in both directions. Returns false if the connection has already ended. */
   #end(): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;
@@ -105,8 +105,8 @@ export class MemoryConnection {
   }
 }
 
-/** One direction of a stream in memory. */
-export class MemoryPipe {
+/** One direction of an in-memory connection. */
+class MemoryPipe {
   readonly #receive: (chunk: Uint8Array) => void;
   readonly #drained: () => void;
   #chunks: Uint8Array[] = [];
@@ -181,7 +181,7 @@ export class MemoryPipe {
 }
 
 /**
- * Runs something in the event loop's next real turn, so that bytes flow through memory as through a socket, even under fake timers. Microtasks will
- * not do: a client that waits for nothing else would starve the timers.
+ * Runs a callback on the next real turn of the event loop, so that bytes flow as they do through a socket, even under
+ * fake timers. A microtask would let a busy client starve the timers.
  */
-export const nextTurn: (run: () => void) => void = realTimers.setImmediate;
+const nextTurn: (run: () => void) => void = realTimers.setImmediate;

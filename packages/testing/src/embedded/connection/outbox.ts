@@ -11,7 +11,10 @@ interface Late {
   readonly dueAt: number;
 }
 
-/** The frames for one client. All frames made within a turn leave in one write, in order, and later if there is a delay. */
+/**
+ * The outgoing frames of one connection. Frames added in the same turn are sent in one write, in order, after any
+ * injected delay.
+ */
 export class Outbox {
   readonly #stream: ServerStream;
   readonly #conditions: Conditions;
@@ -29,7 +32,10 @@ export class Outbox {
     this.#onSpace();
   };
 
-  /** @param onSpace called when bytes have gone to the stream, which may take them at once and then does not say so */
+  /**
+   * @param onSpace called after bytes were passed to the stream, which emits no drain event if it accepts them
+   *   immediately
+   */
   constructor(
     stream: ServerStream,
     { conditions, soon }: Pick<ConnectionHost, "conditions" | "soon">,
@@ -41,7 +47,7 @@ export class Outbox {
     this.#onSpace = onSpace;
   }
 
-  /** Bytes the client has not taken yet. */
+  /** Bytes that the client has not read yet. */
   get queuedBytes(): number {
     return this.#writer.length + this.#lateBytes + this.#stream.queuedBytes;
   }
@@ -60,7 +66,7 @@ export class Outbox {
     this.#pump();
   }
 
-  /** Closes the stream after everything added before. */
+  /** Closes the stream after the queued frames. */
   end(): void {
     this.flush();
     if (this.#isOver) return;

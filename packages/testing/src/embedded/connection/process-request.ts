@@ -16,20 +16,20 @@ export type Answer =
       readonly err: number;
       /** Writes the body. */
       write(writer: Writer): void;
-      /** The reason for which the connection ends after the reply. */
+      /** If set, the server closes the connection after the reply, for this reason. */
       readonly drop?: DropReason;
     }
-  /** No answer at all. */
+  /** The server sends no response. */
   | { readonly kind: "silence" }
   /** The connection ends without a reply. */
   | { readonly kind: "lost"; readonly reason: DropReason };
 
-/** Takes the function that makes the answer. It runs once all earlier requests are answered. */
+/** Takes a function that builds the response. That function runs once all earlier requests have their responses. */
 export type Ready = (make: () => Answer) => void;
 
 const lost: Answer = { kind: "lost", reason: "lever" };
 
-/** Carries out one request of a session. */
+/** Processes one request of a session. */
 export function carryOut(host: ConnectionHost, caller: Caller, type: number, reader: Reader, ready: Ready): void {
   if (type === OpCode.closeSession) return close(host, caller, ready);
   const known = commands.get(type);
@@ -58,7 +58,7 @@ export function carryOut(host: ConnectionHost, caller: Caller, type: number, rea
   else reply(look);
 }
 
-/** A request that cannot be read fails only when it is carried out, because a write takes its zxid all the same. */
+/** An undecodable request fails only when it is executed, because a malformed write still consumes a zxid. */
 function decoded(command: Command, reader: Reader): { readonly command: Command; readonly request: unknown } {
   try {
     return { command, request: command.request.read(reader) };
@@ -73,7 +73,7 @@ function malformed(): never {
 }
 
 function answerOf({ state }: ConnectionHost, command: Command, { err, reply }: Outcome): Answer {
-  // The session's client has another connection by now. An answer here would confuse it.
+  // The client has reconnected elsewhere, and a response on this connection would confuse it.
   if (err === ErrorCode.SESSION_MOVED) return { kind: "lost", reason: "moved" };
   if (err !== 0) return headerOf(command.name, state.lastZxid, err);
   if (reply === undefined) return { kind: "silence" };
@@ -93,7 +93,10 @@ function close(host: ConnectionHost, { session }: Caller, ready: Ready): void {
   );
 }
 
-/** Finds the function that takes the answer; a failure may replace it. Undefined: the failure strikes before the server looks at the request. */
+/**
+ * Applies a matching injected failure. Returns the responder to use, or undefined if the request fails before it is
+ * processed.
+ */
 function failing({ failures }: ConnectionHost, op: WireOp, request: unknown, ready: Ready): Ready | undefined {
   const failure = failures.isEmpty ? undefined : failures.strike({ op, paths: () => pathsOf(request) });
   if (failure === undefined) return ready;
@@ -102,7 +105,7 @@ function failing({ failures }: ConnectionHost, op: WireOp, request: unknown, rea
   return undefined;
 }
 
-/** An answer with a header alone. */
+/** A response without a body. */
 function headerOf(operation: WireOp | "unknown", zxid: bigint, err: number): Extract<Answer, { kind: "reply" }> {
   return { kind: "reply", operation, zxid, err, write: () => {} };
 }

@@ -4,13 +4,13 @@ import type { Socket } from "node:net";
 export interface ServerStream {
   readonly remoteAddress: string;
   readonly remotePort: number;
-  /** Bytes written that the client's side has not taken yet. */
+  /** Bytes written that the client has not read yet. */
   readonly queuedBytes: number;
   /** The caller must not change the bytes afterwards. */
   write(bytes: Uint8Array): void;
-  /** Closes after everything written is out. */
+  /** Closes after flushing all written bytes. */
   end(): void;
-  /** Closes at once. No event follows. */
+  /** Closes immediately. No event follows. */
   destroy(): void;
   /** Stops reading: no data until `resume`. */
   pause(): void;
@@ -19,9 +19,9 @@ export interface ServerStream {
 
 export interface ServerStreamEvents {
   data(chunk: Uint8Array): void;
-  /** The queued bytes are out. */
+  /** The queued bytes have been flushed. */
   drain(): void;
-  /** The client is gone, or everything is out after `end`. No event follows. */
+  /** The client has disconnected, or `end` has finished flushing. No event follows. */
   close(): void;
 }
 
@@ -44,7 +44,7 @@ export class SocketStream implements ServerStream {
   attach(events: ServerStreamEvents): void {
     this.#socket.on("data", (chunk) => events.data(chunk));
     this.#socket.on("drain", () => events.drain());
-    // A client may reset its connection at any time. The event "close" follows.
+    // A client may reset its connection at any time. A "close" event follows.
     this.#socket.on("error", () => {});
     this.#socket.once("close", () => {
       if (!this.#destroyed) events.close();

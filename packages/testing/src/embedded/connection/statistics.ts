@@ -12,7 +12,7 @@ export class Traffic {
   }
 }
 
-/** The counts of one connection, with its last request. */
+/** The counters of one connection, and its last request. */
 export class ConnectionTraffic extends Traffic {
   readonly establishedAt: number = wallClockMs();
   lastOperation = "NA";
@@ -37,10 +37,19 @@ export class ConnectionTraffic extends Traffic {
 }
 
 /**
- * Why the server let go of a connection. `garbage`: bytes that are no frame; `handshake`: a first frame that asks for nothing a server can
- * give; `malformed-request`: a request that this version does not know; `slow-reader`: the client does not take its answers or events;
- * `half-open`: no handshake in time; `auth`: refused credentials; `refused`: a handshake this server cannot serve; `expired`: the session
- * ended; `moved`: the session came back over another connection; `closed`: the client asked for it; `lever`: a test did.
+ * Why the server closed a connection.
+ *
+ * - `garbage`: the client sent bytes that are not a valid frame.
+ * - `handshake`: the first frame was not a valid connect request.
+ * - `malformed-request`: this server version does not support the request.
+ * - `slow-reader`: the client did not read its responses or events.
+ * - `half-open`: the handshake timed out.
+ * - `auth`: authentication failed.
+ * - `refused`: the server rejected the handshake.
+ * - `expired`: the session expired.
+ * - `moved`: the session was resumed on another connection.
+ * - `closed`: the client closed it.
+ * - `lever`: a test injected the fault.
  */
 export type DropReason =
   | "garbage"
@@ -69,7 +78,7 @@ const none: Readonly<Record<DropReason, number>> = {
   lever: 0,
 };
 
-/** Counts the lost connections by reason. */
+/** Counts dropped connections by reason. */
 export class DropCounts {
   readonly #counts: Record<DropReason, number> = { ...none };
 
@@ -82,7 +91,9 @@ export class DropCounts {
   }
 }
 
-/** The names that `cons` gives the last operation (`lop`), as org.apache.zookeeper.server.FinalRequestProcessor does. */
+/**
+ * The names that `cons` prints for the last operation (`lop`), as in org.apache.zookeeper.server.FinalRequestProcessor.
+ */
 const names: Partial<Record<WireOp, string>> = {
   create: "CREA",
   create2: "CREA",
@@ -110,7 +121,7 @@ const names: Partial<Record<WireOp, string>> = {
   setWatches2: "STW2",
 };
 
-/** A change that was refused has no name. */
+/** A rejected write is reported as `NA`. */
 const changes: ReadonlySet<string> = new Set(["CREA", "DELE", "SETD", "SETA"]);
 
 export function lastOperation(operation: WireOp | "unknown", err: number): string {

@@ -6,7 +6,7 @@ import { describeLeaks, type Leaks } from "../leaks.ts";
 export type LeakSource = () => Leaks | Promise<Leaks>;
 
 export interface LeakCheckOptions {
-  /** How long to wait for leftovers that are about to go, milliseconds. Default 1000. */
+  /** How long to wait for pending cleanup before reporting a leak, in milliseconds. Default 1000. */
   readonly graceMs?: number;
 }
 
@@ -14,7 +14,9 @@ const checkNames: OptionNames<LeakCheckOptions> = defineOptions({ graceMs: true 
 
 const pollMs = 10;
 
-/** Remembers the sessions, watches and ephemeral znodes of one moment, and later reports those that have come and stayed since. */
+/**
+ * Records the current sessions, watches and ephemeral znodes, and later reports any that were added and not cleaned up.
+ */
 export class LeakCheck {
   readonly #source: LeakSource;
   readonly #before: Leaks;
@@ -28,7 +30,7 @@ export class LeakCheck {
     return new LeakCheck(source, await source());
   }
 
-  /** @throws LeakError when anything is left that was not there at the start */
+  /** @throws LeakError if a session, watch or ephemeral znode exists that did not exist at the start */
   async verify(options: LeakCheckOptions = {}): Promise<void> {
     checkOptions(options, checkNames, { op: "verify" });
     const { graceMs = 1000 } = options;
@@ -37,7 +39,7 @@ export class LeakCheck {
       if (leaks.sessions.length + leaks.watches.length + leaks.ephemerals.length === 0) return;
       if (leftMs <= 0) throw new LeakError(leaks);
       await new Promise<void>((resolve) => {
-        // A test that has left its timers faked must not stop its check.
+        // Real timers, because the test may have left fake timers installed.
         realTimers.setTimeout(resolve, pollMs);
       });
     }

@@ -1,6 +1,6 @@
 import { type Client, type ConnectOptions, connect, systemRandom, wireDriver } from "@quorate/core";
 import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
-import { fourLetterWord } from "../../ensemble/ensemble-member.ts";
+import { queryServer } from "../../ensemble/ensemble-member.ts";
 import { EmbeddedServer } from "../embedded-server.ts";
 import type { Leaks } from "../leaks.ts";
 import { type EmbeddedServerOptions, serverOptions } from "../options.ts";
@@ -8,8 +8,8 @@ import { LeakCheck } from "./leak-check.ts";
 
 export interface TestZooKeeperOptions extends EmbeddedServerOptions {
   /**
-   * A server that others use too: an embedded one of this process, or the connect string of any. The tests get a chroot of their own there,
-   * and the options for a server of their own have no effect. Default: the tests start a server of their own.
+   * A shared server: an EmbeddedServer, or the connect string of any server. The tests get their own chroot on it, and
+   * the EmbeddedServer options are ignored. Default: start a dedicated server.
    */
   readonly shared?: EmbeddedServer | string;
 }
@@ -29,9 +29,9 @@ const testOptions: OptionNames<TestZooKeeperOptions> = defineOptions({ ...server
  * ```
  */
 export class TestZooKeeper implements AsyncDisposable {
-  /** The server, with its levers; undefined for a shared one that is given by its connect string. */
+  /** The server, for fault injection. Undefined if `shared` is a connect string. */
   readonly server: EmbeddedServer | undefined;
-  /** For clients of any kind. On a shared server it ends in the chroot. */
+  /** The connect string for any kind of client. On a shared server it includes the chroot. */
   readonly connectString: string;
   readonly #own: EmbeddedServer | undefined;
   readonly #servers: string;
@@ -48,9 +48,9 @@ export class TestZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Starts a server, or makes a chroot on a shared one.
+   * Starts a server, or creates a chroot on a shared one.
    *
-   * @throws EmbeddedServerError when the server cannot start; ConnectError when the shared one cannot be reached
+   * @throws EmbeddedServerError if the server cannot start; ConnectError if the shared server is unreachable
    */
   static async open(options: TestZooKeeperOptions = {}): Promise<TestZooKeeper> {
     checkOptions(options, testOptions, { op: "TestZooKeeper.open" });
@@ -64,7 +64,7 @@ export class TestZooKeeper implements AsyncDisposable {
     return zookeeper;
   }
 
-  /** Opens a client of the server, within the chroot. The caller has to close it: a client left open is a leak. */
+  /** Connects a client, within the chroot. The caller must close it: an open client counts as a leak. */
   async connect(options: ConnectOptions = {}): Promise<Client> {
     const client = await connect(this.connectString, { ...this.#way, ...options });
     this.#clients.add(client);
@@ -72,8 +72,8 @@ export class TestZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Notes the sessions, watches and ephemeral znodes on the server; `verify()` of the result throws LeakError if there are more later. It
-   * does not work for tests that run at the same time.
+   * Records the server's sessions, watches and ephemeral znodes. The result's `verify()` throws LeakError if new ones
+   * remain. Does not work with concurrent tests.
    */
   checkLeaks(): Promise<LeakCheck> {
     return LeakCheck.start(async () => {
@@ -119,7 +119,7 @@ export class TestZooKeeper implements AsyncDisposable {
   }
 }
 
-/** Reads the servers of a connect string, `host:port,host:port`. */
+/** Parses `host:port,host:port`. */
 function serversOf(connectString: string): { host: string; port: number }[] {
   return connectString.split(",").map((server) => {
     const { hostname, port } = new URL(`zookeeper://${server.trim()}`);
@@ -129,24 +129,24 @@ function serversOf(connectString: string): { host: string; port: number }[] {
 
 type Left = Leaks["watches"][number];
 
-/** Keeps only the leaks within the chroot. The sessions are those of the clients opened here. */
-export function within(chroot: string, { watches, ephemerals }: Leaks, sessions: readonly bigint[]): Leaks {
+/** Keeps only the leaks within the chroot. `sessions` are those of the clients that this instance opened. */
+function within(chroot: string, { watches, ephemerals }: Leaks, sessions: readonly bigint[]): Leaks {
   const isInside = ({ path }: Left): boolean => path === chroot || path.startsWith(`${chroot}/`);
   return { sessions, watches: watches.filter(isInside), ephemerals: ephemerals.filter(isInside) };
 }
 
 /**
- * Finds leaks on servers that are not objects of this process. It uses the words `wchc` and `dump`, which a real server has to allow
- * (`4lw.commands.whitelist`). They report data watches and lasting ones, but no one-shot watches of children.
+ * Finds leaks on out-of-process servers with `wchc` and `dump`, which a real server must allow in
+ * `4lw.commands.whitelist`. These report data watches and persistent watches, but not one-shot child watches.
  */
-export async function askForLeaks(
+async function askForLeaks(
   servers: readonly { readonly host: string; readonly port: number }[],
 ): Promise<Leaks> {
   const answers = await Promise.all(
-    servers.flatMap((server) => ["wchc", "dump"].map(async (word) => parse(await fourLetterWord(server, word, 5000)))),
+    servers.flatMap((server) => ["wchc", "dump"].map(async (word) => parse(await queryServer(server, word, 5000)))),
   );
   const watches = answers.filter((_, index) => index % 2 === 0).flat();
-  // Every member knows of all ephemeral znodes.
+  // Every member reports all ephemeral znodes.
   const ephemerals = new Map(
     answers
       .filter((_, index) => index % 2 === 1)
@@ -156,7 +156,7 @@ export async function askForLeaks(
   return { sessions: [], watches, ephemerals: [...ephemerals.values()] };
 }
 
-/** A session has a line of its own. Its paths follow, each after a tab. */
+/** Parses a response that has one line per session, followed by its paths, each indented by a tab. */
 function parse(answer: string): Left[] {
   const left: Left[] = [];
   let sessionId: bigint | undefined;

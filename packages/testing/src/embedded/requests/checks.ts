@@ -5,26 +5,26 @@ import type { Usage } from "../tree/quotas.ts";
 import type { Znode } from "../tree/znode.ts";
 import { refusal } from "./outcome.ts";
 
-/** @throws Refusal BAD_ARGUMENTS */
+/** @throws RequestError BAD_ARGUMENTS */
 export function checkPath(path: string): void {
   if (!isValidPath(path)) throw refusal(ErrorCode.BAD_ARGUMENTS);
 }
 
 /**
- * Checks as much of a path as ZooKeeper does before it looks for the parent of a znode to create or delete.
+ * The partial path validation that ZooKeeper does before it looks up the parent of a znode to create or delete.
  *
- * @throws Refusal BAD_ARGUMENTS
+ * @throws RequestError BAD_ARGUMENTS
  */
 export function checkHasParent(path: string): void {
   if (!path.includes("/") || path.includes("\0")) throw refusal(ErrorCode.BAD_ARGUMENTS);
 }
 
-/** @throws Refusal QUOTA_EXCEEDED */
+/** @throws RequestError QUOTA_EXCEEDED */
 export function checkQuota(server: ServerState, path: string, change: Usage): void {
   if (server.enforceQuota && server.tree.quotas.isExceededBy(path, change)) throw refusal(ErrorCode.QUOTA_EXCEEDED);
 }
 
-/** @throws Refusal NO_NODE */
+/** @throws RequestError NO_NODE */
 export function existing(server: ServerState, path: string): Znode {
   const node = server.tree.get(path);
   if (node === undefined) throw refusal(ErrorCode.NO_NODE);
@@ -32,9 +32,9 @@ export function existing(server: ServerState, path: string): Znode {
 }
 
 /**
- * @param asked -1 for any
- * @throws Refusal BAD_VERSION
+ * @param expected -1 matches any version
+ * @throws RequestError BAD_VERSION
  */
-export function checkVersion(current: number, asked: number): void {
-  if (asked !== -1 && asked !== current) throw refusal(ErrorCode.BAD_VERSION);
+export function checkVersion(current: number, expected: number): void {
+  if (expected !== -1 && expected !== current) throw refusal(ErrorCode.BAD_VERSION);
 }

@@ -16,16 +16,16 @@ import { reads } from "./reads.ts";
 import type { Caller } from "./request-context.ts";
 import { checkNode, writes } from "./writes.ts";
 
-/** One operation as the server carries it out. Only the command knows the types of its request and reply. */
+/** The server's implementation of one operation. The request and reply types are erased here. */
 export interface Command {
   readonly name: WireOp;
   readonly request: Codec<unknown>;
   readonly reply: Codec<unknown>;
-  /** A write takes a zxid, whether the server grants it or not. */
+  /** A write consumes a zxid, even if it fails. */
   readonly isWrite: boolean;
-  /** Whether a server that is cut off from its quorum carries it out. */
+  /** Whether a read-only server executes it. */
   readonly isForReadOnly: boolean;
-  /** Undefined: no reply at all. */
+  /** Returns the reply, or undefined to send no response. */
   run(server: ServerState, caller: Caller, request: unknown, transaction: Transaction): unknown;
 }
 
@@ -47,7 +47,7 @@ function command<Name extends OperationName>(
   return { name, request, reply, isWrite, isForReadOnly: !isWrite && name !== "sync", run: run as Command["run"] };
 }
 
-/** Requests that drivers send of their own accord. The answer is a header alone. */
+/** Defines a request that drivers send internally. Its response has no body. */
 function own<Request>(name: WireOp, request: Codec<Request>, run: Handler<Request, void>): Command {
   const withoutBody: Command["run"] = (server, caller, value, transaction) => {
     run(server, caller, value as Request, transaction);
@@ -65,7 +65,7 @@ function own<Request>(name: WireOp, request: Codec<Request>, run: Handler<Reques
 
 const noLastingWatches = { persistentWatches: [], persistentRecursiveWatches: [] };
 
-/** A check on its own. Up to 3.8, the server never answers one that it grants. */
+/** A `check` outside a multi. Up to 3.8, the server sends no response if it succeeds. */
 const check: Command = {
   name: "check",
   request: CheckVersionRequest as Codec<unknown>,
@@ -88,5 +88,5 @@ const all: readonly Command[] = [
   ),
 ];
 
-/** By their code on the wire. */
+/** The commands by opcode. */
 export const commands: ReadonlyMap<number, Command> = new Map(all.map((entry) => [OpCode[entry.name], entry]));

@@ -7,7 +7,7 @@ import { checkHasParent, checkPath, checkQuota, existing } from "./checks.ts";
 import { refusal } from "./outcome.ts";
 import type { Caller } from "./request-context.ts";
 
-/** A stat's owner has 40 bits left for the time to live. */
+/** The TTL is stored in 40 bits of the stat's `ephemeralOwner`. */
 const maxTtlMs = (1n << 40n) - 1n;
 
 export type Creation =
@@ -19,11 +19,11 @@ export interface Created {
   readonly node: Znode;
 }
 
-/** Checks in ZooKeeper's order (PrepRequestProcessor), which decides the error if there are several faults. */
+/** Validates in the same order as ZooKeeper's PrepRequestProcessor, which determines the error if several apply. */
 export function create(server: ServerState, caller: Caller, creation: Creation, transaction: Transaction): Created {
   const { request } = creation;
   const flags = createFlags(request.flags);
-  // A release without containers has no flag for them either.
+  // A release without containers does not know their flags either.
   if ((flags.isContainer || flags.isTtl) && server.rules.unknown.has("createContainer")) {
     throw refusal(ErrorCode.BAD_ARGUMENTS);
   }
@@ -45,15 +45,17 @@ export function create(server: ServerState, caller: Caller, creation: Creation, 
   return { path, node };
 }
 
-/** The operation decides, not the flags: a plain create with the flag of a container makes an ordinary znode. */
+/**
+ * The opcode determines the lifetime, not the flags: a plain create with the container flag creates an ordinary znode.
+ */
 function lifetimeOf(op: Creation["op"], flags: CreateFlags, caller: Caller, ttlMs: bigint): Lifetime {
   if (op === "createContainer") return container;
   if (op === "createTtl") return { kind: "ttl", ttlMs: Number(ttlMs) };
   return flags.isEphemeral ? { kind: "ephemeral", sessionId: caller.session.id } : persistent;
 }
 
-/** The meaning of the `flags` of a create. */
-export interface CreateFlags {
+/** The decoded `flags` of a create request. */
+interface CreateFlags {
   readonly isEphemeral: boolean;
   readonly isSequential: boolean;
   readonly isContainer: boolean;
@@ -80,14 +82,14 @@ const modes: ReadonlyMap<number, CreateFlags> = new Map([
   [CreateMode.persistentSequentialWithTtl, flags("isTtl", "isSequential")],
 ]);
 
-/** @throws Refusal BAD_ARGUMENTS */
-export function createFlags(value: number): CreateFlags {
+/** @throws RequestError BAD_ARGUMENTS */
+function createFlags(value: number): CreateFlags {
   const known = modes.get(value);
   if (known === undefined) throw refusal(ErrorCode.BAD_ARGUMENTS);
   return known;
 }
 
-/** Ten digits, a sign among them, as Java formats `%010d`. */
-export function sequenceSuffix(number: number): string {
+/** Ten characters including any sign, like Java's `%010d`. */
+function sequenceSuffix(number: number): string {
   return number < 0 ? `-${String(-number).padStart(9, "0")}` : String(number).padStart(10, "0");
 }

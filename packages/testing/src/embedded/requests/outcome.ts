@@ -2,7 +2,7 @@ import { ErrorCode } from "@quorate/protocol";
 
 /** The result of a request. */
 export interface Outcome {
-  /** A code of `ErrorCode`; 0 if it was granted. */
+  /** An `ErrorCode`; 0 on success. */
   readonly err: number;
   readonly reply: unknown;
 }
@@ -17,20 +17,23 @@ export function outcomeOf(run: () => unknown): Outcome {
   }
 }
 
-/** The server's answer to a request it does not grant: a code of ErrorCode. Made by `refusal()`. */
+/** Rejects a request with an `ErrorCode`. Get instances from `requestError()`. */
 export class Refusal extends Error {
   readonly errorCode: number;
 
   constructor(errorCode: number) {
-    super(`refused with ${errorCode}`);
-    this.name = "Refusal";
+    super(`request rejected with error code ${errorCode}`);
+    this.name = "RequestError";
     this.errorCode = errorCode;
   }
 }
 
 const refusals = new Map<number, Refusal>();
 
-/** There is one refusal for each code, because making one takes longer than the request. The server catches them all. */
+/**
+ * Returns a cached instance per code, because constructing an Error takes longer than the request. The server catches
+ * them all.
+ */
 export function refusal(errorCode: number): Refusal {
   let known = refusals.get(errorCode);
   if (known === undefined) {
@@ -40,10 +43,10 @@ export function refusal(errorCode: number): Refusal {
   return known;
 }
 
-/** The request makes no sense as a whole. The answer is MARSHALLING_ERROR, whatever the request contains. */
+/** The whole request is invalid. The response is MARSHALLING_ERROR, regardless of its contents. */
 export class Malformed extends Error {
   constructor() {
     super("the request is malformed");
-    this.name = "Malformed";
+    this.name = "MalformedRequestError";
   }
 }

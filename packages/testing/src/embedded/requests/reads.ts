@@ -49,7 +49,7 @@ function readable(server: ServerState, { identities }: Caller, path: string): Zn
   return node;
 }
 
-/** The only read that leaves its watch even without a znode, because clients use it to wait for one. */
+/** The only read that sets its watch even if the znode is missing, because clients use it to wait for creation. */
 function exists(server: ServerState, { watcher, identities }: Caller, { path, watch }: WatchableRequest): StatReply {
   if (path.includes("\0")) throw refusal(ErrorCode.BAD_ARGUMENTS);
   const node = server.tree.get(path);
@@ -79,7 +79,7 @@ function getAcl(server: ServerState, { identities }: Caller, { path }: { readonl
   return { acl, stat: node.stat() };
 }
 
-/** Leaves no watches, whatever the operation says. */
+/** Never sets a watch, even if the operation asks for one. */
 function readOne(server: ServerState, caller: Caller, { op, path }: MultiReadOperation): MultiResult {
   try {
     const request = { path, watch: false };
@@ -91,7 +91,7 @@ function readOne(server: ServerState, caller: Caller, { op, path }: MultiReadOpe
   }
 }
 
-/** A small request can ask for the same large znode again and again, so the answer has a limit too. */
+/** A small request can read the same large znode many times, so the response size is limited too. */
 function readAll(server: ServerState, caller: Caller, operations: readonly MultiReadOperation[]): MultiResult[] {
   const results: MultiResult[] = [];
   let bytes = 0;
@@ -116,7 +116,7 @@ function checkWatcherType({ type }: RemoveWatchesRequest): void {
   if (!Object.values<number>(WatcherType).includes(type)) throw new Malformed();
 }
 
-/** Requests that change no znode and take no zxid. */
+/** Requests that change no znode and consume no zxid. */
 export const reads: { readonly [Name in ReadName]: ReadHandler<Name> } = {
   exists,
   getData,

@@ -2,7 +2,7 @@ import type { Id } from "@quorate/protocol";
 import type { Session } from "../sessions/session-tracker.ts";
 import type { Watcher } from "../watches/watch-table.ts";
 
-/** The source of a request: a session over a connection. */
+/** The session and connection that a request came from. */
 export interface Caller {
   readonly session: Session;
   /** The identities of the connection, its address included. */

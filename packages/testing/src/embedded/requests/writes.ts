@@ -52,7 +52,7 @@ function withStat({ path, node }: Created): Create2Reply {
   return { path, stat: node.stat() };
 }
 
-/** Requests that take a zxid, whether they are granted or not. */
+/** Requests that consume a zxid, even if they fail. */
 export const writes: { readonly [Name in WriteName]: WriteHandler<Name> } = {
   create: (server, caller, request, transaction) => ({
     path: create(server, caller, { op: "create", request }, transaction).path,
@@ -70,14 +70,14 @@ export const writes: { readonly [Name in WriteName]: WriteHandler<Name> } = {
   setData,
   setAcl,
   multi,
-  /** A standalone server with the default configuration gives this answer. */
+  /** This is the response of a standalone server with the default configuration. */
   reconfig: () => {
     throw refusal(ErrorCode.RECONFIG_DISABLED);
   },
 };
 
-/** All or nothing. The result of a refused member shows the refusal; the reply itself has no error. */
-export function multi(
+/** Applies the operations atomically. A failure is reported in the operation's result, not in the reply header. */
+function multi(
   server: ServerState,
   caller: Caller,
   { operations }: { readonly operations: readonly MultiOperation[] },
@@ -98,7 +98,7 @@ export function multi(
   }
 }
 
-/** The members before the failed one have an error too, with a code that says that they had none. */
+/** The operations before the failed one also get an error result, with code 0. */
 function failed(index: number, at: number, errorCode: number): MultiResult {
   if (index === at) return { op: "error", err: errorCode };
   return { op: "error", err: index < at ? 0 : ErrorCode.RUNTIME_INCONSISTENCY };
@@ -122,7 +122,10 @@ function apply(server: ServerState, caller: Caller, operation: MultiOperation, t
   }
 }
 
-/** Within a multi the flags decide the kind of znode, whatever the operation's name, and only containers and TTL nodes report their stat. */
+/**
+ * In a multi, the flags determine the kind of znode regardless of the opcode, and only containers and TTL nodes return
+ * a stat.
+ */
 function createMember(
   server: ServerState,
   caller: Caller,
@@ -144,7 +147,7 @@ function creationOf(server: ServerState, operation: Extract<MultiOperation, { op
   return { op: flags === CreateMode.container ? "createContainer" : "create", request: operation };
 }
 
-export function deleteNode(
+function deleteNode(
   server: ServerState,
   { identities }: Caller,
   { path, version }: VersionedRequest,
@@ -159,7 +162,7 @@ export function deleteNode(
   server.tree.delete(path, transaction);
 }
 
-export function setData(
+function setData(
   server: ServerState,
   { identities }: Caller,
   { path, data, version }: SetDataRequest,
@@ -173,7 +176,7 @@ export function setData(
   return { stat: server.tree.setData(path, data, transaction).stat() };
 }
 
-/** Checks that a znode is there, readable, and in a version. This makes a transaction conditional. */
+/** Checks that a znode exists, is readable and has the given version. This makes a transaction conditional. */
 export function checkNode(server: ServerState, { identities }: Caller, { path, version }: VersionedRequest): void {
   checkPath(path);
   const node = existing(server, path);

@@ -6,10 +6,10 @@ import type { Rules } from "../version.ts";
 const overheadBytes = 48;
 
 /**
- * The transaction that ends a session lists all its ephemeral paths. Servers cannot read one that exceeds `jute.maxbuffer` plus its allowance
- * (ZOOKEEPER-4306): followers drop out, and no member can load its own log again.
+ * The transaction that ends a session lists all its ephemeral paths. Servers cannot read one that exceeds
+ * `jute.maxbuffer` plus its allowance (ZOOKEEPER-4306): followers drop out, and no member can reload its own log.
  *
- * @returns the error to report if the end of this session would have that effect
+ * @returns the error to report if ending this session would have that effect
  */
 export function ephemeralOverflow(
   {

@@ -3,14 +3,14 @@ import { timers } from "@quorate/core/internal";
 const maxTimerMs = 2 ** 31 - 1;
 
 /**
- * Expires items at the end of their time, rounded up to whole intervals as ZooKeeper does it. All items due within an interval expire at its
- * end, with one timer. There is a timer only while there are items.
+ * Expires items after their timeouts, rounded up to a whole interval as in ZooKeeper. One timer expires all items of an
+ * interval. No timer runs while the queue is empty.
  */
 export class ExpiryQueue<T> {
   readonly #intervalMs: number;
   readonly #onExpired: (item: T) => void;
   readonly #dueOf = new Map<T, number>();
-  /** By the moment at which the items are due, `performance.now()`. */
+  /** The items by deadline, on the `performance.now()` clock. */
   readonly #buckets = new Map<number, Set<T>>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #wakesAt = Number.POSITIVE_INFINITY;
@@ -21,7 +21,7 @@ export class ExpiryQueue<T> {
     this.#onExpired = onExpired;
   }
 
-  /** Adds an item, or gives it more time. */
+  /** Adds an item, or resets its timeout. */
   touch(item: T, timeoutMs: number): void {
     const due = (Math.floor((timers.performance.now() + timeoutMs) / this.#intervalMs) + 1) * this.#intervalMs;
     const before = this.#dueOf.get(item);
@@ -42,7 +42,7 @@ export class ExpiryQueue<T> {
     if (this.#dueOf.size === 0) this.#sleep();
   }
 
-  /** Nothing expires until `resume`, though time goes on. */
+  /** Suspends expiry until `resume`. The clock keeps running. */
   pause(): void {
     this.#paused = true;
     this.#sleep();

@@ -4,15 +4,15 @@ import { ExpiryQueue } from "./expiry-queue.ts";
 
 /** The connection that serves a session now. */
 export interface SessionConnection {
-  /** Lets go of the client. Its session may live on. */
+  /** Closes the connection. The session may survive. */
   drop(reason: "expired" | "moved" | "lever"): void;
 }
 
 export interface Session {
   readonly id: bigint;
-  /** A client shows it to resume the session. */
+  /** The client must send it to resume the session. */
   readonly password: Buffer;
-  /** Negotiated, milliseconds. */
+  /** The negotiated timeout, in milliseconds. */
   timeoutMs: number;
   /** Whether the session belongs to a read-only server. It ends when the server can write again. */
   readonly isLocal: boolean;
@@ -22,11 +22,11 @@ export interface Session {
 export interface SessionTrackerOptions {
   readonly tickTimeMs: number;
   readonly random: RandomSource;
-  /** The session has ended without its client. The server has to delete everything that belongs to it. */
+  /** Called when a session expires. The server must delete its ephemeral znodes. */
   onExpired(session: Session): void;
 }
 
-/** The live sessions, with the times at which they end. */
+/** The open sessions and their deadlines. */
 export class SessionTracker {
   readonly #sessions = new Map<bigint, Session>();
   readonly #queue: ExpiryQueue<Session>;
@@ -38,7 +38,7 @@ export class SessionTracker {
     this.#random = random;
     this.#onExpired = onExpired;
     this.#queue = new ExpiryQueue(tickTimeMs, (session) => this.expire(session));
-    // A standalone server begins like this: a 1 in the first byte, then the time, so that no id comes again after a restart.
+    // As on a standalone server: 1 in the first byte, then the time, so that ids do not repeat after a restart.
     this.#nextId = (1n << 56n) | (BigInt.asUintN(40, BigInt(wallClockMs())) << 16n);
   }
 
@@ -54,7 +54,7 @@ export class SessionTracker {
     return session;
   }
 
-  /** Takes a session that was opened elsewhere, unless it is known already. This tracker never ends it. */
+  /** Registers a session that another server opened, unless it is already known. This tracker never expires it. */
   adopt({ id, password, timeoutMs }: Pick<Session, "id" | "password" | "timeoutMs">): Session {
     const known = this.#sessions.get(id);
     if (known !== undefined) return known;
@@ -84,12 +84,12 @@ export class SessionTracker {
     this.#queue.clear();
   }
 
-  /** Gives every session its whole timeout anew, as after a restart. */
+  /** Resets the timeout of every session, as a restart does. */
   touchAll(): void {
     for (const session of this.#sessions.values()) this.touch(session);
   }
 
-  /** Nothing expires until `resume`, though time goes on. */
+  /** Suspends expiry until `resume`. The clock keeps running. */
   pause(): void {
     this.#queue.pause();
   }

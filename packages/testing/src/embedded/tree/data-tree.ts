@@ -9,13 +9,13 @@ import { persistent, type Transaction, Znode, type ZnodeContent } from "./znode.
 export interface TreeChange {
   readonly type: "created" | "deleted" | "dataChanged";
   readonly path: string;
-  /** The znode's ACL. Clients that may not read the znode hear nothing. */
+  /** The znode's ACL. Clients without read permission are not notified. */
   readonly acl: readonly Acl[];
   readonly parentAcl: readonly Acl[];
 }
 
 const configPath = "/zookeeper/config";
-/** Every server has these paths, even one without data, and nobody can delete them. */
+/** These paths exist even on an empty server, and cannot be deleted. */
 const commonPaths: readonly string[] = ["/", "/zookeeper", "/zookeeper/quota"];
 const beginning: Transaction = { zxid: 0n, time: 0n };
 
@@ -24,7 +24,10 @@ interface TreeOptions {
   readonly sequenceSticks?: boolean;
 }
 
-/** The znodes, with everything that is counted about them. The tree knows nothing of permissions, requested versions or clients. */
+/**
+ * The znodes, with their indexes and quota usage. The tree does not check permissions or versions, and knows no
+ * clients.
+ */
 export class DataTree {
   readonly #nodes = new Map<string, Znode>();
   readonly #onChange: (change: TreeChange) => void;
@@ -32,7 +35,7 @@ export class DataTree {
   readonly lifetimes: Lifetimes = new Lifetimes();
   readonly quotas: Quotas = new Quotas(this.#nodes);
   readonly #sequenceSticks: boolean;
-  /** The steps that take back the transaction under way; undefined outside of one. */
+  /** The undo log of the current transaction; undefined outside a transaction. */
   #undo: (() => void)[] | undefined;
   #unseen: (readonly [TreeChange, Usage])[] = [];
 
@@ -47,7 +50,7 @@ export class DataTree {
     return this.#nodes;
   }
 
-  /** ZooKeeper's server reads the empty path as the root, too. */
+  /** ZooKeeper treats the empty path as the root. */
   get(path: string): Znode | undefined {
     return this.#nodes.get(path === "" ? "/" : path);
   }
@@ -64,7 +67,8 @@ export class DataTree {
     this.#insert(path, node, parent);
     const next = (parent.nextSequence(transaction) + 1) | 0;
     if (this.#sequenceSticks && next <= creations) {
-      // The server takes a counter that does not grow for a replayed transaction, and keeps the parent's stat (ZOOKEEPER-3249).
+      // If the counter does not grow, the server treats the transaction as replayed and keeps the parent's stat
+      // (ZOOKEEPER-3249).
       parent.overflow = { next, zxid: transaction.zxid };
     } else {
       parent.creations = next;
@@ -117,7 +121,7 @@ export class DataTree {
     if (node !== undefined) Object.assign(node, { creations: next, overflow: undefined });
   }
 
-  /** Undoes everything done within `change` if it throws. Watches see the changes afterwards, or not at all. */
+  /** Rolls back all changes if `change` throws. Watches trigger only after it succeeds. */
   atomically<T>(change: () => T): T {
     const undo: (() => void)[] = [];
     this.#undo = undo;
@@ -137,7 +141,7 @@ export class DataTree {
     }
   }
 
-  /** Returns to the tree of a new server. Watches see nothing of it. */
+  /** Resets the tree to that of a new server, without triggering watches. */
   reset(): void {
     this.#nodes.clear();
     this.lifetimes.clear();
@@ -151,7 +155,7 @@ export class DataTree {
     if (config !== undefined) config.aversion = -1;
   }
 
-  /** Replaces all znodes; the watches see the differences. */
+  /** Replaces all znodes, and triggers watches for the differences. */
   replace(znodes: ReadonlyMap<string, Znode>): void {
     const before = new Map(this.#nodes);
     this.reset();
@@ -194,8 +198,8 @@ function sizeOf({ data }: Pick<Znode, "data">): number {
 
 type Znodes = ReadonlyMap<string, Znode>;
 
-/** The changes that a watcher of everything would have seen between two states of a tree: deletions, deepest first, then the rest. */
-export function* differences(before: Znodes, after: Znodes): Generator<TreeChange> {
+/** The changes between two states of a tree: first the deletions, deepest first, then the rest. */
+function* differences(before: Znodes, after: Znodes): Generator<TreeChange> {
   const gone = [...before.keys()].filter((path) => !after.has(path)).sort((a, b) => b.length - a.length);
   for (const path of gone) yield change("deleted", path, before);
   for (const [path, node] of after) {

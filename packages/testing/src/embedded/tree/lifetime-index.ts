@@ -2,7 +2,7 @@ import type { Znode } from "./znode.ts";
 
 const none: ReadonlySet<string> = new Set();
 
-/** The znodes that end with a session, by session, and those that the server may reap. */
+/** An index of the ephemeral znodes by session, and of the containers and TTL nodes. */
 export class Lifetimes {
   readonly #ephemerals = new Map<bigint, Set<string>>();
   readonly #pathBytes = new Map<bigint, number>();

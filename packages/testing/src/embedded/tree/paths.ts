@@ -1,6 +1,9 @@
 import type { Znode } from "./znode.ts";
 
-/** The characters that ZooKeeper's PathUtils refuses, surrogates among them: a path has no characters beyond the basic plane. */
+/**
+ * The characters that ZooKeeper's PathUtils rejects. They include surrogates, so paths are limited to the Basic
+ * Multilingual Plane.
+ */
 const refused = /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/;
 
 /** An empty name, `.` or `..`. */
@@ -26,7 +29,7 @@ export function childOf(parent: string, name: string): string {
   return parent === "/" ? `/${name}` : `${parent}/${name}`;
 }
 
-/** Every path at and below one, parents first. The walk has a stack of its own, so it copes with any depth. */
+/** Yields a znode and its descendants, parents first. Iterative, so that a deep tree cannot overflow the stack. */
 export function* walk(nodes: ReadonlyMap<string, Znode>, from: string): Generator<[string, Znode]> {
   const waiting = [from];
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {

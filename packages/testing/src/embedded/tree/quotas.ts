@@ -25,8 +25,9 @@ export class Quotas {
   }
 
   /**
-   * True if a change at `path` breaks a hard limit. Like a real server it compares with the usage before the transaction, so a delete in the same
-   * multi frees nothing, and above the limit it also rejects a write that shrinks the data too little.
+   * True if a change at `path` exceeds a hard limit. Like a real server, it uses the usage before the transaction, so a
+   * delete in the same multi frees nothing. Above the limit, it also rejects a write that does not shrink the data
+   * enough.
    */
   isExceededBy(path: string, { count, bytes }: Usage): boolean {
     const quota = this.#quotaOf(path);
@@ -69,7 +70,7 @@ export class Quotas {
   }
 }
 
-/** Reads a number of `count=-1,bytes=-1=;byteHardLimit=10;countHardLimit=3`. A missing one is -1. */
+/** Reads one field of `count=-1,bytes=-1=;byteHardLimit=10;countHardLimit=3`. A missing field is -1. */
 function field({ data }: Znode, name: string): number {
   const pairs = new TextDecoder().decode(data ?? undefined).split(/[,;]+/);
   return Number(pairs.find((pair) => pair.startsWith(`${name}=`))?.split("=")[1] ?? -1);

@@ -3,7 +3,7 @@ import { wallClockMs } from "../clock.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Znode } from "./znode.ts";
 
-/** Finds containers that have lost their last child, and TTL nodes that nobody has changed for long enough (ContainerManager). */
+/** Finds containers that have lost their last child, and expired TTL nodes (ZooKeeper's ContainerManager). */
 export function overdue(tree: DataTree): readonly string[] {
   const now = wallClockMs();
   return [...tree.lifetimes.reapable].filter((path) => {
@@ -13,12 +13,12 @@ export function overdue(tree: DataTree): readonly string[] {
 }
 
 function isOverdue({ lifetime, creations, mtime }: Znode, now: number): boolean {
-  // A container that never had a child stays: a client may just have made it for one.
+  // A container that never had a child is kept, because a client may be about to create one.
   if (lifetime.kind === "container") return creations !== 0;
   return lifetime.kind === "ttl" && now - Number(mtime) > lifetime.ttlMs;
 }
 
-/** Looks for overdue znodes from time to time, as long as there may be some. */
+/** Schedules the periodic check for empty containers and expired TTL nodes. */
 export class Reaper {
   readonly #intervalMs: number;
   readonly #reap: () => void;
@@ -29,7 +29,7 @@ export class Reaper {
     this.#reap = reap;
   }
 
-  /** Does nothing if the reaper runs already. */
+  /** Does nothing if a check is already scheduled. */
   start(): void {
     this.#timer ??= timers.setTimeout(() => {
       this.#timer = undefined;

@@ -53,7 +53,7 @@ export function takeSnapshot(tree: DataTree, zxid: bigint): TreeSnapshot {
   return { zxid: String(zxid), znodes };
 }
 
-/** The znodes of a snapshot by path. It leaves out ephemeral znodes of ended sessions, because nobody would ever delete them. */
+/** The znodes of a snapshot by path. Skips the ephemeral znodes of ended sessions, which would never be deleted. */
 export function znodesOf(snapshot: TreeSnapshot, isAlive: (sessionId: bigint) => boolean): ReadonlyMap<string, Znode> {
   const znodes = new Map<string, Znode>();
   for (const entry of snapshot.znodes) {

@@ -1,19 +1,19 @@
 import type { Acl, Stat } from "@quorate/protocol";
 
-/** The event that ends a znode's life, besides a delete. */
+/** When the server deletes a znode automatically. */
 export type Lifetime =
   | { readonly kind: "persistent" }
   /** Ends with the session. */
   | { readonly kind: "ephemeral"; readonly sessionId: bigint }
   /** The server reaps it once its last child is gone. */
   | { readonly kind: "container" }
-  /** The server reaps it once it has had no children, and no new data, for that long. */
+  /** The server reaps it once it has no children and has not been modified for `ttlMs`. */
   | { readonly kind: "ttl"; readonly ttlMs: number };
 
 export const persistent: Lifetime = { kind: "persistent" };
 export const container: Lifetime = { kind: "container" };
 
-/** A server creates the set with room for this many names. */
+/** The initial capacity of the server's set. */
 const initialBuckets = 8;
 const loadFactor = 0.75;
 
@@ -74,7 +74,7 @@ export interface Transaction {
   readonly zxid: bigint;
   /** Wall clock, milliseconds since 1970. */
   readonly time: bigint;
-  /** Transactions after this zxid were still in flight when this one was ordered. Default: none was. */
+  /** Transactions after this zxid were still in flight when this one was ordered. Default: none were. */
   readonly committedZxid?: bigint;
 }
 
@@ -101,9 +101,9 @@ export class Znode {
   mtime: bigint;
   version = 0;
   aversion = 0;
-  /** Number of children ever created, and so the number of the next sequential one. */
+  /** The number of children ever created, which is also the next sequence number. */
   creations = 0;
-  /** Past `maxSequence` the counter goes on from -2^31, but only as long as the transaction `zxid` is in flight. */
+  /** Past `maxSequence` the counter wraps to -2^31, but only while the transaction `zxid` is in flight. */
   overflow: { readonly next: number; readonly zxid: bigint } | undefined;
   #children: ChildSet | undefined;
 
@@ -138,8 +138,8 @@ export class Znode {
   }
 
   /**
-   * The stat for clients. As in ZooKeeper, `cversion` counts creations and deletions of children though only the creations are kept, and
-   * containers and TTL nodes have no owner.
+   * The stat that clients see. As in ZooKeeper, `cversion` counts child creations and deletions although only creations
+   * are stored, and containers and TTL nodes report no owner.
    */
   stat(): Stat {
     const numChildren = this.children.size;

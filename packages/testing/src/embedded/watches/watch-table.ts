@@ -4,16 +4,16 @@ import { parentOf } from "../tree/paths.ts";
 /** A connection, as the watches see it. */
 export interface Watcher {
   readonly sessionId: bigint;
-  /** @param acl the znode's: a client that may not read it hears nothing; without one, everybody hears of the event */
+  /** @param acl if given, the client is notified only if this ACL grants it read permission */
   notify(type: WatchEventType, path: string, acl?: readonly Acl[]): void;
 }
 
 export type WatchMode = "one-shot" | "persistent" | "recursive";
 
 /**
- * The watchers of each path, for one of the two kinds of watches that a server keeps apart: data and children. This is
- * org.apache.zookeeper.server.watch.WatchManager of 3.8.0 with its quirks, which clients have to live with: a connection has one mode for a
- * path, so that a one-shot watch takes the place of a persistent one (ZOOKEEPER-4466) and a removal takes both (ZOOKEEPER-4471).
+ * The watchers of each path. A server has one table for data watches and one for child watches. This emulates
+ * org.apache.zookeeper.server.watch.WatchManager of 3.8.0, including its quirks: a connection has one mode per path, so
+ * a one-shot watch replaces a persistent one (ZOOKEEPER-4466), and a removal removes both (ZOOKEEPER-4471).
  */
 export class WatchTable {
   readonly #watchers = new Map<string, Set<Watcher>>();
@@ -49,7 +49,7 @@ export class WatchTable {
     modes.set(path, mode);
   }
 
-  /** @returns whether there was one */
+  /** @returns whether the watch existed */
   remove(path: string, watcher: Watcher): boolean {
     const modes = this.#modes.get(watcher);
     const mode = modes?.get(path);
@@ -73,21 +73,21 @@ export class WatchTable {
   }
 
   /**
-   * Notifies the watchers of the path and, for most changes, the recursive watchers of the paths above.
+   * Notifies the watchers of the path and, for most changes, the recursive watchers of its ancestors.
    *
-   * @param acl the znode's; without one, everybody may know
-   * @param spared watchers that have had their turn already
-   * @returns the watchers that have had their turn, whether or not they may know
+   * @param acl the znode's ACL; if undefined, permissions are not checked
+   * @param skipped watchers that were already notified of this change
+   * @returns the triggered watchers, including those without read permission
    */
   trigger(
     path: string,
     type: WatchEventType,
     acl: readonly Acl[] | undefined,
-    spared?: ReadonlySet<Watcher>,
+    skipped?: ReadonlySet<Watcher>,
   ): ReadonlySet<Watcher> {
     const struck = this.#struck(path, type);
     for (const watcher of struck) {
-      if (spared?.has(watcher) !== true) watcher.notify(type, path, acl);
+      if (skipped?.has(watcher) !== true) watcher.notify(type, path, acl);
     }
     return struck;
   }

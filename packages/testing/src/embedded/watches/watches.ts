@@ -6,10 +6,10 @@ import type { Rules } from "../version.ts";
 import type { Watcher, WatchMode } from "./watch-table.ts";
 import { WatchTable } from "./watch-table.ts";
 
-/** Everybody may hear of every event. */
+/** Without ACLs, events are delivered regardless of permissions. */
 const forAll: { readonly acl?: readonly Acl[]; readonly parentAcl?: readonly Acl[] } = {};
 
-/** All watches. They find the watchers of each change (org.apache.zookeeper.server.DataTree). */
+/** Both watch tables. Routes each tree change to its watchers (org.apache.zookeeper.server.DataTree). */
 export class Watches {
   readonly data: WatchTable = new WatchTable();
   readonly children: WatchTable = new WatchTable();
@@ -42,13 +42,13 @@ export class Watches {
     }
   }
 
-  /** Leaves a watch that stays. */
+  /** Adds a persistent or recursive watch. */
   addLasting(path: string, watcher: Watcher, mode: Exclude<WatchMode, "one-shot">): void {
     this.data.add(path, watcher, mode);
     this.children.add(path, watcher, mode);
   }
 
-  /** @returns whether there was any */
+  /** @returns whether a watch was removed */
   remove(path: string, type: number, watcher: Watcher): boolean {
     const removed = this.#tables(type).map((table) => table.remove(path, watcher));
     return removed.includes(true);
@@ -63,7 +63,10 @@ export class Watches {
     this.children.removeAllOf(watcher);
   }
 
-  /** Restores the watches that a client had on another connection. If something has happened meanwhile, the client hears of it at once instead. */
+  /**
+   * Restores a client's watches after a reconnect. A watch whose znode changed in the meantime triggers immediately
+   * instead.
+   */
   restore(request: SetWatches2Request, tree: DataTree, watcher: Watcher): void {
     const { relativeZxid } = request;
     const aclOf = (node: Znode): readonly Acl[] | undefined =>

@@ -1,13 +1,13 @@
-import { type ContainerRuntimeClient, getContainerRuntimeClient, randomUuid } from "testcontainers";
+import { type ContainerRuntimeClient, getContainerRuntimeClient, randomUuid, type WaitStrategy } from "testcontainers";
 import { EnsembleError } from "../../errors.ts";
 import type { Backend } from "../backend.ts";
-import { exitedError, losingSide, startedAtOnce } from "../backend.ts";
+import { exitedError, losingSide } from "../backend.ts";
 import { extraFiles, jvmOptions, type MemberLayout, ownHost, type PeerAddress, zooCfg } from "../member-files.ts";
 import { defaultSecurePort, type EnsemblePlan, type MemberPlan } from "../options.ts";
 import { DockerMember, logsOf } from "./member.ts";
 import { DockerNetworks, PublishedContainer, publishedAt } from "./networks.ts";
 
-/** The directories in both images, Docker Hub's and the one built here. */
+/** The directories and ports in both Docker Hub's image and the locally built one. */
 export const dockerLayout: MemberLayout = {
   confDir: "/conf",
   dataDir: "/data",
@@ -21,7 +21,7 @@ export const ensembleLabel = "org.quorate.ensemble";
 /** Holds the member's number in the ensemble. */
 export const memberLabel = "org.quorate.member";
 
-/** Whether a Docker daemon answers. */
+/** Whether a Docker daemon is reachable. */
 export async function dockerAnswers(): Promise<boolean> {
   try {
     await getContainerRuntimeClient();
@@ -51,12 +51,13 @@ export async function startDockerBackend(plan: EnsemblePlan): Promise<Backend> {
     const host = address ?? client.info.containerRuntime.host;
     return new DockerBackend(plan, client, host, networks, containers, dispose);
   } catch (cause) {
-    // Testcontainers waits for the ports even of a container that has ended, and then its error is about the ports.
+    // Testcontainers waits for the ports even if the container has exited, and then reports a misleading error about
+    // ports.
     const exited = await exitedMember(client, ensembleId).catch(() => undefined);
     await dispose();
     if (exited !== undefined) throw exited;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new EnsembleError(`Docker cannot run ${plan.image} (ZK_IMAGE names another image): ${reason}`, { cause });
+    throw new EnsembleError(`Docker cannot run ${plan.image} (ZK_IMAGE selects another image): ${reason}`, { cause });
   }
 }
 
@@ -98,7 +99,8 @@ class DockerBackend implements Backend {
   }
 
   async partition(ids: ReadonlySet<number>): Promise<void> {
-    // A member that moves gets another address, and its peers take long to cope with that. So the side that has to go on working stays.
+    // A moved member gets a new address, and its peers are slow to recover from that. So the majority side stays in
+    // place.
     const movers = ids.size === 0 ? ids : losingSide(this.#plan.members, ids);
     const isolated = new Set([...this.#containers].filter(([id]) => movers.has(id)).map(([, container]) => container));
     const aliases = new Map([...this.#containers].map(([id, container]) => [container, hostOf(id)]));
@@ -112,24 +114,24 @@ export function hostOf(id: number): string {
 }
 
 /**
- * The ports at which a member hears its peers. Each member has ports of its own, though its host is its own as well. Docker gives the
- * addresses of stopped members to those that start, and a peer that dials an old address takes any answer for that of the member it meant. At
- * a port that no other member has, nobody answers, and the peer looks the name up again.
+ * A member's quorum and election ports. They differ per member, although each has its own host: Docker reassigns the
+ * addresses of stopped members, and a peer that dials a stale address would mistake any server there for the intended
+ * member. With unique ports the connection fails instead, and the peer resolves the name again.
  */
 export function peerPortsOf(id: number): Pick<PeerAddress, "quorumPort" | "electionPort"> {
   return { quorumPort: 2888 + id, electionPort: 3888 + id };
 }
 
 /**
- * These settings make Java look names up anew each time, because peers come back under new addresses. Only a security property does that for
- * failed look-ups.
+ * Disables Java's DNS cache, because peers restart with new addresses. For failed lookups, only a security property can
+ * do that.
  */
 export const lookupSettings = {
   fileName: "name-lookups.properties",
   content: "networkaddress.cache.ttl=0\nnetworkaddress.cache.negative.ttl=0\n",
 } as const;
 
-/** A member has several networks, and must hear its peers on the one they share. */
+/** A member is attached to several networks, and must listen on the one that it shares with its peers. */
 function withListenEverywhere(plan: EnsemblePlan): EnsemblePlan {
   return { ...plan, config: { quorumListenOnAllIPs: "true", ...plan.config } };
 }
@@ -140,6 +142,14 @@ interface Surroundings {
   readonly address: string | undefined;
   readonly labels: Readonly<Record<string, string>>;
 }
+
+/** Does not wait. Members become ready only as a group, and the ensemble checks that itself. */
+const noWait: WaitStrategy = {
+  waitUntilReady: () => Promise.resolve(),
+  withStartupTimeout: () => noWait,
+  isStartupTimeoutSet: () => true,
+  getStartupTimeout: () => 0,
+};
 
 async function startContainer(
   plan: EnsemblePlan,
@@ -173,7 +183,7 @@ async function startContainer(
       ZK_SERVER_HEAP: "128",
       SERVER_JVMFLAGS: options.join(" "),
     })
-    .withWaitStrategy(startedAtOnce);
+    .withWaitStrategy(noWait);
   return (await container.start()).getId();
 }
 

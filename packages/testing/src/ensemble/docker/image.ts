@@ -1,18 +1,18 @@
 import { realTimers } from "@quorate/core/internal";
 import { type ContainerRuntimeClient, getContainerRuntimeClient, ImageName } from "testcontainers";
 
-/** Docker itself waits half a minute and longer for a registry that does not answer. */
+/** Docker itself waits 30 s or more for an unresponsive registry. */
 const registryBoundMs = 10_000;
 
-/** Gets the image, unless Docker has it. @returns the reason if that fails */
+/** Pulls the image if it is missing. @returns the reason if that fails */
 export async function whyNoImage(image: string): Promise<string | undefined> {
   try {
     const client = await getContainerRuntimeClient();
     const name = ImageName.fromString(image);
     if (await client.image.exists(name)) return undefined;
-    if (!(await registryAnswers(client, image))) return `its registry has not answered for ${registryBoundMs / 1000} s`;
+    if (!(await registryAnswers(client, image))) return `the registry did not respond within ${registryBoundMs / 1000} s`;
     await client.image.pull(name);
-    // A pull that fails halfway ends like any other.
+    // A pull that fails halfway does not reject.
     return (await client.image.exists(name)) ? undefined : "the download was not completed";
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
@@ -21,12 +21,12 @@ export async function whyNoImage(image: string): Promise<string | undefined> {
   }
 }
 
-/** A refusal counts as an answer: a pull has the credentials, and reports the reason. */
+/** An error response also counts as reachable: the pull has the credentials, and will report the reason. */
 async function registryAnswers(client: ContainerRuntimeClient, image: string): Promise<boolean> {
   const controller = new AbortController();
   const timer = realTimers.setTimeout(() => controller.abort(), registryBoundMs);
   const request = { path: `/distribution/${image}/json`, method: "GET", statusCodes: { 200: true } };
-  // `getImage().distribution()` asks the same, but the caller cannot abort it.
+  // `getImage().distribution()` sends the same request, but cannot be aborted.
   const error = await new Promise<Error | null>((resolve) => {
     client.container.dockerode.modem.dial({ ...request, abortSignal: controller.signal }, resolve);
   });

@@ -10,7 +10,7 @@ const stopBoundS = 10;
 const pauseBoundMs = 30_000;
 const logLines = 40;
 
-/** A member in a container. Testcontainers does not offer most faults, so this class asks Docker's own API. */
+/** A member in a container. It uses Docker's API directly, because Testcontainers cannot inject most faults. */
 export class DockerMember implements BackendMember {
   readonly #id: number;
   readonly #container: Container;
@@ -64,8 +64,8 @@ export class DockerMember implements BackendMember {
   }
 
   /**
-   * Pauses the container. On a busy machine with cgroup v1 the kernel may not freeze all threads while runc waits for that. runc then lets
-   * the container run on and fails, so this method asks Docker again.
+   * Pauses the container. On a busy machine with cgroup v1, the kernel may not freeze all threads before runc times
+   * out. runc then resumes the container and fails, so this method retries.
    */
   async pause(): Promise<void> {
     let refusal: unknown;
@@ -79,7 +79,7 @@ export class DockerMember implements BackendMember {
         return undefined;
       }
     };
-    await waitFor(tryToPause, () => `${String(refusal)}, tried again and again,`, { timeoutMs: pauseBoundMs });
+    await waitFor(tryToPause, () => `${String(refusal)}, despite retries,`, { timeoutMs: pauseBoundMs });
   }
 
   async resume(): Promise<void> {
@@ -91,13 +91,13 @@ export class DockerMember implements BackendMember {
   }
 }
 
-/** The end of the container's output. */
+/** The last lines of the container's output. */
 export async function logsOf(container: Container): Promise<string> {
   const output = await container.logs({ stdout: true, stderr: true, follow: false, tail: logLines });
   return withoutFrameHeaders(output);
 }
 
-/** Docker interleaves the two output streams. Before each piece come 8 bytes that end in its length. */
+/** Docker multiplexes stdout and stderr. Each chunk has an 8-byte header that ends with its length. */
 function withoutFrameHeaders(output: Buffer): string {
   const pieces: Buffer[] = [];
   for (let at = 0; at + 8 <= output.length; ) {

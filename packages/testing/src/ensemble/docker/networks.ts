@@ -8,8 +8,8 @@ import { isOwnAddress } from "../free-ports.ts";
 import { loopback } from "../member-files.ts";
 
 /**
- * The networks between the members: one for all, and one beside it for the members that are cut off. Clients come in over Docker's default
- * bridge, which stays as it is.
+ * The networks between the members: a main one, and an "island" for partitioned members. Clients connect through
+ * Docker's default bridge, which partitions do not affect.
  */
 export class DockerNetworks {
   readonly #client: ContainerRuntimeClient;
@@ -45,7 +45,10 @@ export class DockerNetworks {
     return `${this.#name}-island`;
   }
 
-  /** Moves exactly the `isolated` containers to the island, under the aliases they had. `containers` holds all of them, with their aliases. */
+  /**
+   * Moves exactly the `isolated` containers to the island, keeping their aliases. `containers` maps every container to
+   * its alias.
+   */
   async isolate(isolated: ReadonlySet<string>, containers: ReadonlyMap<string, string>): Promise<void> {
     if (isolated.size > 0 && !this.#hasIsland) {
       await this.#createNetwork(this.#island);
@@ -68,16 +71,17 @@ export class DockerNetworks {
 }
 
 /**
- * The address at which to publish ports of containers. It is loopback if Docker runs on this machine, so that nobody else can reach them. It
- * is undefined if Docker runs on another machine, or beside the container that this process runs in: then only a port at all addresses can be
- * reached from here.
+ * The address on which to publish container ports. It is loopback if Docker runs on this machine, so that other
+ * machines cannot reach them. It is undefined (all addresses) if Docker runs on another machine or outside this
+ * process's container, because loopback would be unreachable from here.
  */
 export async function publishedAt({ info }: ContainerRuntimeClient): Promise<string | undefined> {
-  // Within a container Testcontainers names the address of Docker's bridge: one of this machine if Docker runs in the same container.
+  // Inside a container, Testcontainers reports the address of Docker's bridge. It is local only if Docker runs in the
+  // same container.
   return (await isOwnAddress(info.containerRuntime.host)) ? loopback : undefined;
 }
 
-/** Testcontainers publishes ports at every address of the machine, and has no option for another. */
+/** Publishes ports on one address. Testcontainers always publishes on all addresses and has no option for this. */
 export class PublishedContainer extends GenericContainer {
   readonly #address: string | undefined;
 

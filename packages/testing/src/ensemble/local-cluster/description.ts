@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { EnsembleError } from "../../errors.ts";
 import type { EnsembleProvider, MemberRole } from "../options.ts";
 
-/** One member, as the directory describes it. */
+/** One member in `ensemble.json`. */
 export interface MemberDescription {
   readonly id: number;
   readonly role: MemberRole;
@@ -13,13 +13,13 @@ export interface MemberDescription {
   readonly electionPort?: number;
 }
 
-/** The stored description of an ensemble that outlives the process that made it. */
+/** The contents of a local cluster's `ensemble.json`. */
 export interface ClusterDescription {
   readonly format: "quorate-ensemble-1";
   /** Marks the ensemble's containers and networks. */
   readonly id: string;
   readonly provider: EnsembleProvider;
-  /** Why the provider is not Docker, which was preferred. */
+  /** The reason for falling back from Docker to processes. */
   readonly insteadOfDocker?: string;
   /** Only for the docker provider. */
   readonly image?: string;
@@ -32,7 +32,7 @@ export function memberHome(directory: string, id: number): string {
   return join(directory, String(id));
 }
 
-/** Undefined if there is no ensemble in this directory. @throws EnsembleError on a description that it cannot understand */
+/** Returns undefined if the directory has no cluster. @throws EnsembleError if the file is invalid */
 export async function readDescription(directory: string): Promise<ClusterDescription | undefined> {
   let text: string;
   try {
@@ -47,13 +47,13 @@ export async function readDescription(directory: string): Promise<ClusterDescrip
   } catch {
     // The error below reports it.
   }
-  throw new EnsembleError(`${join(directory, fileName)} is not what was written there`);
+  throw new EnsembleError(`${join(directory, fileName)} is invalid: expected JSON with "format": "quorate-ensemble-1"`);
 }
 
 export async function writeDescription(directory: string, description: ClusterDescription): Promise<void> {
   await mkdir(directory, { recursive: true });
   const text = `${JSON.stringify(description, null, 2)}\n`;
-  // The flag never overwrites: two processes that set up the same directory at the same time must not mix.
+  // "wx" fails if the file exists, so only one of two processes that set up the same directory succeeds.
   await writeFile(join(directory, fileName), text, { flag: "wx" }).catch((cause: NodeJS.ErrnoException) => {
     throw cause.code === "EEXIST" ? new EnsembleError(`an ensemble is being set up in ${directory}`, { cause }) : cause;
   });
@@ -62,19 +62,19 @@ export async function writeDescription(directory: string, description: ClusterDe
 export const ownFileNames: readonly string[] = [fileName];
 
 /**
- * The settings in zoo.cfg for a server that holds data for longer than a test, besides its directories, ports and peers. ZooKeeper
- * Administrator's Guide, "Configuration Parameters".
+ * The zoo.cfg settings for a long-lived server, apart from its directories, ports and peers. See "Configuration
+ * Parameters" in the ZooKeeper Administrator's Guide.
  */
 export const recommendedSettings: Readonly<Record<string, string | number>> = {
   tickTime: 2000,
   initLimit: 10,
   syncLimit: 5,
-  // Otherwise the server keeps snapshots and logs for ever.
+  // Otherwise the server keeps snapshots and logs forever.
   "autopurge.snapRetainCount": 5,
   "autopurge.purgeInterval": 24,
   maxClientCnxns: 200,
-  // A member without a quorum asks its peers ever more rarely, by default only once a minute in the end. The user who starts them would have
-  // to wait for that.
+  // A member without a quorum backs off its election notifications, by default up to a minute, which would delay
+  // startup.
   "fastleader.maxNotificationInterval": 1000,
   "4lw.commands.whitelist": "srvr,mntr,ruok,conf,isro,cons",
   // The admin server's port 8080 is taken on most machines.

@@ -14,14 +14,14 @@ const killBoundMs = 5000;
 const portBoundMs = 2000;
 const logLines = 40;
 
-/** A member as a process that goes on when this one ends. Another process finds it again by its process id. */
+/** A member that runs as a detached process. Other processes find it through its pid file. */
 export class DetachedMember implements BackendMember {
   readonly #id: number;
   readonly #command: ProcessCommand;
   readonly #pidFile: string;
   readonly #clientPort: number;
 
-  /** The last argument of the command is the path of the member's configuration. It tells this member's process from any other. */
+  /** The command's last argument must be the path of the member's zoo.cfg, which identifies the member's process. */
   constructor(id: number, command: ProcessCommand, pidFile: string, clientPort: number) {
     this.#id = id;
     this.#command = command;
@@ -40,7 +40,7 @@ export class DetachedMember implements BackendMember {
   /** Undefined while the member does not run. */
   async pid(): Promise<number | undefined> {
     const pid = Number(await readFile(this.#pidFile, "utf8").catch(() => ""));
-    // Some time after a process has ended, the system gives its id to another process.
+    // The system reuses the pids of exited processes.
     return pid > 0 && (await commandLineOf(pid)).includes(this.#command.args.at(-1) ?? "") ? pid : undefined;
   }
 
@@ -65,7 +65,7 @@ export class DetachedMember implements BackendMember {
 
   async kill(): Promise<void> {
     if (await this.#end("SIGKILL", killBoundMs)) return;
-    throw new EnsembleError(`member ${this.#id} does not end`, { memberId: this.#id });
+    throw new EnsembleError(`member ${this.#id} is still running ${killBoundMs} ms after SIGKILL`, { memberId: this.#id });
   }
 
   async pause(): Promise<void> {
@@ -82,14 +82,14 @@ export class DetachedMember implements BackendMember {
     return output.trimEnd().split("\n").slice(-logLines).join("\n");
   }
 
-  /** Java's error would not name the port. A process that has just ended may keep it a moment longer. @throws TimeoutError */
+  /** Java's own error would not name the port. A process that just exited may hold it briefly. @throws TimeoutError */
   async #untilPortIsFree(): Promise<void> {
     const check = async (): Promise<true | undefined> => ((await isFree(this.#clientPort)) ? true : undefined);
     const problem = `port ${this.#clientPort} is still taken by another process`;
     await waitFor(check, () => problem, { timeoutMs: portBoundMs });
   }
 
-  /** Sends the signal. @returns whether the process has ended within this time */
+  /** Sends the signal. @returns whether the process exited within the timeout */
   async #end(signal: NodeJS.Signals, boundMs: number): Promise<boolean> {
     await this.#signal(signal);
     const hasEnded = async (): Promise<true | undefined> => ((await this.isAlive()) ? undefined : true);
@@ -98,7 +98,7 @@ export class DetachedMember implements BackendMember {
     return isOver;
   }
 
-  /** Sends the signal to the member's process. @returns its id, if it runs */
+  /** Sends the signal to the member's process. @returns its pid, or undefined if it is not running */
   async #signal(signal: NodeJS.Signals): Promise<number | undefined> {
     const pid = await this.pid();
     if (pid === undefined) return undefined;

@@ -28,7 +28,7 @@ export async function planDockerMembers(
   return members.map((member, index) => ({ ...member, clientPort: clientPorts[index] ?? 0 }));
 }
 
-/** Writes the directories and files of every member, and makes its container and the network that they share. It starts nothing. */
+/** Creates every member's files and container, and their shared network. Does not start them. */
 export async function writeDockerMembers(
   directory: string,
   description: ClusterDescription,
@@ -61,7 +61,7 @@ async function writeFiles(
 ): Promise<void> {
   for (const name of ["conf", "data", "datalog"]) await mkdir(join(home, name), { recursive: true });
   const peers = members.map((peer): PeerAddress => {
-    // The system may not know the member's own name yet when the member starts to listen.
+    // The member's own name may not resolve yet when it starts listening.
     const host = peer.id === id ? "0.0.0.0" : hostOf(peer.id);
     return { id: peer.id, role: peer.role, host, ...peerPortsOf(peer.id) };
   });
@@ -94,12 +94,12 @@ function containerOf(
   return {
     Image: image,
     Labels: { ...labels, [memberLabel]: String(id) },
-    // The user who sets the ensemble up can then remove its files again.
+    // Run as the current user, so that this user can delete the files later.
     ...(process.getuid === undefined ? {} : { User: `${process.getuid()}:${process.getgid?.() ?? 0}` }),
     Env: [`ZOO_MY_ID=${id}`, "ZK_SERVER_HEAP=256", `SERVER_JVMFLAGS=-Djava.security.properties=${lookups}`],
     ExposedPorts: { [port]: {} },
     HostConfig: {
-      // Mounts single files, because the images have more in that directory.
+      // Mount individual files, because the images have other files in that directory.
       Binds: [
         `${join(home, "conf", "zoo.cfg")}:${confDir}/zoo.cfg:ro`,
         `${join(home, "conf", lookupSettings.fileName)}:${lookups}:ro`,
@@ -113,7 +113,7 @@ function containerOf(
   };
 }
 
-/** @throws EnsembleError if no Docker answers, or a container is gone */
+/** @throws EnsembleError if Docker is unreachable or a container is missing */
 export async function openDockerMembers({ id: ensembleId, members }: ClusterDescription): Promise<Backend> {
   const client = await getContainerRuntimeClient();
   const label = `${ensembleLabel}=${ensembleId}`;
@@ -127,12 +127,12 @@ export async function openDockerMembers({ id: ensembleId, members }: ClusterDesc
   return {
     provider: "docker",
     members: new Map(opened),
-    partition: () => Promise.reject(new UnsupportedError("a standing ensemble is not for injecting faults")),
+    partition: () => Promise.reject(new UnsupportedError("a local cluster does not support partitions")),
     dispose: () => removeLabelled(client, label),
   };
 }
 
-/** Also works if some of them are gone already. */
+/** Succeeds even if some containers were already removed. */
 export async function removeDockerMembers({ id }: ClusterDescription): Promise<void> {
   await removeLabelled(await getContainerRuntimeClient(), `${ensembleLabel}=${id}`);
 }

@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { InvalidArgumentError, systemRandom } from "@quorate/core";
-import { callOptionNames, checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
+import { callOptionNames, checkInteger, checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { EnsembleError } from "../../errors.ts";
 import type { Backend, BackendMember } from "../backend.ts";
 import { withDockerPackage } from "../docker/load-testcontainers.ts";
@@ -38,9 +38,16 @@ export interface LocalClusterMemberStatus extends MemberStatus {
 const readyBoundMs = 60_000;
 
 /**
- * An ensemble that outlives the process that set it up. Its members run on this machine at fixed ports, and have their files in one
- * directory, where any other process finds them again. It is for development; tests have {@link ZooKeeperEnsemble}, which cleans up by
- * itself.
+ * An ensemble for local development that outlives the process that created it. Its members run on this machine on fixed
+ * ports and keep their files in one directory, from which any process can open it again. For tests, use
+ * {@link ZooKeeperEnsemble}, which cleans up after itself.
+ *
+ * @example
+ * ```ts
+ * const cluster = (await LocalCluster.open(".quorate")) ?? (await LocalCluster.create(".quorate", { nodes: 3 }));
+ * for (const { id } of cluster.members) await cluster.start(id);
+ * await cluster.ready();
+ * ```
  */
 export class LocalCluster {
   readonly directory: string;
@@ -55,19 +62,18 @@ export class LocalCluster {
   }
 
   /**
-   * Writes each member's zoo.cfg, myid and directories, and starts nothing. Leaves nothing behind if that fails.
+   * Writes each member's zoo.cfg, myid and directories, without starting the members. Cleans up if that fails.
    *
-   * @throws EnsembleError if there is one in this directory, or no provider is available, naming what to install; InvalidArgumentError
+   * @throws EnsembleError if the directory already has a cluster, or no provider is available (the message says what to
+   *   install); InvalidArgumentError
    */
   static async create(path: string, options: LocalClusterOptions = {}): Promise<LocalCluster> {
     checkOptions(options, standingOptions, { op: "create" });
     const directory = resolve(path);
     if ((await readDescription(directory)) !== undefined)
-      throw new EnsembleError(`there is an ensemble in ${directory}`);
+      throw new EnsembleError(`an ensemble already exists in ${directory}`);
     const { firstPort = 2181, ...rest } = options;
-    if (!Number.isInteger(firstPort) || firstPort < 1 || firstPort > 65_535) {
-      throw new InvalidArgumentError(`firstPort ${firstPort} is not within 1..65535`);
-    }
+    checkInteger("firstPort", firstPort, { min: 1, max: 65_535 });
     const plan = planEnsemble(rest);
     const { provider, insteadOfDocker } = await chooseProvider(plan);
     const format = "quorate-ensemble-1" as const;
@@ -89,9 +95,9 @@ export class LocalCluster {
   }
 
   /**
-   * The ensemble in this directory; undefined if there is none.
+   * Opens the cluster in this directory. Returns undefined if there is none.
    *
-   * @throws EnsembleError when its provider is not available any more, or a container is gone
+   * @throws EnsembleError if its provider is no longer available, or a container is missing
    */
   static async open(path: string): Promise<LocalCluster | undefined> {
     const directory = resolve(path);
@@ -100,9 +106,9 @@ export class LocalCluster {
   }
 
   /**
-   * Stops the running members and deletes everything that was made in this directory, whatever its state.
+   * Stops the running members and deletes the cluster's files and containers, whatever their state.
    *
-   * @returns whether there was an ensemble
+   * @returns whether the directory had a cluster
    */
   static async remove(path: string): Promise<boolean> {
     const directory = resolve(path);
@@ -116,7 +122,7 @@ export class LocalCluster {
     return this.#description.provider;
   }
 
-  /** Why the members are processes, although Docker answers and nobody asked for a provider; undefined if there is nothing to report. */
+  /** The reason why the `"auto"` provider fell back to processes although Docker is set up; otherwise undefined. */
   get insteadOfDocker(): string | undefined {
     return this.#description.insteadOfDocker;
   }
@@ -130,7 +136,7 @@ export class LocalCluster {
     return this.members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",");
   }
 
-  /** The present state of every member, in the order of their ids. */
+  /** The current status of every member, ordered by id. */
   async status(): Promise<readonly LocalClusterMemberStatus[]> {
     return Promise.all(
       this.members.map(async ({ id, role, clientPort }) => {
@@ -143,27 +149,32 @@ export class LocalCluster {
     );
   }
 
-  /** Starts a member on the data it has. Without effect on a running one. @throws InvalidArgumentError, EnsembleError */
+  /**
+   * Starts a member with its existing data. Does nothing if it is running. @throws InvalidArgumentError, EnsembleError
+   */
   async start(id: number): Promise<void> {
     const member = this.#member(id);
     if (!(await member.isAlive())) await this.#do(id, "start", member.start());
   }
 
-  /** Shuts a member down; its data stays. Without effect on a stopped one. @throws InvalidArgumentError, EnsembleError */
+  /**
+   * Shuts a member down and keeps its data. Does nothing if it is stopped. @throws InvalidArgumentError, EnsembleError
+   */
   async stop(id: number): Promise<void> {
     const member = this.#member(id);
     if (await member.isAlive()) await this.#do(id, "stop", member.stop());
   }
 
-  /** The id of the member that leads or stands alone; undefined while there is none. */
+  /** The id of the leader or the standalone server; undefined while there is no leader. */
   async leader(): Promise<number | undefined> {
     return leaderAmong(await this.status())?.id;
   }
 
   /**
-   * Waits until the running members serve, exactly one of them leads, and a write was served through each.
+   * Waits until the running members are serving, exactly one is the leader, and a write has succeeded through each.
    *
-   * @throws TimeoutError with the last state of each member; EnsembleError when a member has exited, with its last lines; AbortedError
+   * @throws TimeoutError with the last state of each member; EnsembleError with the last output of a member that has
+   *   exited; AbortedError
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
     checkOptions(options, callOptionNames, { op: "ready" });
@@ -181,7 +192,7 @@ export class LocalCluster {
 
   #member(id: number): BackendMember {
     const member = this.#backend.members.get(id);
-    if (member === undefined) throw new InvalidArgumentError(`no member ${id} in this ensemble`);
+    if (member === undefined) throw new InvalidArgumentError(`member ${id} does not exist in this ensemble`);
     return member;
   }
 
@@ -223,7 +234,7 @@ async function openBackend(directory: string, description: ClusterDescription): 
 async function discard(directory: string, description: ClusterDescription): Promise<void> {
   if (description.provider === "process") await (await openProcessMembers(directory, description)).dispose();
   else await (await dockerMembers()).removeDockerMembers(description);
-  // Removes only the ensemble's own files: the directory may hold other things.
+  // Remove only the cluster's own files. The directory may contain others.
   for (const { id } of description.members) await rm(memberHome(directory, id), { recursive: true, force: true });
   for (const name of ownFileNames) await rm(join(directory, name), { force: true });
 }

@@ -9,7 +9,7 @@ import { javaRuntime } from "../process/java-runtime.ts";
 import { type ClusterDescription, type MemberDescription, memberHome, recommendedSettings } from "./description.ts";
 import { DetachedMember } from "./detached-member.ts";
 
-/** Finds ports of this machine for each member. */
+/** Allocates local ports for each member. */
 export async function planProcessMembers(
   members: readonly MemberPlan[],
   firstPort: number,
@@ -78,7 +78,7 @@ export async function openProcessMembers(directory: string, { members }: Cluster
   return {
     provider: "process",
     members: new Map(detached),
-    partition: () => Promise.reject(new UnsupportedError("a standing ensemble is not for injecting faults")),
+    partition: () => Promise.reject(new UnsupportedError("a local cluster does not support partitions")),
     async dispose() {
       await Promise.all(detached.map(([, member]) => member.stop()));
     },

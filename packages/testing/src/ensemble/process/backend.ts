@@ -10,7 +10,7 @@ import type { JavaRuntime } from "./java-runtime.ts";
 import { type ProcessCommand, ProcessMember } from "./member.ts";
 import { PeerLinks, type PeerPorts } from "./peer-links.ts";
 
-/** Starts every member as a process of this machine. Leaves nothing behind when that fails. */
+/** Starts every member as a local process. Cleans up if that fails. */
 export async function startProcessBackend(plan: EnsemblePlan, runtime: JavaRuntime): Promise<Backend> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-ensemble-"));
   const backend = new ProcessBackend(directory);
@@ -48,7 +48,7 @@ class ProcessBackend implements Backend {
   async partition(ids: ReadonlySet<number>): Promise<void> {
     if (this.#links === undefined) {
       throw new UnsupportedError(
-        "processes cannot be partitioned with reconfigEnabled or sslQuorum, which take members past the proxies between them; the docker provider can",
+        "the process provider cannot partition an ensemble with reconfigEnabled or sslQuorum, because its members bypass the proxies between them; use the docker provider",
       );
     }
     this.#links.partition(ids);
@@ -107,7 +107,7 @@ class ProcessBackend implements Backend {
   }
 }
 
-/** Both features pass the members' real addresses around, or do not work through a proxy. */
+/** Reconfiguration distributes the members' real addresses, and quorum TLS does not work through the proxies. */
 function canBeCutOff(plan: EnsemblePlan): boolean {
   return plan.config["reconfigEnabled"] !== "true" && plan.config["sslQuorum"] !== "true";
 }

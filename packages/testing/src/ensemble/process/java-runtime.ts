@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { EnsembleError } from "../../errors.ts";
 
-/** Everything that ZooKeeper needs to run as a process of this machine. */
+/** The Java executable and class path for running ZooKeeper as a local process. */
 export interface JavaRuntime {
   readonly java: string;
   readonly classPath: string;
@@ -38,15 +38,15 @@ export async function findJavaRuntime(
   return classPath !== undefined && (await runs(java)) ? { java, classPath } : undefined;
 }
 
-/** Does the same as `findJavaRuntime`. @throws EnsembleError that says what to install if something is missing */
+/** Like `findJavaRuntime`. @throws EnsembleError that says what to install if something is missing */
 export async function javaRuntime(zookeeperHome?: string): Promise<JavaRuntime> {
   const runtime = await findJavaRuntime(zookeeperHome);
   if (runtime !== undefined) return runtime;
-  const place = zookeeperHome === undefined ? "" : ` in ${zookeeperHome}`;
-  throw new EnsembleError(`no Java with ZooKeeper's jars${place}: ${processAdvice}`);
+  const location = zookeeperHome === undefined ? "" : ` in ${zookeeperHome}`;
+  throw new EnsembleError(`cannot find Java or ZooKeeper's jars${location}: ${processAdvice}`);
 }
 
-/** A named home must hold the jars: any other place would give another version than the requested one. */
+/** An explicit home must contain the jars. Falling back to another location could run the wrong version. */
 function findClassPath(home: string | undefined): string | undefined {
   if (home !== undefined) {
     const lib = join(home, "lib");

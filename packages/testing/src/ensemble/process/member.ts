@@ -27,7 +27,7 @@ interface Running {
 const live = new Set<ChildProcess>();
 let isWatchingExit = false;
 
-/** Ends the servers when this process exits in the middle of a test, because nobody else would. */
+/** Kills the server if this process exits in the middle of a test, so that it is not orphaned. */
 function endWithThisProcess(child: ChildProcess): void {
   live.add(child);
   if (isWatchingExit) return;

@@ -14,8 +14,8 @@ interface Link {
 }
 
 /**
- * A proxy on each way from one member to another. It can cut off members from each other that are processes of one machine: every member gets
- * the addresses of its peers' proxies instead of the peers' own.
+ * A proxy for each direction between two members, so that local processes can be partitioned. Every member is
+ * configured with the addresses of these proxies instead of those of its peers.
  */
 export class PeerLinks {
   readonly #links: readonly Link[];
@@ -42,13 +42,13 @@ export class PeerLinks {
     return new PeerLinks(links);
   }
 
-  /** The ports that `from` gets as those of `to`. */
+  /** The ports that member `from` uses to reach member `to`. */
   portsFor(from: number, to: number): PeerPorts | undefined {
     const link = this.#links.find((candidate) => candidate.from === from && candidate.to === to);
     return link && { quorumPort: link.quorum.port, electionPort: link.election.port };
   }
 
-  /** Silences the links between these members and the others, and no other link. */
+  /** Blackholes the links between these members and the others, and restores all other links. */
   partition(ids: ReadonlySet<number>): void {
     for (const { from, to, quorum, election } of this.#links) {
       const mode = ids.has(from) === ids.has(to) ? "pass" : "blackhole";
@@ -62,7 +62,10 @@ export class PeerLinks {
   }
 }
 
-/** A new leader's followers often dial before it listens. A real peer refuses them at once, so a link must not let them wait for long. */
+/**
+ * Followers often connect before their new leader listens. A real peer refuses the connection immediately, so a link
+ * retries only briefly.
+ */
 const dialRetryMs = 1000;
 
 function openLink(port: number, rewrite?: FaultProxyOptions["rewrite"]): Promise<FaultProxy> {
@@ -71,17 +74,16 @@ function openLink(port: number, rewrite?: FaultProxyOptions["rewrite"]): Promise
 }
 
 /**
- * The versions that begin a greeting with an address; a greeting of the second version may give several. ZooKeeper 3.4 begins with the
- * member's id, and gives no address.
+ * The protocol versions whose greeting contains an address; the second may contain several. A ZooKeeper 3.4 greeting
+ * starts with the member's id and has no address.
  */
 const versions: ReadonlySet<bigint> = new Set([-65_536n, -65_535n]);
 /** The version, the member's id and the length of the address. */
 const headBytes = 20;
 
 /**
- * Takes the address out of the greeting with which a member opens a connection for elections. A member with a higher id calls back at the
- * address that it was given, past the proxies between them. The unspecified address makes it look into its own configuration, which names the
- * proxy.
+ * Replaces the address in a member's election greeting with 0.0.0.0. A member with a higher id would connect back to
+ * the original address, bypassing the proxies. Given 0.0.0.0, it uses its own configuration, which names the proxy.
  */
 export function withoutOwnAddress(): (piece: Buffer) => Buffer {
   let held = Buffer.alloc(0);

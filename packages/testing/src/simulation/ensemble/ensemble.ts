@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from "@quorate/core";
+import { checkInteger } from "@quorate/core/internal";
 import { checkSequenceCounter, type EmbeddedServerOptions, resolveServerOptions } from "../../embedded/options.ts";
 import { ephemeralOverflow } from "../../embedded/sessions/ephemeral-limit.ts";
 import { type Duration, millisecondsOf } from "../time/duration.ts";
@@ -19,7 +19,7 @@ const operatorPollMs = 100;
 /** With eager reaping, the longest time between a change and the next check for empty containers, milliseconds. */
 const eagerReapMs = 50;
 
-/** A server takes the options of the embedded one, but its tick is ZooKeeper's usual one of 2,000 ms by default. */
+/** The same options as for the embedded server, except that `tickTimeMs` defaults to ZooKeeper's usual 2,000 ms. */
 export interface EnsembleSettings
   extends Pick<
     EmbeddedServerOptions,
@@ -39,11 +39,11 @@ export interface EnsembleSettings
   readonly members?: number;
 }
 
-/** ZooKeeper servers that keep one tree in agreement. */
+/** A simulated ensemble: ZooKeeper servers that replicate one tree. */
 export class SimulatedEnsemble {
   readonly members: readonly Member[];
   readonly #ground: Ground;
-  /** Settles elections. The simulation leaves out the messages with which real servers do that. */
+  /** Runs elections. The simulation does not model the election messages of real servers. */
   readonly #referee: Host;
   #epoch = 0;
   #isElecting = false;
@@ -51,9 +51,9 @@ export class SimulatedEnsemble {
   #reapsEagerly = false;
   #isReapDue = false;
 
-  /** @param name the beginning of its members' names */
+  /** @param name the prefix of its members' names */
   constructor(ground: Ground, name: string, { members: size = 3, ...options }: EnsembleSettings) {
-    if (!(Number.isSafeInteger(size) && size > 0)) throw new InvalidArgumentError(`members: ${size} is no count`);
+    checkInteger("members", size, { min: 1, max: Number.MAX_SAFE_INTEGER });
     this.#ground = ground;
     this.#referee = ground.host("election", "server");
     const peers: Peers = {
@@ -79,11 +79,11 @@ export class SimulatedEnsemble {
 
   member(id: number): Member {
     const member = this.members[id - 1];
-    if (member === undefined) throw new RangeError(`there is no member ${id}`);
+    if (member === undefined) throw new RangeError(`member ${id} does not exist`);
     return member;
   }
 
-  /** Kills the process at once. Its data on disk stays. */
+  /** Kills the member immediately. Its data on disk is kept. */
   kill(id: number): void {
     this.#tell(id, "is killed");
     this.member(id).kill();
@@ -107,20 +107,20 @@ export class SimulatedEnsemble {
   }
 
   resume(id: number): void {
-    this.#tell(id, "goes on");
+    this.#tell(id, "resumes");
     this.member(id).host.thaw();
   }
 
-  /** Splits the ensemble: nothing passes between these members and all others. Clients reach all. */
+  /** Partitions these members from all others. Clients still reach every member. */
   partition(ids: readonly number[]): void {
     this.#ground.story.add(
-      () => `${ids.map((id) => this.member(id).name).join(" and ")} cannot talk to the other servers`,
+      () => `${ids.map((id) => this.member(id).name).join(" and ")} cannot reach the other servers`,
     );
     this.#silence((one, other) => ids.includes(one.id) !== ids.includes(other.id));
   }
 
   heal(): void {
-    this.#ground.story.add(() => "all servers can talk to each other");
+    this.#ground.story.add(() => "the partition heals");
     this.#silence(() => false);
   }
 
@@ -129,7 +129,10 @@ export class SimulatedEnsemble {
     this.#atLeader((leading) => leading.reap());
   }
 
-  /** While this is on, the leader deletes a container within 50 ms of its last child. A real leader may do that at any moment. */
+  /**
+   * While enabled, the leader deletes a container within 50 ms after its last child is deleted. A real leader may do so
+   * at any time.
+   */
   setEagerReaping(isOn: boolean): void {
     this.#ground.story.add(() => `eager reaping of containers is ${isOn ? "on" : "off"}`);
     this.#reapsEagerly = isOn;
@@ -147,8 +150,8 @@ export class SimulatedEnsemble {
   }
 
   /**
-   * Deletes a znode and all its descendants in one transaction, as an operator who ignores ACLs, as soon as there is a leader. A leader that
-   * fails at that moment may lose the transaction: `onCommit()` reports whether it happened.
+   * Deletes a znode and all its descendants in one transaction, ignoring ACLs, as soon as there is a leader. If the
+   * leader fails at that moment, the transaction may be lost; `onCommit()` reports whether it committed.
    *
    * @throws InvalidArgumentError for the root, a path in `/zookeeper`, or an invalid path
    */
@@ -163,8 +166,9 @@ export class SimulatedEnsemble {
   }
 
   /**
-   * Stops all members, replaces their data by a backup, and starts them. The sessions of the backup return with their ephemeral znodes, and
-   * later sessions are unknown. The next epoch is the one after the backup's: if there was an election in between, zxids go back and repeat.
+   * Stops all members, replaces their data with a backup, and starts them. The backup's sessions return with their
+   * ephemeral znodes, and later sessions are unknown. The next epoch follows the backup's, so if there was an election
+   * in between, zxids go back and repeat.
    *
    * @throws RangeError if this ensemble did not take the snapshot
    */
@@ -187,7 +191,8 @@ export class SimulatedEnsemble {
   }
 
   /**
-   * Calls `listener` after each change of the data, before any client learns of it. If it throws, the run fails. It must be synchronous.
+   * Calls `listener` after each commit, before any client can observe it. The listener must be synchronous. If it
+   * throws, the run fails.
    *
    * @returns a function that removes the listener
    */
@@ -264,7 +269,7 @@ export class SimulatedEnsemble {
     if (best !== undefined) {
       const epoch = ++this.#epoch;
       const voters = free.filter((member) => member !== best && this.#canTalk(best, member));
-      // The promise counts at once: an earlier leader must not commit any more changes that this one does not know.
+      // The promise takes effect immediately, so that an earlier leader cannot commit changes that the new one lacks.
       for (const member of [best, ...voters]) member.log.promised = epoch;
       best.host.after(0, () => {
         if (best.role.name !== "looking" || best.log.promised !== epoch) return;
@@ -272,13 +277,13 @@ export class SimulatedEnsemble {
         for (const member of voters) leading.admit(member);
       });
     }
-    // Members that were left out try again.
+    // Members that are still looking retry.
     this.#electSoon();
   }
 
   /**
-   * Finds the member that knows most, among those that a majority votes for. Nobody votes for a member that knows less, so no acknowledged
-   * change is lost.
+   * Finds the most up-to-date member that can win a majority. No member votes for one with an older log, so no
+   * acknowledged change is lost.
    */
   #best(looking: readonly Member[]): Member | undefined {
     const votesFor = (one: Member): number =>

@@ -2,7 +2,7 @@ import type { Entry } from "./proposal.ts";
 import type { Follower, Leader, Peer, Self, Tie } from "./roles.ts";
 import { syncLimitTicks } from "./roles.ts";
 
-/** The role of a member while another one leads: it takes over the leader's changes, a little later. */
+/** The follower role: replicates the leader's log. */
 export class Following implements Follower {
   readonly name = "following" as const;
   readonly leader: Peer;
@@ -10,10 +10,10 @@ export class Following implements Follower {
   readonly #tie: Tie;
   readonly #self: Self;
   readonly #timer: ReturnType<typeof setInterval>;
-  /** The sessions, with their timeouts, whose clients this member has heard from since it last told the leader. */
+  /** The sessions that were active since the last report to the leader, with their timeouts. */
   #touched = new Map<bigint, number>();
   #heardAt: number;
-  /** The leader has its majority, and this member has every change that was committed before. */
+  /** True once the leader has a quorum and this member has all previously committed changes. */
   isActive = false;
 
   constructor(self: Self, leader: Peer, leading: Leader, tie: Tie) {
@@ -23,7 +23,7 @@ export class Following implements Follower {
     this.#tie = tie;
     this.#heardAt = self.host.monotonicMs;
     this.#timer = setInterval(() => {
-      // After a freeze, the member first handles the messages that came meanwhile.
+      // After a freeze, handle the queued messages first.
       if (this.#isAlone) self.host.after(0, () => this.#isAlone && self.role === this && self.look());
     }, self.tickTimeMs / 2);
     this.#acknowledge();
@@ -60,7 +60,7 @@ export class Following implements Follower {
     this.ask((leading) => leading.heard(this.#self, touched));
   }
 
-  /** Asks the leader something, as long as it still leads and has not given this member up. */
+  /** Sends a request to the leader. It is dropped if the leader has stepped down or disconnected this member. */
   ask(question: (leading: Leader) => void): void {
     this.#self.tell(this.leader, () => {
       if (this.#tie.isOpen && this.leader.role === this.#leading) question(this.#leading);

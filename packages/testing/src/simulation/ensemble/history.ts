@@ -2,7 +2,7 @@ import type { Stat } from "@quorate/protocol";
 import type { ServerState } from "../../embedded/server-state.ts";
 import type { Entry } from "./proposal.ts";
 
-/** A znode after a commit. The object changes with later commits: copy what you keep. */
+/** A znode after a commit. Later commits mutate this object, so copy any values that you keep. */
 export interface CommittedZnode {
   readonly data: Uint8Array | null;
   stat(): Stat;
@@ -14,11 +14,11 @@ export type Commit = {
   /** All znodes after the change, by path. Valid only during the call of the listener. */
   readonly znodes: ReadonlyMap<string, CommittedZnode>;
 } & (
-  | /** A client's write (a rejected one too), the start or end of a session, or a change that the servers made by themselves. */
+  | /** A client's write (even a rejected one), the start or end of a session, or a change that the servers initiated. */
   { readonly kind: "transaction" }
   /** An operator deleted `path` with all its descendants. */
   | { readonly kind: "delete"; readonly path: string }
-  /** The data went back to `snapshot`. */
+  /** The data was restored from `snapshot`. */
   | { readonly kind: "restore"; readonly snapshot: EnsembleSnapshot }
 );
 
@@ -26,7 +26,10 @@ export type Commit = {
 export interface EnsembleSnapshot {
   /** The last transaction in the backup. */
   readonly zxid: bigint;
-  /** The backup holds the changes up to this time of the world, except those that an earlier restore has undone. Milliseconds. */
+  /**
+   * The simulated time of the backup, in milliseconds. It has all changes up to then, except those undone by an earlier
+   * restore.
+   */
   readonly takenAt: number;
 }
 
@@ -52,7 +55,7 @@ export class History {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** @returns false if the change is known already: every member applies it, and again when it replays its log */
+  /** @returns false for a duplicate: every member applies each change, and applies it again when it replays its log */
   add(entry: Entry, { tree }: ServerState): boolean {
     const { zxid, proposal } = entry;
     if (this.#isRestoring || zxid <= (this.#changes.at(-1)?.entry.zxid ?? 0n)) return false;
@@ -70,13 +73,13 @@ export class History {
   }
 
   /**
-   * @param load gives the entries to the members, and returns the state of one
+   * @param load loads the entries into the members, and returns the state of one member
    * @throws RangeError if this ensemble did not take the snapshot
    */
   restore(snapshot: EnsembleSnapshot, load: (entries: readonly Entry[]) => ServerState): void {
     const changes = this.#snapshots.get(snapshot);
     if (changes === undefined) throw new RangeError("the snapshot must come from snapshot() of the same ensemble");
-    // Members that stop replay their old logs, and none of that is new.
+    // Stopping members replay their old logs, which must not count as new commits.
     this.#isRestoring = true;
     const { tree } = load(changes.map(({ entry }) => entry));
     this.#isRestoring = false;

@@ -8,18 +8,18 @@ import { majorityOf, syncLimitTicks } from "./roles.ts";
 
 interface Voter extends Tie {
   readonly peer: Peer;
-  /** The member's role until it follows. */
+  /** The member's role before it starts following. */
   readonly was: Role;
   /** Length of the leader's log that the member has on its disk. */
   acknowledged: number;
-  /** Length of the committed log, as the leader last told the member; undefined before that. */
+  /** The committed log length that was last sent to the member; undefined before the first message. */
   toldCommitted: number | undefined;
   heardAt: number;
-  /** Whether the member was silent at the last beat. */
+  /** Whether the member had timed out at the last heartbeat. */
   wasSilent: boolean;
 }
 
-/** The role of a member while it leads: it orders the changes, and it alone ends sessions. */
+/** The leader role: orders all changes and expires sessions. */
 export class Leading implements Leader {
   readonly name = "leading" as const;
   readonly epoch: number;
@@ -27,7 +27,7 @@ export class Leading implements Leader {
   readonly #size: number;
   readonly #followers = new Map<number, Voter>();
   readonly #expiry: ExpiryQueue<bigint>;
-  /** The sessions that nobody has begun to end, each with the member that serves it; undefined until a member claims the session. */
+  /** The member that owns each session that is not closing; undefined until a member claims the session. */
   readonly #servedBy = new Map<bigint, number | undefined>();
   readonly #timers: (() => void)[] = [];
   #syncs: { readonly upTo: number; readonly done: () => void }[] = [];
@@ -48,7 +48,7 @@ export class Leading implements Leader {
     return this.#isActive;
   }
 
-  /** Begins. A server on its own needs no votes, so it commits at once. */
+  /** Starts leading. A single server needs no votes, so it commits immediately. */
   start(): void {
     this.#commit();
   }
@@ -61,9 +61,9 @@ export class Leading implements Leader {
     const { log, host } = this.#self;
     const { role } = peer;
     if (role.name !== "looking") return;
-    // The member knows of a later leader, or of more changes than this one, so they elect anew.
+    // The member has seen a later leader or a longer log, so a new election is needed.
     if (peer.log.promised > this.epoch || peer.log.isAheadOf(log)) return this.#self.look();
-    // The member is on its way to this leader already. A new connection would close the one that it is about to speak on.
+    // The member is already joining this leader. A new connection would close the one that it is about to use.
     if (this.#followers.get(peer.id)?.was === role) return;
     this.#forget(peer);
     const { from, entries } = log.difference(peer.log);
@@ -77,7 +77,7 @@ export class Leading implements Leader {
       wasSilent: false,
     };
     this.#followers.set(peer.id, voter);
-    // These entries are of no use if the member has followed another leader meanwhile: then it lacks different ones.
+    // If the member has followed another leader in the meantime, it needs different entries, so these are discarded.
     this.#self.tell(peer, () => peer.role === role && peer.follow(this.#self, this, voter, from, entries));
   }
 
@@ -138,7 +138,7 @@ export class Leading implements Leader {
   }
 
   stop(): void {
-    // Late messages of followers must not start it again: it would end sessions in the next leader's name.
+    // Late messages from followers must not restart expiry, or this member would expire the next leader's sessions.
     this.#servedBy.clear();
     this.#expiry.clear();
     for (const stop of this.#timers) stop();
@@ -146,7 +146,7 @@ export class Leading implements Leader {
     this.#followers.clear();
   }
 
-  /** Forgets a follower. Its messages that have not arrived yet on this connection are lost. */
+  /** Removes a follower. Its messages that are still in flight on this connection are lost. */
   #forget(peer: Peer): boolean {
     const voter = this.#followers.get(peer.id);
     if (voter !== undefined) voter.isOpen = false;
@@ -158,7 +158,10 @@ export class Leading implements Leader {
     this.#self.tell(peer, () => peer.following(this.epoch) !== undefined && peer.look());
   }
 
-  /** Applies a change to the known sessions, before anybody agrees to it. @returns the reason if the leader refuses the change; otherwise 0 */
+  /**
+   * Validates a proposal and updates session ownership before the vote. @returns an error code if it is rejected;
+   * otherwise 0
+   */
   #considered(proposal: Proposal, ticket: Ticket | undefined): number {
     if (proposal.kind === "open") this.#track(proposal.sessionId, proposal.timeoutMs, ticket?.memberId);
     if (proposal.kind === "close") {
@@ -183,7 +186,7 @@ export class Leading implements Leader {
     for (const follower of [...this.#followers.values()]) {
       const { peer, heardAt, wasSilent } = follower;
       follower.wasSilent = host.monotonicMs - heardAt > syncLimitTicks * tickTimeMs;
-      // A leader that was frozen goes on for one more beat, and answers its clients.
+      // A leader that was frozen keeps serving its clients for one more heartbeat.
       if (follower.wasSilent && wasSilent) this.lost(peer);
       else this.#self.tell(peer, () => peer.following(this.epoch)?.pinged());
     }

@@ -13,7 +13,7 @@ import { Leading } from "./leading.ts";
 import { apply, type Entry, inWords, Log, type Proposal, type Ticket } from "./proposal.ts";
 import type { Follower, Leader, Looking, Peer, Role, Self, Tie } from "./roles.ts";
 
-/** Makes a new object each time. So others can tell whether a member has been looking ever since. */
+/** Returns a new object each time, so that an identity check shows whether a member has changed roles in between. */
 function looking(): Looking {
   return { name: "looking", isActive: false, stop: () => {} };
 }
@@ -26,21 +26,21 @@ export interface Peers {
   readonly name: string;
   readonly size: number;
   readonly options: ResolvedServerOptions;
-  /** A member looks for a leader. */
+  /** Called when a member starts looking for a leader. */
   looks(): void;
-  /** The others notice it, because its connections close. */
+  /** Called when a member dies. The others notice, because its connections close. */
   died(member: Member): void;
   /** A member has applied a change. */
   applied(member: Member, entry: Entry): void;
 }
 
-/** One server. Its copy of the znodes comes from the same changes in the same order as every other copy. */
+/** One simulated server. Every member applies the same changes in the same order to its own copy of the tree. */
 export class Member implements Self, Authority {
   readonly id: number;
   readonly name: string;
   readonly log: Log = new Log();
   readonly #peers: Peers;
-  /** Everything that is in memory. */
+  /** The in-memory state, which a crash discards. */
   #core: ServerCore;
   #applied = 0;
   #host: Host;
@@ -50,8 +50,9 @@ export class Member implements Self, Authority {
   #sessions = 0;
   #clockOffsetMs = 0;
   /**
-   * Whether this member keeps the connections of sessions that expire, and goes on answering reads and heartbeats over them. Real servers rarely do so:
-   * when a client resumes its session while its last connection closes, they may forget which connection serves the session.
+   * Whether this member keeps the connections of expired sessions open, and keeps responding to reads and pings on
+   * them. Real servers occasionally do: if a client resumes its session while its previous connection is closing, they
+   * can lose track of the session's connection.
    */
   keepsExpired = false;
 
@@ -114,7 +115,7 @@ export class Member implements Self, Authority {
     this.#host.clockOffsetMs = offsetMs;
   }
 
-  /** The member applies the next change that a client makes here, and breaks the connection before the answer. */
+  /** Applies the next write that a client sends to this member, then closes the connection without responding. */
   loseReply(): void {
     this.#core.failures.add({ when: "after", op: changes });
   }
@@ -176,7 +177,7 @@ export class Member implements Self, Authority {
       const isAlive = leading.revalidate(claim, this.id);
       this.#fromLeader(leading, () => {
         if (!isAlive) return resumed(undefined);
-        // This member may not have reached the change that opened the session.
+        // This member may not have applied the transaction that opened the session yet.
         const { sessionId: id, password, timeoutMs } = claim;
         const session = this.state.sessions.adopt({ id, password: Buffer.from(password), timeoutMs });
         session.timeoutMs = timeoutMs;
@@ -193,7 +194,7 @@ export class Member implements Self, Authority {
     if (this.#role.name !== "looking") this.#role.touch(id, timeoutMs);
   }
 
-  /** A follower does not ask its leader. */
+  /** A follower does not check with its leader. */
   serves({ id }: Session): boolean {
     return this.#role.name !== "leading" || this.#role.isServedBy(id, this.id);
   }
@@ -204,18 +205,18 @@ export class Member implements Self, Authority {
     request: unknown,
     changed: (outcome: Outcome) => void,
   ): void {
-    // The client may prove more identities before the member makes the change.
+    // Copied, because the client may add identities before the change is applied.
     const proven = [...identities];
     this.#propose({ kind: "request", sessionId: session.id, identities: proven, command, request }, changed);
   }
 
-  /** The leader itself has nothing to catch up with, and does not ask whether it still leads. */
+  /** The leader has nothing to catch up on, and does not verify that it is still the leader. */
   sync(done: () => void): void {
     if (this.#role.name === "leading") return done();
     this.#askLeader((leading) => leading.sync(() => this.#fromLeader(leading, done)));
   }
 
-  /** The result comes when this member makes the change. It never comes if the member loses its leader before. */
+  /** Calls back when this member applies the change, or never if it loses its leader first. */
   #propose(proposal: Proposal, answered: (outcome: Outcome) => void): void {
     const ticket: Ticket = { memberId: this.id, number: ++this.#tickets };
     this.#waiting.set(ticket.number, answered);
@@ -232,7 +233,7 @@ export class Member implements Self, Authority {
     else if (this.#role.name === "following") this.#role.ask(question);
   }
 
-  /** Runs something once the leader's message reaches this member; at once if this member leads. */
+  /** Runs a callback when the leader's message reaches this member, or immediately if this member is the leader. */
   #fromLeader(leading: Leader, then: () => void): void {
     if (this.#role === leading) return then();
     const { epoch } = leading;
@@ -249,7 +250,7 @@ export class Member implements Self, Authority {
       this.#waiting.delete(ticket.number);
       answered?.(outcome);
     }
-    // A client that closed its session has its answer, and is gone already.
+    // A client that closed its own session already has its response and has disconnected.
     if (proposal.kind === "close" && !this.keepsExpired)
       (outcome.reply as Session | undefined)?.connection?.drop("expired");
   }

@@ -7,7 +7,7 @@ import type { ServerState } from "../../embedded/server-state.ts";
 import { isValidPath, walk } from "../../embedded/tree/paths.ts";
 import type { Transaction } from "../../embedded/tree/znode.ts";
 
-/** A change that gets its place in the order from the leader. Every member applies it to the same state, with the same result. */
+/** A change that the leader orders. Every member applies it to the same state, with the same result. */
 export type Proposal =
   | { readonly kind: "open"; readonly sessionId: bigint; readonly password: Buffer; readonly timeoutMs: number }
   | { readonly kind: "close"; readonly sessionId: bigint }
@@ -18,7 +18,7 @@ export type Proposal =
       readonly command: Command;
       readonly request: unknown;
     }
-  /** An empty container, or a znode whose time to live is over. */
+  /** Deletes an empty container or an expired TTL node. */
   | { readonly kind: "reap"; readonly path: string }
   /** An operator deletes a znode with all its descendants. */
   | { readonly kind: "delete"; readonly path: string }
@@ -26,9 +26,12 @@ export type Proposal =
 
 export interface Entry extends Transaction {
   readonly proposal: Proposal;
-  /** The reason if the leader refuses the change; 0 if only the znodes can still prevent it. A refused change has its place all the same. */
+  /**
+   * The error code if the leader rejected the change, otherwise 0; applying it can still fail. A rejected change also
+   * consumes a zxid.
+   */
   readonly err: number;
-  /** The member that waits for the result, and the number by which it knows the change. */
+  /** The member that is waiting for the result, and its number for the request. */
   readonly ticket: Ticket | undefined;
 }
 
@@ -43,10 +46,10 @@ export function checkDeletable(path: string): void {
   throw new InvalidArgumentError(`path must name a znode below the root and outside of /zookeeper, got ${path}`);
 }
 
-/** Only reads leave watches, so a change needs no watcher. */
+/** Only reads set watches, so a write needs no watcher. */
 const nobody = { sessionId: 0n, notify: (): void => {} };
 
-/** Makes the change. */
+/** Applies a log entry to a member's state. */
 export function apply(state: ServerState, entry: Entry): Outcome {
   return state.apply(entry, (transaction) =>
     outcomeOf(() => {
@@ -86,7 +89,7 @@ function made(state: ServerState, proposal: Proposal, transaction: Transaction):
   }
 }
 
-/** Leaves out the data, which may be secret. */
+/** Describes an entry for the event log. Omits the data, which may be secret. */
 export function inWords({ proposal, err }: Entry): string {
   if (proposal.kind === "reap") return `${proposal.path} is reaped`;
   if (proposal.kind === "delete") return `an operator deletes ${proposal.path}`;
@@ -94,18 +97,21 @@ export function inWords({ proposal, err }: Entry): string {
   const session = `session 0x${proposal.sessionId.toString(16)}`;
   if (proposal.kind === "open") return `${session} begins`;
   if (proposal.kind === "close") return `${session} ends`;
-  const refused = err === 0 ? "" : `, refused with ${errorName(err)}`;
+  const refused = err === 0 ? "" : `, rejected with ${errorName(err)}`;
   return `${session}: ${proposal.command.name} ${[...pathsOf(proposal.request)].join(" ")}${refused}`;
 }
 
-/** The changes that a member has on its disk, in the order of the leader that proposed them. */
+/** A member's on-disk transaction log. */
 export class Log {
   readonly #entries: Entry[] = [];
-  /** Number of changes that a majority has. They stay, whichever member leads. */
+  /** The number of entries that a majority has. They survive leader changes. */
   committed = 0;
-  /** Epoch of the last leader whose whole log this is. Of two logs, the one with the later epoch has every committed change. */
+  /**
+   * The epoch of the last leader that this log was synchronized with. Of two logs, the one with the later epoch has
+   * every committed change.
+   */
   epoch = 0;
-  /** The member follows no leader of an earlier epoch than this any more. */
+  /** The member no longer follows leaders of earlier epochs than this. */
   promised = 0;
 
   get length(): number {
@@ -136,7 +142,7 @@ export class Log {
     return { from, entries: this.#entries.slice(from) };
   }
 
-  /** Replaces the whole log by that of a backup. */
+  /** Replaces the whole log with that of a backup. */
   restore(entries: readonly Entry[]): void {
     this.#entries.length = 0;
     for (const entry of entries) this.append(entry);
@@ -145,9 +151,9 @@ export class Log {
     this.promised = this.epoch;
   }
 
-  /** Drops the entries that only this member had been told of, and takes the leader's instead. */
+  /** Truncates the uncommitted entries from `from` on, and appends the leader's. */
   replace(from: number, entries: readonly Entry[]): void {
-    if (from < this.committed) throw new Error("a change that a majority had would be lost: the simulation is wrong");
+    if (from < this.committed) throw new Error("bug in the simulation: a committed change would be lost");
     this.#entries.splice(from, this.#entries.length - from, ...entries);
   }
 }

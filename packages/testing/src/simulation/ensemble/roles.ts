@@ -3,7 +3,7 @@ import type { ServerState } from "../../embedded/server-state.ts";
 import type { Host } from "../time/host.ts";
 import type { Entry, Log, Proposal, Ticket } from "./proposal.ts";
 
-/** A member gives the others up after this many of ZooKeeper's ticks without a message. The leader sends one every half tick. */
+/** A member disconnects a peer after this many ticks without a message. The leader pings every half tick. */
 export const syncLimitTicks = 5;
 
 export function majorityOf(members: number): number {
@@ -22,11 +22,11 @@ export interface Peer {
   readonly host: Host;
   readonly log: Log;
   readonly role: Role;
-  /** Takes the entries that it lacks from the leader's log, and follows, unless it has promised a later leader not to. */
+  /** Syncs with the leader's log and starts following, unless it has promised to follow a later leader. */
   follow(leader: Peer, leading: Leader, tie: Tie, from: number, entries: readonly Entry[]): void;
-  /** Its role under the leader of this epoch; undefined if that is over. */
+  /** Its follower role in this epoch; undefined if it no longer has that role. */
   following(epoch: number): Follower | undefined;
-  /** Gives its leader up, and serves nobody until there is a new one. */
+  /** Enters the LOOKING state, and serves no clients until there is a new leader. */
   look(): void;
 }
 
@@ -40,7 +40,7 @@ export interface Self extends Peer {
   tell(peer: Peer, what: () => void): void;
   /** Commits this much of the log, and applies it. */
   commit(length: number): void;
-  /** Adds the change to the story, for people who read how a run went. */
+  /** Adds the change to the run's event log. */
   tellStory(entry: Entry): void;
 }
 
@@ -60,20 +60,20 @@ export interface Leader {
   /** Sends a member the entries that it lacks. The member follows once they have arrived. */
   admit(peer: Peer): void;
   lost(peer: Peer): void;
-  /** Gives a change its place in the order, and tells the followers. */
+  /** Assigns a zxid to a change and sends it to the followers. */
   propose(proposal: Proposal, ticket?: Ticket): void;
   /** Proposes to delete the empty containers and the expired TTL znodes. */
   reap(): void;
   /** A follower has this much of the log on its disk. */
   acknowledged(peer: Peer, length: number): void;
-  /** A follower gives a sign of life, with the sessions whose clients it has heard from, and their timeouts. */
+  /** Handles a follower's heartbeat, which lists its active sessions and their timeouts. */
   heard(peer: Peer, sessions: ReadonlyMap<bigint, number>): void;
   touch(sessionId: bigint, timeoutMs: number): void;
-  /** Whether the session lives that a client wants back. If so, this member serves it from now on. */
+  /** Whether the session that a client wants to resume is still valid. If so, this member now owns it. */
   revalidate(claim: Claim, memberId: number): boolean;
   /** Whether this member serves the session, as far as the leader knows. */
   isServedBy(sessionId: bigint, memberId: number): boolean;
-  /** Calls back once every earlier proposal is committed; at once if that is so already. */
+  /** Calls back once every earlier proposal is committed, or immediately if there is none pending. */
   sync(done: () => void): void;
   stop(): void;
 }
@@ -82,13 +82,13 @@ export interface Follower {
   readonly name: "following";
   readonly epoch: number;
   readonly leader: Peer;
-  /** Whether the leader has its majority, and this member has every change that was committed before. */
+  /** True once the leader has a quorum and this member has all previously committed changes. */
   readonly isActive: boolean;
   proposed(at: number, entry: Entry): void;
   committed(length: number): void;
   pinged(): void;
   touch(sessionId: bigint, timeoutMs: number): void;
-  /** Asks the leader something, as long as it still leads. */
+  /** Sends a request to the leader. It is dropped if the leader has stepped down. */
   ask(question: (leading: Leader) => void): void;
   stop(): void;
 }

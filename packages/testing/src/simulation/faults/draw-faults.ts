@@ -22,14 +22,14 @@ export interface FaultTargets extends Stage {
   readonly course: Course;
   readonly ensembles: readonly SimulatedEnsemble[];
   readonly processes: readonly SimulatedProcess[];
-  /** Faults that have happened, by their number. */
+  /** The numbers of the faults that were injected. */
   readonly struck: Set<number>;
 }
 
-/** The inputs that decide a run. */
+/** The inputs that determine a run. */
 export interface Course {
   readonly seed: number;
-  /** The faults to leave out, by their number in the order of the seed. */
+  /** The numbers of the faults to skip. Faults are numbered in the order in which the seed generates them. */
   readonly spared: ReadonlySet<number>;
 }
 
@@ -58,20 +58,23 @@ const faultsByKind: Readonly<Record<FaultKind, readonly Kind[]>> = {
 export interface FaultOptions {
   /** The classes to draw from, each equally often. Default `["outages"]`: faults of servers, connections and processes. */
   readonly kinds?: readonly FaultKind[];
-  /** The subtrees in which `"deletes"` strike. Default `["/"]`: any znode outside of `/zookeeper`. */
+  /** The subtrees that `"deletes"` targets. Default `["/"]`: any znode outside `/zookeeper`. */
   readonly paths?: readonly string[];
-  /** The processes that faults strike. Default all. */
+  /** The processes that faults target. Default all. */
   readonly processes?: readonly SimulatedProcess[];
   /** How often something fails, on average. Default `"6s"`. */
   readonly every?: Duration;
-  /** The time of the world at which all faults end. Default never. */
+  /** The simulated time at which all faults end. Default never. */
   readonly until?: Duration;
 }
 
 /** No fault lasts longer than this, milliseconds. */
 const longestMs = 20_000;
 
-/** Numbers a choice of kinds, 0 for the default, so that calls with different kinds draw independent faults. */
+/**
+ * Maps a set of kinds to a stream number (0 for the default), so that calls with different kinds draw independent
+ * faults.
+ */
 function streamOf(kinds: readonly FaultKind[]): number {
   const known = Object.keys(faultsByKind);
   if (kinds.length === 0 || !kinds.every((kind) => known.includes(kind))) {
@@ -80,14 +83,14 @@ function streamOf(kinds: readonly FaultKind[]): number {
   return kinds.reduce((bits, kind) => bits | (1 << known.indexOf(kind)), 0) - 1;
 }
 
-/** Takes one random number: its whole part selects the class, and its fraction the fault. */
+/** Uses one random number: its integer part selects the class, and its fraction selects the fault. */
 function drawKind(kinds: readonly FaultKind[], random: SeededRandom): Kind {
   const drawn = random.float() * kinds.length;
   const faults = faultsByKind[kinds[Math.floor(drawn)] as FaultKind];
   return faults[Math.floor((drawn % 1) * faults.length)] as Kind;
 }
 
-/** Lets one fault after the other happen. They depend on the seed alone: a fault that is left out changes none of the others. */
+/** Schedules a sequence of faults. They depend only on the seed, so skipping one does not change the others. */
 export function drawFaults(world: FaultTargets, options: FaultOptions): void {
   const { every = "6s", until, kinds = ["outages"], paths = ["/"], processes = world.processes } = options;
   const stream = streamOf(kinds);
@@ -117,7 +120,7 @@ export function drawFaults(world: FaultTargets, options: FaultOptions): void {
       const ensemble = world.ensembles[Math.floor(drawn.server * world.ensembles.length)];
       if (ensemble === undefined) return;
       const { members, leader } = ensemble;
-      // Faults of the leader matter most, so it gets more than its share.
+      // Leader faults matter most, so the leader is picked more often.
       const member =
         drawn.chance < 0.3 && leader !== undefined ? leader : members[Math.floor(drawn.server * members.length)];
       if (member === undefined) return;

@@ -6,7 +6,7 @@ import type { SimulatedProcess } from "../process.ts";
 import { SeededRandom } from "../random.ts";
 import type { Stage } from "../world-context.ts";
 
-/** The target of a fault, and the numbers that shape it. */
+/** The target and parameters of one fault. */
 export interface Scene {
   readonly ground: Stage;
   readonly ensemble: SimulatedEnsemble;
@@ -17,11 +17,11 @@ export interface Scene {
   readonly paths: readonly string[];
   /** Duration of the fault, milliseconds. */
   readonly ms: number;
-  /** Selects one of the forms that this kind of fault has. */
+  /** A random number that selects a variant of the fault. */
   readonly chance: number;
 }
 
-/** Makes the fault. @returns a function that ends it; nothing, if the fault is over at once or does not apply */
+/** Injects a fault. @returns a function that ends it, or undefined if the fault is instantaneous or does not apply */
 export type Kind = (scene: Scene) => (() => void) | undefined;
 
 function links({ ground, member, process }: Scene): readonly [toMember: Link, toProcess: Link] | undefined {
@@ -34,8 +34,8 @@ const silence: Kind = (scene) => {
   if (both === undefined) return undefined;
   const { process, member, chance, ground } = scene;
   const struck = chance < 0.25 ? [both[0]] : chance < 0.5 ? [both[1]] : both;
-  const ways = chance < 0.25 ? "towards" : chance < 0.5 ? "from" : "between it and";
-  ground.story.add(() => `${process?.name} hears nothing: silence ${ways} ${member.name}`);
+  const direction = chance < 0.25 ? "to" : chance < 0.5 ? "from" : "to and from";
+  ground.story.add(() => `${process?.name} loses all packets ${direction} ${member.name}`);
   for (const link of struck) link.setSilent(true);
   return () => {
     for (const link of struck) link.setSilent(false);
@@ -46,7 +46,7 @@ const delay: Kind = (scene) => {
   const both = links(scene);
   if (both === undefined) return undefined;
   const delayMs = Math.round(scene.chance * 2_000);
-  scene.ground.story.add(() => `${scene.process?.name} and ${scene.member.name} are ${delayMs} ms apart`);
+  scene.ground.story.add(() => `the latency between ${scene.process?.name} and ${scene.member.name} rises by ${delayMs} ms`);
   for (const link of both) link.delayMs = delayMs;
   return () => {
     for (const link of both) link.delayMs = 0;
@@ -78,7 +78,7 @@ const ofMembers: readonly Kind[] = [
     return undefined;
   },
   ({ ground, member }) => {
-    ground.story.add(() => `${member.name} keeps the connections of sessions that expire`);
+    ground.story.add(() => `${member.name} keeps the connections of expired sessions open`);
     member.keepsExpired = true;
     return () => {
       member.keepsExpired = false;
@@ -110,7 +110,7 @@ export const outages: readonly Kind[] = [...ofMembers, ...ofMembers, ...ofProces
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
 
-/** A step of NTP, a machine that booted with a stale clock, and a wrong date. */
+/** Models an NTP step, a machine that booted with a stale clock, and a wrong date. */
 const clockOffsetsMs = [-dayMs, -20 * minuteMs, -3_000, 3_000, 20 * minuteMs, dayMs];
 
 /** The oldest backup that an operator restores, milliseconds. */
@@ -122,7 +122,7 @@ const failoverMs = 1_000;
 /** About the time that a write takes, milliseconds. */
 const roundTripMs = 3;
 
-/** Gives a fault as many numbers as it needs, without changing those of later faults. */
+/** Gives a fault its own generator, so that its draws do not affect later faults. */
 function randomOf({ chance }: Scene): SeededRandom {
   return new SeededRandom(chance * 2 ** 32);
 }
@@ -134,7 +134,10 @@ export const eagerReaping: Kind = ({ ensemble }) => {
   return () => ensemble.setEagerReaping(false);
 };
 
-/** Every second deletion follows a client's transaction closely: races last for a round trip, and a random moment rarely falls into one. */
+/**
+ * Half of the deletions closely follow a client's transaction: races last one round trip, so a random moment rarely
+ * hits one.
+ */
 export const deletion: Kind = (scene) => {
   const random = randomOf(scene);
   const strike = (): void => deleteSomething(scene, random);

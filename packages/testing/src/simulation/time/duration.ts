@@ -1,11 +1,13 @@
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+import { parseDurationMs } from "@quorate/core/internal";
 
-/** A time of a world: milliseconds, or a text such as `"30s"`, `"5m"` and `"1.5h"`. */
+/** Simulated time: milliseconds, or a string such as `"30s"`, `"5m"` or `"1.5h"`. */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h"}`;
 
+/** @throws RangeError unless the value is a Duration, or a string of milliseconds without a unit */
 export function millisecondsOf(duration: Duration): number {
   if (typeof duration === "number" && Number.isFinite(duration) && duration >= 0) return duration;
-  const [, count, unit = "ms"] = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(String(duration)) ?? [];
-  if (count === undefined) throw new RangeError(`${String(duration)} is no duration such as "30s", "5m" or 1500`);
-  return Number(count) * (unitsMs[unit] as number);
+  const text = String(duration);
+  const ms = text.endsWith("d") ? undefined : (parseDurationMs(text) ?? parseDurationMs(`${text}ms`));
+  if (ms === undefined) throw new RangeError(`a duration must be like "30s", "5m" or 1500, got ${text}`);
+  return ms;
 }

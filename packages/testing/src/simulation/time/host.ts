@@ -1,10 +1,10 @@
 import { type ClockMemory, swapClockMemory } from "@quorate/core/internal";
 import type { Occurrence, Place, Schedule } from "./schedule.ts";
 
-/** The moment at which every world begins, by its wall clocks: milliseconds since 1970. */
+/** The wall-clock time at which every world starts, in milliseconds since 1970. */
 export const beginningMs = 1_767_225_600_000;
 
-/** The rounding error that sums of clocks can have, milliseconds. */
+/** The tolerance for floating-point error in clock arithmetic, in milliseconds. */
 const roundingMs = 1e-6;
 
 /** The longest time that a program's first turn takes after a freeze, milliseconds. */
@@ -18,33 +18,36 @@ export function checkClockOffset(offsetMs: number): void {
 /** The purpose of a host. The servers of a simulation use neither promises nor ticks. */
 export type Use = "program" | "server";
 
-/** The state that hosts share: the time of the world, and the host that runs now. */
+/** The state that all hosts share: the simulated time and the running host. */
 export interface Timeline {
   readonly schedule: Schedule;
   now: number;
-  /** The host whose code runs. An occurrence and all its promise reactions belong to one host. */
+  /** The host whose code is running. An event and all its promise reactions belong to one host. */
   current: Host;
-  /** The program that ran last. Clients remember its clocks; servers do not ask for them. */
+  /** The program that ran last. Clients cache readings of its clocks; servers do not. */
   lastProgram: Host;
-  /** Decides the order of hosts that have something due at the same moment. */
+  /** Breaks ties between hosts that have events due at the same time. */
   rankOf(hostId: number, dueAt: number): number;
 }
 
-/** Something that is due by a host's own clock. The host stores its time in this object. */
+/** A timer on a host's own clock. The host stores the deadline in this object. */
 export interface Alarm {
   dueAt: number;
   occurrence: Occurrence | undefined;
   ring(): void;
 }
 
-/** Marks the function that reads the next message of a connection. After a freeze a host reads its connections in any order, as real servers do. */
+/**
+ * Marks a callback as a read from a connection. After a freeze, a host reads its connections in random order, as real
+ * servers do.
+ */
 export function reading(readNext: () => void): () => void {
   return Object.assign(readNext, { isReading: true });
 }
 
 /**
- * One process on a machine of its own, with its schedule and its clocks. While it is frozen nothing happens there; everything due happens
- * when it thaws. Once it is dead nothing ever happens there again.
+ * One process on its own machine, with its own timers and clocks. A frozen host runs nothing, and catches up when it
+ * thaws. A dead host never runs again.
  */
 export class Host implements Place {
   readonly name: string;
@@ -57,14 +60,17 @@ export class Host implements Place {
   readonly #onDeath = new Set<() => void>();
   #state: "running" | "frozen" | "dead" = "running";
   #held: (() => void)[] = [];
-  /** While a turn of the event loop lasts, messages arrive that the program reads before it comes to its immediates. */
+  /**
+   * The end of the current event loop turn. Messages that arrive before then are read before the program's immediates
+   * run.
+   */
   #turnEndsAt = 0;
-  /** The monotonic clock: its value at a moment of the world, and its speed. */
+  /** The monotonic clock: its value at one simulated time, and its rate. */
   #clock = { at: 0, shows: 1_000, rate: 1 };
   /** How long the machine was suspended, in total. */
   #sleptMs = 0;
   #asleepSince: number | undefined;
-  /** The clock readings that clients of this process remember, while another process runs. */
+  /** Saves the clock readings that this process's clients have cached, while another process runs. */
   #clockMemory: ClockMemory | undefined;
 
   constructor(name: string, id: number, timeline: Timeline, use: Use) {
@@ -82,33 +88,33 @@ export class Host implements Place {
     return this.#state === "running";
   }
 
-  /** Gives the value of `performance.now()`. */
+  /** The value of `performance.now()`. */
   get monotonicMs(): number {
     const { at, shows, rate } = this.#clock;
     return shows + ((this.#asleepSince ?? this.#timeline.now) - at) * rate;
   }
 
-  /** The time since the machine started, sleep included, as `os.uptime()` has it, but in milliseconds. */
+  /** The time since boot including sleep, like `os.uptime()` but in milliseconds. */
   get uptimeMs(): number {
     return this.monotonicMs + this.#sleptMs;
   }
 
-  /** Gives the value of `Date.now()`. */
+  /** The value of `Date.now()`. */
   get wallMs(): number {
     return beginningMs + this.uptimeMs + this.clockOffsetMs;
   }
 
-  /** Runs something here after this many milliseconds of the world. */
+  /** Runs a callback on this host after a simulated delay. */
   after(delayMs: number, run: () => void): Occurrence {
     return this.at(this.#timeline.now + delayMs, run);
   }
 
-  /** Runs something here at a moment of the world. Actions for the same moment keep their order. */
+  /** Runs a callback on this host at a simulated time. Callbacks for the same time keep their order. */
   at(dueAt: number, run: () => void): Occurrence {
     return this.#timeline.schedule.add(dueAt, this.#timeline.rankOf(this.id, dueAt), this, run);
   }
 
-  /** Lets the alarm ring after this many milliseconds of this host's monotonic clock, and cancels its earlier time. */
+  /** Schedules or reschedules the alarm, with a delay on this host's monotonic clock. */
   set(alarm: Alarm, delayMs: number): void {
     this.callOff(alarm);
     alarm.dueAt = this.monotonicMs + delayMs;
@@ -120,10 +126,10 @@ export class Host implements Place {
     if (this.#alarms.delete(alarm) && alarm.occurrence !== undefined) alarm.occurrence.run = undefined;
   }
 
-  /** Calls `tell` once when this process dies. @returns a function that takes this back */
-  onDeath(tell: () => void): () => void {
-    this.#onDeath.add(tell);
-    return () => this.#onDeath.delete(tell);
+  /** Calls `listener` once when this process dies. @returns a function that removes the listener */
+  onDeath(listener: () => void): () => void {
+    this.#onDeath.add(listener);
+    return () => this.#onDeath.delete(listener);
   }
 
   kill(): void {
@@ -131,23 +137,23 @@ export class Host implements Place {
     this.#state = "dead";
     this.#held = [];
     this.#alarms.clear();
-    const told = [...this.#onDeath];
+    const listeners = [...this.#onDeath];
     this.#onDeath.clear();
-    for (const tell of told) tell();
+    for (const listener of listeners) listener();
   }
 
-  /** Stops all code here while time goes on: a long pause of the garbage collector, or SIGSTOP. */
+  /** Pauses all code on this host while its clocks keep running, like a long garbage collection or SIGSTOP. */
   freeze(): void {
     if (this.#state === "running") this.#state = "frozen";
   }
 
-  /** Puts the machine to sleep, as a laptop sleeps: the monotonic clock stands still, the wall clock goes on. */
+  /** Suspends the machine, like a sleeping laptop: the monotonic clock stops, and the wall clock keeps running. */
   suspend(): void {
     this.freeze();
     if (this.#state === "frozen") this.#asleepSince ??= this.#timeline.now;
   }
 
-  /** Ends a freeze or a sleep. Everything that came due meanwhile happens now: in order, but see `reading()`. */
+  /** Ends a freeze or a suspension. Overdue events run now, in order, except for reads; see `markAsRead()`. */
   thaw(): void {
     if (this.#state !== "frozen") return;
     this.#state = "running";
@@ -168,9 +174,9 @@ export class Host implements Place {
     for (const run of held) this.after(0, "isReading" in run ? (reads.pop()?.run ?? run) : run);
   }
 
-  /** Sets the speed of this host's clocks: 1.01 gains a hundredth. */
+  /** Sets the rate of this host's clocks: 1.01 runs 1% fast. */
   setClockRate(rate: number): void {
-    // While the host sleeps, its clock stands at the moment when it fell asleep.
+    // While the host is suspended, its clock stays at the time of the suspension.
     this.#setClock({ at: this.#asleepSince ?? this.#timeline.now, shows: this.monotonicMs, rate });
   }
 
@@ -184,12 +190,12 @@ export class Host implements Place {
     const { now } = this.#timeline;
     const leftMs = Math.max(0, alarm.dueAt - this.monotonicMs) / this.#clock.rate;
     alarm.occurrence = this.at(leftMs > 0 ? now + leftMs : Math.max(now, this.#turnEndsAt), () => {
-      // The alarm may be armed once more, if its host has slept meanwhile. It may also have rung already, or be called off.
+      // The alarm may have been rearmed after a suspension, or it may already have fired or been cancelled.
       if (this.monotonicMs >= alarm.dueAt - roundingMs && this.#alarms.delete(alarm)) alarm.ring();
     });
   }
 
-  /** Runs something here: later if this host is frozen, never if it is dead. */
+  /** Runs a callback on this host: later if the host is frozen, never if it is dead. */
   enter(run: () => void): void {
     if (this.#state === "dead") return;
     if (this.#state === "frozen") {

@@ -3,27 +3,24 @@ import { realTimers } from "@quorate/core/internal";
 
 const { setImmediate: nextTurn, nextTick } = realTimers;
 
-/** After this many occurrences the real event loop has a turn, for everything else that goes on in this process. */
+/** Yield to the real event loop after this many events, so that other work in this process can run. */
 const occurrencesPerTurn = 64;
 
 const settled = Promise.resolve();
 
-/**
- * Finds the moment at which everything is over that follows from an occurrence without time passing: promise reactions, ticks, and files that
- * are read.
- */
+/** Detects when all immediate consequences of an event have finished: promise reactions, ticks and file reads. */
 export class Reactions {
   readonly #then: () => void;
   #occurrences = 0;
-  /** The number of the last look, if no file was read then. */
+  /** The async id of the last check, if no file was being read then. */
   #quietAt = 0;
 
-  /** @param then called at each such moment */
+  /** @param then called each time the consequences have finished */
   constructor(then: () => void) {
     this.#then = then;
   }
 
-  /** To call after each occurrence. */
+  /** Call this after each event. */
   readonly follow = (): void => {
     void settled.then(this.#tickLater);
   };
@@ -32,14 +29,14 @@ export class Reactions {
   readonly #tickLater = (): void => nextTick(this.#look);
 
   readonly #look = (): void => {
-    // Node.js numbers ticks, and all its other callbacks.
+    // Node.js assigns consecutive async ids to ticks and all other callbacks.
     const own = executionAsyncId();
     const next = new AsyncResource("Simulation").asyncId();
     const isQuiet = own === this.#quietAt + 1;
     this.#quietAt = 0;
-    // Another tick may wait behind this one.
+    // Another tick may be queued after this one.
     if (next !== own + 1) return this.follow();
-    // If nothing has begun since the last look without open files, no file is being read.
+    // If nothing has started since the last check that found no file reads, there are still none.
     if (!isQuiet && isReading()) return void nextTurn(this.follow);
     this.#quietAt = next;
     if (++this.#occurrences % occurrencesPerTurn === 0) nextTurn(this.#then);
@@ -47,7 +44,10 @@ export class Reactions {
   };
 }
 
-/** Node.js loads modules and reads files in real time, and the world waits for that. If promises read a file, it waits until the file is closed. */
+/**
+ * Node.js loads modules and reads files in real time, so the world waits. With `fs/promises`, it waits until the file
+ * is closed.
+ */
 function isReading(): boolean {
   return process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq") || name === "CloseReq");
 }

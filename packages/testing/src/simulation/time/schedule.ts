@@ -1,19 +1,19 @@
-/** A place where code runs. */
+/** Runs scheduled callbacks. Implemented by `Host`. */
 export interface Place {
-  /** Whether nothing follows from the code here once it has returned, such as promise reactions. */
+  /** True if its callbacks leave no asynchronous work, such as promise reactions. */
   readonly isPlain: boolean;
   enter(run: () => void): void;
 }
 
-/** Something that will happen. */
+/** A scheduled event. */
 export interface Occurrence {
-  /** Milliseconds of the world. */
+  /** Simulated time, in milliseconds. */
   readonly dueAt: number;
-  /** Decides the order of occurrences that are due at the same moment. */
+  /** Breaks ties between events that are due at the same time. */
   readonly rank: number;
   readonly sequence: number;
   readonly place: Place;
-  /** Undefined once it is called off. */
+  /** Undefined once the event is cancelled. */
   run: (() => void) | undefined;
 }
 
@@ -22,7 +22,7 @@ function isBefore(a: Occurrence, b: Occurrence): boolean {
   return a.rank === b.rank ? a.sequence < b.sequence : a.rank < b.rank;
 }
 
-/** All occurrences, ordered by time in a heap. Of equal rank, the one added first comes first. */
+/** A min-heap of events, ordered by time, then by rank, then by insertion. */
 export class Schedule {
   readonly #heap: Occurrence[] = [];
   #sequence = 0;
@@ -42,7 +42,7 @@ export class Schedule {
     return occurrence;
   }
 
-  /** Takes out the next occurrence, and skips those that were called off. */
+  /** Removes and returns the next event that is not cancelled. */
   take(): Occurrence | undefined {
     for (;;) {
       const first = this.#shift();

@@ -19,7 +19,7 @@ export interface Surroundings {
   readonly transport: Transport;
 }
 
-/** The last world's surroundings stay, because timers that somebody has kept still ask for them. */
+/** Kept after a world ends, because code that holds on to its timers still reads it. */
 let surroundings: Surroundings;
 const current = (): Host => surroundings.current;
 const builtin = (name: string): object => process.getBuiltinModule(name) as object;
@@ -32,7 +32,7 @@ const simulatedPerformance = { now: () => current().monotonicMs, timeOrigin: beg
 
 type Replacements = readonly (readonly [owner: object, members: object])[];
 
-/** The replacements are the same in every world, so that code that the engine has made fast stays fast in the next one. */
+/** All worlds use the same replacement functions, so that JIT-optimized code stays optimized across runs. */
 const replacements: Replacements = [
   [globalThis, { ...timers, Date: simulatedDate() }],
   [builtin("node:timers"), timers],
@@ -59,14 +59,14 @@ const replacements: Replacements = [
   [Socket.prototype, { connect: refuseToLeave }],
 ];
 
-/** For suites that run in a world from their first hook to their last: the test runner calls them from outside of any asynchronous context. */
+/** For suites that run entirely inside a world. The test runner calls their hooks outside any async context. */
 const wholeThread: SimulationScope = { isInside: () => true, exit: (run) => run() };
 
 /**
- * Replaces the process's own clocks, timers, randomness and connections by those of a world, for code that knows nothing of it. This covers
- * the globals, and everything that modules have imported from Node.js already. Code outside of `scope` still gets the originals.
+ * Replaces the process's clocks, timers, randomness and connections with simulated ones. This covers the globals and
+ * bindings that modules have already imported from Node.js. Code outside `scope` still gets the originals.
  *
- * @returns a function that restores everything; within another call it does nothing
+ * @returns a function that restores the originals; a nested call does nothing
  */
 export function takeOver(scope: SimulationScope = wholeThread): () => void {
   if (isSimulationRunning()) return () => {};
@@ -122,7 +122,7 @@ function scoped(simulated: unknown, original: unknown): PropertyDescriptor {
   return { writable: true, value };
 }
 
-/** Makes this the world that has taken over. @returns a function that ends that */
+/** Makes this world the active one. @returns a function that deactivates it */
 export function surroundWith(world: Surroundings): () => void {
   surroundings = world;
   resetClock();
@@ -149,7 +149,7 @@ function filled<T extends ArrayBufferView>(view: T): T {
 }
 
 function refuseToAsk(name: string): never {
-  throw new Error(`a question for ${name} to the name servers would leave the simulation`);
+  throw new Error(`a DNS lookup of ${name} would leave the simulation`);
 }
 
 function refuseToLeave(...args: readonly unknown[]): never {

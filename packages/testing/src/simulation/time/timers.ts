@@ -62,7 +62,7 @@ class SimulatedTimer implements Alarm {
   }
 }
 
-/** Programs may keep a timer as a number, and stop it by that number. */
+/** Programs may convert a timer to a number, and clear it by that number. */
 class TimerIds {
   readonly #ids = new WeakMap<SimulatedTimer, number>();
   readonly #timers = new Map<number, WeakRef<SimulatedTimer>>();
@@ -90,7 +90,7 @@ function delayOf(delayMs: unknown): number {
   return ms >= 1 && ms <= 2 ** 31 - 1 ? Math.trunc(ms) : 1;
 }
 
-/** The timers of Node.js, for the host that runs when they are called. */
+/** Simulated Node.js timer functions. Each timer belongs to the host that creates it. */
 export function timersOf(current: () => Host): Readonly<Record<string, (...args: never[]) => unknown>> {
   const start = (delayMs: number, repeats: boolean, callback: Callback, args: unknown[]): SimulatedTimer =>
     new SimulatedTimer(current(), delayMs, repeats, callback, args);
@@ -115,7 +115,10 @@ interface Waiting {
   readonly signal?: AbortSignal;
 }
 
-/** `node:timers/promises`, and `AbortSignal.timeout`, made of the global timers at the moment of the call. So they follow the clock behind those. */
+/**
+ * `node:timers/promises`, implemented with the global timers that are installed at call time, so that it uses their
+ * clock.
+ */
 export const promisedTimers = {
   setTimeout: <T>(delayMs?: number, value?: T, options: Waiting = {}): Promise<T | undefined> =>
     settled(

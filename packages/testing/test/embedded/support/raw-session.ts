@@ -14,22 +14,22 @@ import {
 } from "@quorate/protocol";
 import { vi } from "vitest";
 
-/** A bound for a server that hangs, not for one that is slow. */
+/** Generous, so that only a hung server times out. */
 const patient = { timeout: 45_000, interval: 1 };
 
 export interface RawReply extends ReplyHeader {
-  /** What is behind the header. */
+  /** The bytes after the header. */
   readonly body: Buffer;
 }
 
 export type Said = { readonly kind: "event"; readonly event: WatcherEvent } | ({ readonly kind: "reply" } & RawReply);
 
-/** A TCP connection that says whatever a test wants it to, frame by frame. */
+/** A TCP connection on which a test can send arbitrary frames. */
 export class RawConnection {
   readonly socket: Socket;
   readonly #decoder = new FrameDecoder();
   readonly frames: Buffer[] = [];
-  /** What came, where it is no frames. */
+  /** The received bytes, if they are not parsed as frames. */
   bytes: Buffer = Buffer.alloc(0);
   isClosed = false;
 
@@ -68,7 +68,7 @@ export class RawConnection {
   }
 }
 
-/** A session of one's own making. */
+/** A session on a raw connection. */
 export class RawSession extends RawConnection {
   #lastXid = 0;
   response: ConnectResponse | undefined;
@@ -107,7 +107,7 @@ export class RawSession extends RawConnection {
     }
   }
 
-  /** The reply of an operation that is granted; its error code otherwise. */
+  /** Returns the reply if the operation succeeds, otherwise its error code. */
   async request<Name extends OperationName>(
     name: Name,
     request: OperationTypes[Name]["request"],
