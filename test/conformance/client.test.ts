@@ -37,7 +37,7 @@ describe.each(targets)("a client of $name", (target) => {
     return opening;
   }
 
-  /** A client behind a proxy that can take its server away. */
+  /** Opens a client through a fault proxy. */
   async function openBehindProxy(options: ConnectOptions = {}): Promise<{ client: Client; proxy: FaultProxy }> {
     const proxy = await FaultProxy.listen({ target: addressOf(server) });
     opened.unshift(proxy);
@@ -65,7 +65,7 @@ describe.each(targets)("a client of $name", (target) => {
     for (const resource of opened.splice(0).toReversed()) await resource[Symbol.asyncDispose]();
   });
 
-  test("znodes come, change and go", async () => {
+  test("create(), get(), set(), children() and delete() round-trip data and stats", async () => {
     const created = await client.create("/a/b", "one", { parents: true });
     expect(created).toMatchObject({ path: "/a/b", stat: { version: 0, dataLength: 3, ephemeralOwner: 0n } });
     const { data, stat } = await client.get("/a/b");
@@ -82,7 +82,7 @@ describe.each(targets)("a client of $name", (target) => {
     await client.sync("/");
   });
 
-  test("what is asked in one go is answered in that order, whatever it is", async () => {
+  test("pipelined requests of any kind resolve in request order", async () => {
     const asked = Array.from({ length: 50 }, (_, round) => [
       client.create(`/${round}`, "1"),
       client.set(`/${round}`, "2"),
@@ -104,14 +104,14 @@ describe.each(targets)("a client of $name", (target) => {
     ]);
   });
 
-  test("data is bytes, empty or null, each for itself", async () => {
+  test("get() distinguishes null, empty and binary data", async () => {
     for (const data of [null, new Uint8Array(0), new Uint8Array([0, 255, 128])]) {
       const { path } = await client.create("/data-", data, { mode: "persistent-sequential" });
       expect((await other.get(path)).data).toEqual(data);
     }
   });
 
-  test("refusals are typed, and name the path as the client knows it", async () => {
+  test("server errors have typed classes and report the path without the chroot", async () => {
     await client.create("/a/b", null, { parents: true });
     const refused: readonly (readonly [Promise<unknown>, typeof ServerError, string])[] = [
       [client.get("/missing"), NoNodeError, "/missing"],
@@ -127,7 +127,7 @@ describe.each(targets)("a client of $name", (target) => {
     expect(await failureOf(client.reconfig({ leaving: [3] }))).toMatchObject({ code: "RECONFIG_DISABLED" });
   });
 
-  test("a transaction is all or nothing, and tells what failed", async () => {
+  test("a transaction is atomic, and its error identifies the failed operation", async () => {
     const results = await client
       .transaction()
       .create("/a", "1")
@@ -141,7 +141,7 @@ describe.each(targets)("a client of $name", (target) => {
     expect(text((await client.get("/a")).data)).toBe("2");
   });
 
-  test("a session's znodes go with it, and who watches hears of it", async () => {
+  test("close() deletes the session's ephemeral znodes and notifies their watchers", async () => {
     const { path } = await client.create("/e-", null, { mode: "ephemeral-sequential" });
     expect((await other.exists(path))?.ephemeralOwner).toBe(client.session.id);
     expect(await client.ephemerals()).toEqual([path]);
@@ -153,12 +153,13 @@ describe.each(targets)("a client of $name", (target) => {
     expect(await other.exists(path)).toBeUndefined();
   });
 
-  test("watches of every mode see their own, in order", async () => {
+  test("node, children and recursive watches each report their own events in order", async () => {
     const modes = ["node", "children", "recursive"] as const;
     const watches = modes.map((mode) => client.watch("/w", { mode }));
     const [node = [], children = [], tree = []] = watches.map((watch) => follow(watch));
     await Promise.all(watches.map(({ ready }) => ready));
-    // Up to 3.8 a list beside a recursive watch is read anew after each event, and one read may cover two changes: wait for every watch.
+    // Up to 3.8, a child list under a recursive watch is reread after each event, and one read may cover two changes.
+    // So wait for every watch.
     for (const [change, told] of [
       [() => other.create("/w"), [1, 1, 1]],
       [() => other.create("/w/child"), [1, 2, 2]],
@@ -176,7 +177,7 @@ describe.each(targets)("a client of $name", (target) => {
     expect(tree).toEqual([...branch, "deleted /w/child", "deleted /w"]);
   });
 
-  test("a cache follows the tree", async () => {
+  test("cache() stays in sync with the tree", async () => {
     await other.create("/c/old", "1", { parents: true });
     await using cache = await client.cache("/c");
     expect(statesOf(cache.entries())).toEqual(await treeOf(other, "/c"));
@@ -185,7 +186,7 @@ describe.each(targets)("a client of $name", (target) => {
     await eventually(() => expect(statesOf(cache.entries())).toEqual(tree));
   });
 
-  test("identities open what is closed to others", async () => {
+  test("addAuth() grants access to a znode with a digest ACL", async () => {
     const auth = { scheme: "digest", username: "jo", password: "secret" } as const;
     const jo = await open({ auth });
     await jo.create("/jo", "mine", { acl: creatorAcl });
@@ -195,7 +196,7 @@ describe.each(targets)("a client of $name", (target) => {
     expect(await client.whoAmI()).toContainEqual({ authScheme: "digest", user: "jo" });
   });
 
-  test("containers and znodes with a time to live", async () => {
+  test("the server reaps empty containers and expired TTL nodes", async () => {
     await client.create("/container", null, { mode: "container" });
     await client.create("/container/last");
     await client.create("/ttl", null, { ttlMs: 1 });
@@ -203,7 +204,7 @@ describe.each(targets)("a client of $name", (target) => {
     await eventually(async () => (await client.children("/")).length === 0);
   });
 
-  test("the session is what the server grants", async () => {
+  test("negotiatedTimeoutMs is clamped to the server's limits", async () => {
     for (const [sessionTimeoutMs, granted] of [
       [100, sessionBounds.minMs],
       [3_000, 3_000],
@@ -213,7 +214,7 @@ describe.each(targets)("a client of $name", (target) => {
     }
   });
 
-  test("a session outlives its connection, with its znodes and watches", async () => {
+  test("a session keeps its ephemeral znodes and watches across a reconnect", async () => {
     const { client: cut, proxy } = await openBehindProxy({ retry: {} });
     const { id } = cut.session;
     await cut.create("/e", null, { mode: "ephemeral" });
@@ -224,14 +225,15 @@ describe.each(targets)("a client of $name", (target) => {
     await eventually(() => seen.length > 0);
     expect(seen).toEqual(["resync /w"]);
     expect(cut.session.id).toBe(id);
-    // Who hears of a gap reads, which reaches the server behind the watch: what changes before that is found by reading.
+    // After a resync the application rereads. That read follows the restored watch to the server, so no change is
+    // missed.
     expect(await cut.exists("/w")).toBeUndefined();
     await other.create("/w");
     await eventually(() => seen.includes("created /w"));
     expect(await cut.ephemerals()).toEqual(["/e"]);
   });
 
-  test("a session that is away for too long is gone, and its client goes on with another", async () => {
+  test("a session expires after a long disconnection, and the client opens a new one", async () => {
     const { client: lost, proxy } = await openBehindProxy({ sessionTimeoutMs: sessionBounds.minMs });
     const { session } = lost;
     await lost.create("/e", null, { mode: "ephemeral" });

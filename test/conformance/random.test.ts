@@ -8,20 +8,20 @@ import { script } from "./support/steps.ts";
 import { transcribe } from "./support/transcript.ts";
 import { type RunningTarget, type Target, targets } from "./targets.ts";
 
-/** Another seed, and more runs, for a longer search. */
+/** Set a different seed and more runs for a longer search. */
 const seed = Number(process.env["QUORATE_SEED"] ?? 38);
 const numRuns = Number(process.env["QUORATE_RUNS"] ?? 20);
 
-/** Ends the search for a smaller counterexample in time to tell of the one there is. */
+/** Stops shrinking early enough to report the counterexample before the test times out. */
 const searchBoundMs = 40_000;
 
 const reference = targets.find(({ isReference, isOfRecordedVersion }) => isReference && isOfRecordedVersion);
-// The steps ask for whatever a server offers: only a driver that can do it all is comparable.
+// The steps use every server feature, so only drivers with all capabilities can be compared.
 const isAble = ({ driver }: Target): boolean => driver().capabilities.size === allCapabilities.size;
 const others = targets.filter(isAble).filter(({ isReference }) => !isReference);
 
 describe.skipIf(reference === undefined).each(others)("$name", (target) => {
-  test(`does whatever it is asked as the reference does, seed ${seed}`, async () => {
+  test(`random operations give the same results as on the reference, seed ${seed}`, async () => {
     await using expected = await (reference as Target).start();
     await using running = await target.start();
     await fc.assert(

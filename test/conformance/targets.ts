@@ -6,21 +6,21 @@ import { isNativeExpected } from "../support/by-driver/expected.ts";
 import type { RealCluster } from "./support/real-cluster.ts";
 import { options, recordedVersion } from "./support/settings.ts";
 
-/** What not every target has. */
+/** Features that only some targets have. */
 export type Feature =
   /** Several members: a session can move from one to another. */
   "members" | "sasl";
 
-/** Servers and a driver to reach them by: what the suite runs against. */
+/** A combination of servers and a driver that the suite runs against. */
 export interface Target {
   readonly name: string;
-  /** Its answers are the ones to be expected of all others. */
+  /** Whether its responses define the expected results for all other targets. */
   readonly isReference: boolean;
-  /** Whether it answers as the transcripts say. Where not, only what holds for every version is tested. */
+  /** Whether it matches the transcripts' version. If not, only the version-independent tests run. */
   readonly isOfRecordedVersion: boolean;
   readonly driver: () => Driver;
   readonly features: ReadonlySet<Feature>;
-  /** Cases in which its driver does not do what a driver may leave to the server, and why. */
+  /** The cases that this driver handles differently from the server, with the reasons. */
   readonly differs?: Readonly<Record<string, string>>;
   start(): Promise<RunningTarget>;
 }
@@ -38,7 +38,7 @@ function realCluster({ servers, version }: RealCluster): Target {
     driver: () => wireDriver(),
     features: new Set<Feature>(["members", "sasl"]),
     async start() {
-      // Shared by all files, and stopped by who started it.
+      // Shared by all files. The global setup stops it.
       return { servers, async [Symbol.asyncDispose]() {} };
     },
   };
@@ -56,13 +56,13 @@ const embeddedServer: Target = {
   },
 };
 
-const looksAtPaths = "the C client refuses such paths itself";
+const looksAtPaths = "the C client rejects such paths itself";
 const byCClient = {
-  "an odd name before the number": looksAtPaths,
-  "a sequential znode of an odd path": looksAtPaths,
+  "sequential creates with a dot or slash before the number": looksAtPaths,
+  "sequential creates with invalid paths": looksAtPaths,
 };
 
-/** The same servers by another driver. What it cannot do is skipped. */
+/** The same servers through the native driver. Unsupported cases are skipped. */
 function byNative(target: Target): Target {
   return {
     ...target,
@@ -76,5 +76,5 @@ function byNative(target: Target): Target {
 const cluster = inject("conformance");
 const byWire: readonly Target[] = [...(cluster === null ? [] : [realCluster(cluster)]), embeddedServer];
 
-/** A further driver is a further line here. */
+/** To test another driver, add it here. */
 export const targets: readonly Target[] = [...byWire, ...(isNativeExpected ? byWire.map(byNative) : [])];

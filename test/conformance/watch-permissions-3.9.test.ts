@@ -10,7 +10,7 @@ import { superUser, tickTimeMs } from "./support/settings.ts";
 import { transcribe } from "./support/transcript.ts";
 import { TranscriptFile } from "./support/transcript-file.ts";
 
-/** What servers of 3.9.6 show, who also answer `exists` by the ACL, and after a reconnect. Recorded as the others are. */
+/** The transcripts of 3.9.6, which also checks ACLs for `exists` and after a reconnect. Recorded like the others. */
 const expected = new TranscriptFile("watch-permissions-3.9");
 const isRecording = Boolean(process.env["QUORATE_RECORD"]);
 const home = process.env["QUORATE_CONFORMANCE"] === "embedded" ? undefined : homeOfRelease("3.9");
@@ -24,8 +24,8 @@ async function show(connectString: string): Promise<void> {
   }
 }
 
-describe("who may not read a znode learns nothing of it", () => {
-  test.skipIf(home === undefined)("from a server of 3.9", async () => {
+describe("a session without read permission gets no information about a znode", () => {
+  test.skipIf(home === undefined)("on a real 3.9 server", async () => {
     await using ensemble = await startEnsemble({
       nodes: 1,
       tickTimeMs,
@@ -37,7 +37,7 @@ describe("who may not read a znode learns nothing of it", () => {
     if (isRecording) expected.save(watchPermissions.map(({ name }) => name));
   });
 
-  test.skipIf(isRecording)("from the embedded server", async () => {
+  test.skipIf(isRecording)("on the embedded server", async () => {
     await using server = await EmbeddedServer.start({ tickTimeMs, superDigest: superUser.digest });
     await show(server.connectString);
   });

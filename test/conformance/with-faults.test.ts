@@ -7,14 +7,15 @@ import { drawScene } from "./with-faults/scene.ts";
 import { search } from "./with-faults/search.ts";
 import { realServers } from "./with-faults/servers.ts";
 
-/** For whoever looks for differences: `QUORATE_RUNS=20 QUORATE_SEED=100`. */
+/** To search for differences, set for example `QUORATE_RUNS=20 QUORATE_SEED=100`. */
 const { QUORATE_RUNS: runs, QUORATE_SEED: seed } = process.env;
 const first = Number(seed ?? 1);
 const scenes = Number(runs ?? 1);
 
-// Not in every run, as real servers under faults take another course each time: what they did once, test/simulation/with-faults holds the model to.
+// Opt-in, because real servers under faults are nondeterministic. test/simulation/with-faults.test.ts checks recorded
+// runs.
 test.skipIf(runs === undefined && seed === undefined)(
-  `what clients see of real servers under faults they may see of simulated ones, seed ${first}`,
+  `the simulation can reproduce the client histories of real servers under faults, seed ${first}`,
   async () => {
     await using ensemble = await startEnsemble({
       tickTimeMs,

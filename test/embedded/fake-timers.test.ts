@@ -74,7 +74,7 @@ describe.for(["before", "after"])("with fake timers installed %s connect()", (wh
     expect(await schedule.history()).toHaveLength(1);
   });
 
-  test("timeoutMs ends a call when the test advances past it, or else in real time", async () => {
+  test("timeoutMs expires when the test advances fake time past it, or otherwise in real time", async () => {
     await using scene = await open();
     await new Mutex(scene.client, "/lock").acquire();
     const other = new Mutex(scene.client, "/lock");

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { lined } from "../support/lock-line.ts";
 
-/** What befalls everybody at once: the server loses its data, stands still for longer than any session, or starts again. */
+/** Faults that affect all clients: the server loses its data, freezes for longer than any session, or restarts. */
 
 let server: EmbeddedServer;
 let clients: readonly [Client, Client];
@@ -17,7 +17,7 @@ let terms: Term[];
 
 beforeEach(async () => {
   server = await EmbeddedServer.start({ tickTimeMs: 200 });
-  // Not the shortest: where nothing is to happen they live through a moment in which this process stands still.
+  // Longer than the minimum, so that the sessions survive a brief stall of this process.
   const open = (): Promise<Client> => connect(server.connectString, { sessionTimeoutMs: 2_500 });
   clients = [await open(), await open()];
   terms = [];
@@ -39,7 +39,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** One leads by its own word, and it is the first in line by the server's. */
+/** Waits until exactly one participant holds a term, and it is first in the server's queue. */
 async function oneLeads(): Promise<void> {
   await eventually(async () => {
     const held = terms.filter((term) => isHeld(term));
@@ -57,7 +57,7 @@ function isHeld(term: Term): boolean {
   }
 }
 
-test("all data lost: one is elected again, members are back, locks can be had", async () => {
+test("after the server loses all data, a leader is elected, group members rejoin and a waiter acquires the lock", async () => {
   const [one, two] = clients;
   const group = new Group(one, "/group");
   const members = [await group.join("one", "1"), await new Group(two, "/group").join("two", "2")];
@@ -74,7 +74,7 @@ test("all data lost: one is elected again, members are back, locks can be had", 
   expect(terms[0]?.signal.reason).toMatchObject({ code: "LEASE_LOST", reason: "deadline-passed" });
 });
 
-test("all data lost and other data written: a configuration and a shared value follow", async () => {
+test("after the server loses all data, ConfigWatcher and SharedValue pick up newly written values", async () => {
   const [one] = clients;
   await one.create("/config", JSON.stringify("before"));
   await using config = await ConfigWatcher.open(one, "/config");
@@ -89,7 +89,7 @@ test("all data lost and other data written: a configuration and a shared value f
   await server.close();
   server = await EmbeddedServer.start({ port, tickTimeMs: 200 });
   await using another = await connect(server.connectString);
-  // Its zxids count from the beginning again.
+  // The new server's zxids start from zero again.
   await another.create("/config", JSON.stringify("after"));
   await eventually(() => config.value === "after" && !config.stale && values.at(-1) === "after");
   await another.set("/config", JSON.stringify("later"));
@@ -97,14 +97,14 @@ test("all data lost and other data written: a configuration and a shared value f
   expect(values).toEqual(["before", "after", "later"]);
 });
 
-test("frozen for longer than the sessions: nobody believes in what it holds before the server lets it go", async () => {
+test("when the server freezes beyond the session timeout, clients drop their leases before it expires their sessions", async () => {
   const [one, two] = clients;
   const node = await EphemeralNode.keep(one, "/node");
   const lease = await new Mutex(one, "/lock").acquire();
   const old = [one.session.id, two.session.id];
   server.freeze();
   await eventually(() => clients.every(({ state }) => state === "lost"));
-  // By their own clocks: the server has not said a word, nor expired anything.
+  // The clients used their own clocks: the server has sent nothing and expired nothing.
   expect(server.leaks().sessions).toEqual(expect.arrayContaining(old));
   expect([lease.signal.reason, terms[0]?.signal.reason]).toMatchObject([
     { reason: "deadline-passed" },
@@ -121,7 +121,7 @@ test("frozen for longer than the sessions: nobody believes in what it holds befo
   await eventually(() => server.leaks().sessions.every((id) => !old.includes(id)));
 });
 
-test("started again within the sessions' time: nothing has happened", async () => {
+test("a restart within the session timeout causes no writes and keeps leases, terms and ephemeral znodes", async () => {
   const [one, two] = clients;
   const node = await EphemeralNode.keep(one, "/node");
   const lease = await new Mutex(one, "/lock").acquire();

@@ -12,7 +12,7 @@ import { providersHere } from "../support/providers.ts";
 
 const providers = process.platform === "linux" ? await providersHere() : [];
 
-/** Of containers the ports that are published, of processes all. */
+/** The published ports of containers, or all listening ports of processes. */
 async function socketsOf(label: string, pids: readonly string[]): Promise<readonly Listening[]> {
   if (pids.length > 0) return (await Promise.all(pids.map(listeningOf))).flat();
   const { stdout } = await promisify(execFile)("docker", [
@@ -26,7 +26,7 @@ async function socketsOf(label: string, pids: readonly string[]): Promise<readon
   return (await listening()).filter(({ port }) => ports.has(port));
 }
 
-test.each(providers)("the members of an ensemble for tests listen on loopback alone, provider %s", async (provider) => {
+test.each(providers)("ZooKeeperEnsemble members listen only on loopback, provider %s", async (provider) => {
   const mark = `${process.pid}-listening`;
   const config = { "admin.enableServer": true, "admin.serverPort": 0 };
   await using ensemble = await startEnsemble({
@@ -37,14 +37,14 @@ test.each(providers)("the members of an ensemble for tests listen on loopback al
     ...(provider === "process" && { config }),
   });
   const sockets = await socketsOf(`org.quorate.listening=${mark}`, provider === "process" ? await childServers() : []);
-  // Each process has a port for clients, one for elections and the admin server's, and the leader one for its followers.
+  // Each process has a client port, an election port and an admin port. The leader also has a quorum port.
   expect(sockets).toHaveLength(provider === "process" ? 3 * ensemble.members.length + 1 : ensemble.members.length);
   expect(sockets.filter(({ isLoopback }) => !isLoopback)).toEqual([]);
 });
 
-test.each(providers)("those of a standing ensemble do too, provider %s", async (provider) => {
+test.each(providers)("LocalCluster members listen only on loopback, provider %s", async (provider) => {
   const directory = await mkdtemp(join(tmpdir(), "quorate-listening-"));
-  const mark = `${process.pid}-standing`;
+  const mark = `${process.pid}-local-cluster`;
   try {
     const labels = { "org.quorate.listening": mark };
     const ensemble = await LocalCluster.create(directory, { provider, nodes: 2, firstPort: 23_400, labels });

@@ -19,7 +19,7 @@ afterEach(() => {
 });
 
 let nobody: RefusingPort;
-/** Of a registry where nobody listens. */
+/** An image on a registry that refuses connections. */
 let image: string;
 
 beforeAll(async () => {
@@ -29,28 +29,28 @@ beforeAll(async () => {
 
 afterAll(() => nobody[Symbol.asyncDispose]());
 
-describe.skipIf(provider === "process")("Docker answers and cannot get the image", () => {
-  test.skipIf(!isJavaHere)("processes serve, and a warning says so", async () => {
+describe.skipIf(provider === "process")("when Docker is reachable but cannot pull the image", () => {
+  test.skipIf(!isJavaHere)("start() falls back to processes and emits a warning", async () => {
     await using ensemble = await ZooKeeperEnsemble.start({ nodes: 1, image });
     expect(ensemble.provider).toBe("process");
     expect(warnings).toEqual([
-      expect.stringMatching(/^Docker has no image 127.*connection refused.*: Java processes serve instead$/),
+      expect.stringMatching(/^Docker cannot pull the image 127.*connection refused.*: using Java processes instead$/),
     ]);
   });
 
-  test("a provider that was named is not replaced", async () => {
+  test("start() does not fall back from an explicit provider", async () => {
     const starting = ZooKeeperEnsemble.start({ nodes: 1, image, provider: "docker" });
     await expect(starting).rejects.toMatchObject({ code: "ENSEMBLE" });
     await expect(starting).rejects.toThrow(`docker pull ${image}`);
   });
 
-  test("without Java the error names both causes and what to install", async () => {
+  test("without Java, the error names both causes and what to install", async () => {
     vi.stubEnv("JAVA_HOME", "/nonexistent");
     const starting = ZooKeeperEnsemble.start({ nodes: 1, image });
-    await expect(starting).rejects.toThrow(/Docker has no image .*docker pull .*no Java .*apt-get install default-jre/);
+    await expect(starting).rejects.toThrow(/Docker cannot pull the image .*docker pull .*cannot find Java .*apt-get install default-jre/);
   });
 
-  test("a registry that never answers is given up before Docker does", async () => {
+  test("start() times out on an unresponsive registry before Docker does", async () => {
     await using registry = await silentServer();
     const { port } = registry.server.address() as { readonly port: number };
     const starting = ZooKeeperEnsemble.start({
@@ -58,7 +58,7 @@ describe.skipIf(provider === "process")("Docker answers and cannot get the image
       image: `127.0.0.1:${port}/zookeeper:1`,
       provider: "docker",
     });
-    await expect(starting).rejects.toThrow("its registry has not answered for 10 s");
+    await expect(starting).rejects.toThrow("the registry did not respond within 10 s");
   });
 });
 

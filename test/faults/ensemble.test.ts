@@ -52,14 +52,14 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     await client.create(path, "x");
   }
 
-  /** Reads it through one member. */
+  /** Checks for the znode through one member. */
   async function has(id: number, path: string): Promise<boolean> {
     await using client = await connect(ensemble.member(id).connectString);
     await client.sync(path);
     return (await client.exists(path)) !== undefined;
   }
 
-  test("has one leader and two followers, each configured as asked", async () => {
+  test("has one leader and two followers with the requested configuration", async () => {
     expect([...(await modes())].sort()).toEqual(["follower", "follower", "leader"]);
     expect(ensemble.provider).toBe(provider);
     for (const { id, role } of ensemble.members) {
@@ -70,7 +70,7 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     }
   });
 
-  test("kill: another leads in a later epoch; start: it follows on the data it had", async () => {
+  test("kill() of the leader causes an election in a later epoch, and start() rejoins it with its data", async () => {
     await write("/before-kill");
     const old = await leaderId();
     const before = (await ensemble.status()).find(({ id }) => id === old);
@@ -88,7 +88,7 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     expect(await has(old, "/before-kill")).toBe(true);
   });
 
-  test("stop and restart: all of them, one by one and together, keep the data and their addresses", async () => {
+  test("restart(), stop() and start() keep the members' data and addresses", async () => {
     await write("/before-restart");
     const { connectString } = ensemble;
     await ensemble.restart(await followerId());
@@ -101,7 +101,7 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     for (const { id } of ensemble.members) expect(await has(id, "/before-restart")).toBe(true);
   });
 
-  test("without a majority nobody serves, and ready() says so", async () => {
+  test("without a majority there is no leader, and ready() times out", async () => {
     const leader = await leaderId();
     const [survivor] = ensemble.members.filter(({ id }) => id !== leader);
     for (const { id } of ensemble.members) if (id !== survivor?.id) await ensemble.kill(id);
@@ -111,13 +111,13 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     expect(await ensemble.leader()).toBeUndefined();
   });
 
-  test("pause: silent and not replaced by an error; resume: serves on", async () => {
+  test("pause() makes a member unresponsive without closing its port, and resume() restores it", async () => {
     const id = await followerId();
     await ensemble.pause(id);
     await ensemble.pause(id);
     expect((await ensemble.status())[id - 1]?.mode).toBe("unreachable");
     const { host, port } = ensemble.member(id).proxy;
-    await expect(queryServer({ host, port }, "ruok", 300)).rejects.toThrow(/no answer to ruok within/);
+    await expect(queryServer({ host, port }, "ruok", 300)).rejects.toThrow(/no response to ruok within/);
     await ensemble.ready();
     await ensemble.resume(id);
     await ensemble.ready();
@@ -132,7 +132,7 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     await expect(ensemble.pause(id)).rejects.toMatchObject({ code: "ENSEMBLE", memberId: id });
   });
 
-  test("partition: the others elect, clients still reach the leader cut off, which stops serving; heal: one leader again", async () => {
+  test("partition() of the leader elects another while the old one stays reachable but stops serving, and heal() rejoins it", async () => {
     const old = await leaderId();
     await ensemble.partition([old]);
     await ensemble.ready();
@@ -147,7 +147,7 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     expect(await has(old, "/while-apart")).toBe(true);
   });
 
-  test("partition of two: they go on together, and the third alone does not serve", async () => {
+  test("partition() of two members keeps them serving and stops the third", async () => {
     const follower = await followerId();
     const pair = ensemble.members.map(({ id }) => id).filter((id) => id !== follower);
     await ensemble.partition(pair);
@@ -156,28 +156,28 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     expect(pair).toContain(await leaderId());
   });
 
-  test("a member that is down can be cut off, and comes up alone", async () => {
+  test("a stopped member can be partitioned, and serves only after heal()", async () => {
     const id = await followerId();
     await ensemble.kill(id);
     await ensemble.partition([id]);
     await ensemble.start(id);
     await ensemble.ready();
-    // It looks for the others for as long as the partition lasts; a while of it must do here.
+    // It keeps looking for peers until the partition ends. Observing that once is enough.
     await eventually(async () => (await ensemble.fourLetter(id, "srvr")).includes("not currently serving"));
     await ensemble.heal();
     await ensemble.ready();
     expect((await ensemble.status())[id - 1]?.mode).toBe("follower");
   });
 
-  test("verbs refuse a member that is not there", async () => {
+  test("fault methods reject an unknown member id", async () => {
     for (const verb of ["kill", "stop", "start", "restart", "pause", "resume"] as const) {
       await expect(ensemble[verb](4)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
     }
     await expect(ensemble.partition([1, 4])).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
-    expect(() => ensemble.member(0)).toThrow(/no member 0/);
+    expect(() => ensemble.member(0)).toThrow(/member 0 does not exist/);
   });
 
-  test("directConnectString leads past the proxies to the members that run", async () => {
+  test("directConnectString() lists the running members and bypasses the proxies", async () => {
     await ensemble.kill(1);
     const direct = await ensemble.directConnectString();
     expect(direct.split(",")).toHaveLength(2);
@@ -187,12 +187,12 @@ describe.each(providers)("an ensemble of three, provider %s", (provider) => {
     expect(ensemble.members.map(({ proxy }) => proxy.stats().connections)).toEqual(before);
   });
 
-  test("logs tell what a member has printed last", async () => {
+  test("logs() returns a member's latest output", async () => {
     expect(await ensemble.logs(1)).toMatch(/org\.apache\.zookeeper/);
   });
 });
 
-describe.each(providers)("nothing is left behind, provider %s", (provider) => {
+describe.each(providers)("no containers, processes or files remain, provider %s", (provider) => {
   let directory: string;
   const { TMPDIR } = process.env;
   const label = (): string => `org.quorate.test=${directory}`;
@@ -214,12 +214,12 @@ describe.each(providers)("nothing is left behind, provider %s", (provider) => {
 
   async function leftovers(): Promise<readonly string[]> {
     const containers = provider === "docker" ? await dockerLeftovers(label()) : [];
-    // Testcontainers keeps a lock file of its own from its first use in a process on.
+    // Testcontainers keeps its own lock file once the process has used it.
     const files = (await readdir(directory)).filter((name) => !/^testcontainers-.*\.lock$/.test(name));
     return [...containers, ...(await childServers()), ...files];
   }
 
-  test("after close, whatever was done to the members", async () => {
+  test("after close(), even with killed, partitioned and paused members", async () => {
     const ensemble = await start();
     expect(await leftovers()).not.toEqual([]);
     await ensemble.kill(1);
@@ -231,21 +231,21 @@ describe.each(providers)("nothing is left behind, provider %s", (provider) => {
     await expect(connect(ensemble.connectString, { connectTimeoutMs: 500 })).rejects.toMatchObject({ code: "CONNECT" });
   });
 
-  test("after a member did not come up, which is told at once with its last words", async () => {
+  test("after a member fails to start, which is reported immediately with its output", async () => {
     await expect(start({ config: { tickTime: "soon" } })).rejects.toThrow(
       /member \d has exited:[^]*NumberFormatException/,
     );
     expect(await leftovers()).toEqual([]);
   });
 
-  test("after the time for the start was up", async () => {
+  test("after startTimeoutMs has passed", async () => {
     await expect(start({ nodes: 1, startTimeoutMs: 1 })).rejects.toMatchObject({ code: "TIMEOUT" });
     expect(await leftovers()).toEqual([]);
   });
 
   test("after the start was aborted", async () => {
     const controller = new AbortController();
-    // These servers take no request, so the start cannot be over before the abort, however long the look takes.
+    // These servers reject every request, so start() cannot finish before the abort, however long the polling takes.
     const options = { signal: controller.signal, systemProperties: { "jute.maxbuffer": 8 } };
     const starting = expect(start(options)).rejects.toMatchObject({ code: "ABORTED" });
     await eventually(async () => (await leftovers()).length > 0);

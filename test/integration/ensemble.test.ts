@@ -13,7 +13,7 @@ test("the shared ensemble has three members behind proxies, and serves", async (
   expect(await client.exists("/zookeeper")).toBeDefined();
 });
 
-test("options that cannot work are refused before anything is started", async () => {
+test("start() rejects invalid options and an aborted signal before it starts anything", async () => {
   await expect(ZooKeeperEnsemble.start({ nodes: 0 })).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   await expect(ZooKeeperEnsemble.start({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: "ABORTED" });
 });
@@ -43,7 +43,7 @@ describe.each(providers)("one node, provider %s", (provider) => {
 
   afterAll(() => ensemble?.close());
 
-  test("stands alone", async () => {
+  test("runs in standalone mode, also after a restart", async () => {
     expect(await modesOf(ensemble)).toEqual(["standalone"]);
     expect((await ensemble.leader())?.id).toBe(1);
     await ensemble.restart(1);
@@ -56,15 +56,16 @@ describe.each(providers)("one node, provider %s", (provider) => {
     expect(config).toContain("tickTime=250\n");
     expect(config).toContain("maxClientCnxns=7\n");
     await using client = await connect(ensemble.connectString);
-    // Refused by a server without the property.
+    // A server without the property would reject this.
     await client.create("/short-lived", null, { ttlMs: 60_000 });
   });
 
-  test("with tls clients with a certificate get in by the secure port, others do not, and the plain port stays", async () => {
+  test("the TLS port accepts only clients with a certificate, and the plain port stays open", async () => {
     const { ca, client } = certificates;
     await using secure = await connect(ensemble.secureConnectString, { tls: { ca, ...client } });
     await secure.create("/over-tls");
-    // It went this way, and nobody in between can read it. A slow answer lets a client try a second connection.
+    // The traffic went through the TLS proxy, which cannot parse it. A slow response can make the client open a second
+    // connection.
     const { connections, requests } = ensemble.member(1).secureProxy?.stats() ?? {};
     expect(connections).toBeGreaterThan(0);
     expect(requests).toBe(0);
@@ -75,7 +76,7 @@ describe.each(providers)("one node, provider %s", (provider) => {
   });
 });
 
-describe.each(providers)("several, provider %s", (provider) => {
+describe.each(providers)("several members, provider %s", (provider) => {
   let ensemble: ZooKeeperEnsemble | undefined;
 
   afterEach(async () => {
@@ -83,7 +84,7 @@ describe.each(providers)("several, provider %s", (provider) => {
     ensemble = undefined;
   });
 
-  test("an observer observes, serves, and comes back after a kill", async () => {
+  test("an observer serves clients and rejoins after a kill", async () => {
     ensemble = await startEnsemble({ provider, nodes: 1, observers: 1 });
     expect(await modesOf(ensemble)).toEqual(["leader", "observer"]);
     expect(ensemble.members.map(({ role }) => role)).toEqual(["participant", "observer"]);
@@ -96,7 +97,7 @@ describe.each(providers)("several, provider %s", (provider) => {
     expect(await modesOf(ensemble)).toEqual(["leader", "observer"]);
   });
 
-  test("with reconfiguration members tell each other where they are, which takes processes past the links between them", async () => {
+  test("with reconfigEnabled the members publish their addresses, and only the docker provider supports partition()", async () => {
     ensemble = await startEnsemble({ provider, nodes: 2, config: { reconfigEnabled: true } });
     expect([...(await modesOf(ensemble))].sort()).toEqual(["follower", "leader"]);
     await using client = await connect(ensemble.connectString);

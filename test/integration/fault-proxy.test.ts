@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ownPath } from "../support/own-path.ts";
 
-/** A proxy of the test's own in front of the shared ensemble: its faults are nobody else's. */
+/** A private proxy in front of the shared ensemble, so that its faults do not affect other tests. */
 let proxy: FaultProxy;
 
 beforeEach(async () => {
@@ -25,7 +25,7 @@ test("a create whose reply is dropped has been applied", async () => {
   expect(await client.exists(path)).toBeDefined();
 });
 
-test("counts a client's round trips: what travels together is one", async () => {
+test("stats() counts pipelined requests as one round trip", async () => {
   await using client = await connect(proxy.connectString);
   const before = proxy.stats();
   await Promise.all([client.exists("/"), client.children("/")]);
@@ -38,7 +38,7 @@ test("counts a client's round trips: what travels together is one", async () => 
   expect(proxy.stats().requestsByOp).toMatchObject({ exists: 3 });
 });
 
-test("a blackhole takes the client's connection away, and passing brings it back", async () => {
+test("\"blackhole\" mode disconnects the client, and \"pass\" mode lets it reconnect", async () => {
   await using client = await connect(proxy.connectString, { sessionTimeoutMs: 3000 });
   proxy.mode = "blackhole";
   await eventually(() => client.state !== "connected");

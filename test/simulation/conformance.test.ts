@@ -68,7 +68,7 @@ const all = [
   ),
 ];
 
-/** What a real cluster has shown, a simulated one shows too, whether the client is at its leader or at another member. */
+/** The simulated ensemble must match the real cluster's transcripts, both at its leader and at a follower. */
 describe.each(["leader", "follower"])("at a %s", (mode) => {
   test.each(all)("$topic: $name", async ({ topic, name, show }) => {
     let shown = "";

@@ -31,7 +31,7 @@ function onThree(runs: number, play: (scene: Scene) => Promise<void>): Promise<v
   });
 }
 
-/** A client of this member alone. */
+/** Connects a client to this member only. */
 function at(member: Member, options: ConnectOptions = {}): Promise<Client> {
   return connect(addressOf(member), { retry: false, ...options });
 }
@@ -50,7 +50,7 @@ async function isServed(member: Member): Promise<boolean> {
   return client !== undefined;
 }
 
-test("a follower that is cut off from the others tells what it knew, and who syncs waits until it knows more", () =>
+test("a partitioned follower serves stale reads, and sync() blocks until it has caught up", () =>
   onThree(10, async ({ ensemble, followers: [lagging, other] }) => {
     await using reader = await at(lagging);
     await using writer = await at(other);
@@ -70,7 +70,7 @@ test("a follower that is cut off from the others tells what it knew, and who syn
     expect(await valueOf(reader)).toBe("new");
   }));
 
-test("sync brings what the leader knew when it was asked, and nothing later", () =>
+test("sync() catches up to the leader's state at the time of the request, and no further", () =>
   onThree(10, async ({ world, leader, followers: [far, near] }) => {
     await using reader = await at(far);
     await using writer = await at(near);
@@ -84,7 +84,7 @@ test("sync brings what the leader knew when it was asked, and nothing later", ()
     expect(await valueOf(reader)).toBe("1");
   }));
 
-test("a leader without the others answers reads and sync as if it still led, and agrees to no change", () =>
+test("a partitioned leader still serves reads and sync(), but commits no writes", () =>
   onThree(10, async ({ ensemble, leader }) => {
     await using client = await at(leader);
     await client.create("/n", "old");
@@ -92,16 +92,16 @@ test("a leader without the others answers reads and sync as if it still led, and
     await client.sync("/n");
     expect(await valueOf(client)).toBe("old");
     expect(await failureOf(client.set("/n", "new"))).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
-    // After five ticks without a word from them it gives up.
+    // It steps down after five ticks without a message from its followers.
     await eventually(() => !leader.isServing, { boundMs: 15_000 });
   }));
 
-test("what was acknowledged outlives the leader; what was under way may or may not be there", async () => {
+test("an acknowledged write survives the leader's crash, and an in-flight write may or may not", async () => {
   const outcomes = new Set<string>();
   await onThree(60, async ({ world, ensemble, leader, followers: [follower] }) => {
     const writer = await at(follower);
     await writer.create("/n", "acknowledged");
-    const changed = writer.set("/n", "under way").then(
+    const changed = writer.set("/n", "in flight").then(
       () => "acknowledged",
       () => "unknown",
     );
@@ -112,25 +112,25 @@ test("what was acknowledged outlives the leader; what was under way may or may n
     await using reader = await connect(ensemble.connectString);
     await reader.sync("/n");
     const value = await valueOf(reader);
-    if (outcome === "acknowledged") expect(value).toBe("under way");
+    if (outcome === "acknowledged") expect(value).toBe("in flight");
     outcomes.add(`${outcome}: ${value}`);
   });
-  expect([...outcomes].sort()).toEqual(["acknowledged: under way", "unknown: acknowledged", "unknown: under way"]);
+  expect([...outcomes].sort()).toEqual(["acknowledged: in flight", "unknown: acknowledged", "unknown: in flight"]);
 });
 
-test("what a majority agrees on stays, whatever earlier leaders have told nobody", () =>
+test("a committed value is not overwritten by the unreplicated proposals of earlier leaders", () =>
   onThree(20, async ({ world, ensemble, leader: first, followers: [witness, second] }) => {
     const opened = new RawConnection(addressOf(second));
     const { sessionId = 0n, passwd = null } = (await opened.hello({ timeOut: 30_000 }))?.response ?? {};
     await create(opened, "/n");
-    /** Asked without a session of its own, which would be a change too. */
+    /** Reads with the existing session, because opening a new one would be a write. */
     const agreed = async (): Promise<string> => {
       await eventually(() => witness.isServing);
       const client = new RawConnection(addressOf(witness));
       await client.hello({ sessionId, passwd });
       return text((await client.call({ op: "getData", path: "/n", watch: false })).data);
     };
-    /** Alone with a change, the member dies. */
+    /** Kills the member while it alone has logged a write. */
     const dieWith = async (member: Member, change: string): Promise<void> => {
       const client = new RawConnection(addressOf(member));
       await client.hello({ sessionId, passwd });
@@ -152,7 +152,7 @@ test("what a majority agrees on stays, whatever earlier leaders have told nobody
     expect(await agreed()).toBe(before);
   }));
 
-test.each([3, 5])("of %i members any may fail: nothing acknowledged is lost, and in the end they all agree", (size) =>
+test.each([3, 5])("%i members under random faults lose no acknowledged write and converge", (size) =>
   simulate({ runs: 30 }, async (world) => {
     const ensemble = world.ensemble({ members: size });
     const { members } = ensemble;
@@ -163,7 +163,7 @@ test.each([3, 5])("of %i members any may fail: nothing acknowledged is lost, and
       await using client = await connect(ensemble.connectString, { connectTimeoutMs: 3_600_000, retry: false });
       await client.create("/n", "0").catch(() => {});
       for (let value = 1; !isOver; value++) {
-        // Changed anew until it is certain: the znode never holds less than what was acknowledged.
+        // Retry until acknowledged, so that the znode's value is never below the acknowledged one.
         while (!(await client.set("/n", `${value}`).catch(() => undefined))) await client.whenConnected();
         acknowledged = value;
         await new Promise((resolve) => setTimeout(resolve, random(500)));
@@ -186,7 +186,7 @@ test.each([3, 5])("of %i members any may fail: nothing acknowledged is lost, and
     await eventually(() => ensemble.leader !== undefined && members.every(({ isServing }) => isServing));
     const before = acknowledged;
     isOver = true;
-    // Longer than a leader that was left takes to find out.
+    // Long enough for a deposed leader to notice.
     await world.run("15s");
     const values = members.map(({ state }) => Number(text(state.tree.get("/n")?.data ?? null)));
     expect(new Set(values).size).toBe(1);
@@ -194,7 +194,7 @@ test.each([3, 5])("of %i members any may fail: nothing acknowledged is lost, and
   }),
 );
 
-test("what a member has asked of a leader that gave it up meanwhile is not done", () =>
+test("a write that a follower forwarded is discarded if the leader has disconnected that follower", () =>
   onThree(10, async ({ ensemble, leader, followers: [apart] }) => {
     await using other = await at(leader);
     await other.create("/n", "old");
@@ -209,7 +209,7 @@ test("what a member has asked of a leader that gave it up meanwhile is not done"
     expect(await valueOf(other)).toBe("old");
   }));
 
-test("a leader that was frozen hears first what came meanwhile: it may still lead, and do what it was asked", () =>
+test("a resumed leader processes its queued messages first, and can still commit a forwarded write", () =>
   onThree(10, async ({ world, ensemble, leader, followers: [one, frozen] }) => {
     await using other = await at(one);
     await other.create("/n", "old");
@@ -226,7 +226,7 @@ test("a leader that was frozen hears first what came meanwhile: it may still lea
     expect(await valueOf(reader)).toBe("new");
   }));
 
-test("a session outlives the leader, with all its time before it", () =>
+test("a session survives a leader change with its timeout reset", () =>
   onThree(20, async ({ world, ensemble, leader, followers: [follower] }) => {
     await using client = await connect(ensemble.connectString, { sessionTimeoutMs: 6_000 });
     const { id } = client.session;
@@ -239,7 +239,7 @@ test("a session outlives the leader, with all its time before it", () =>
     expect(client.session.id).toBe(id);
   }));
 
-test("the leader alone ends sessions: who cannot hear it goes on seeing their znodes", () =>
+test("only the leader expires sessions, so a partitioned follower still shows their ephemeral znodes", () =>
   onThree(10, async ({ ensemble, leader, followers: [apart] }) => {
     const owner = new RawConnection(addressOf(leader));
     await owner.hello({ timeOut: 4_000 });
@@ -253,7 +253,7 @@ test("the leader alone ends sessions: who cannot hear it goes on seeing their zn
     expect(await seeing.exists("/e")).toBeDefined();
   }));
 
-test("a minority serves nobody", () =>
+test("members in a minority reject clients", () =>
   onThree(10, async ({ ensemble, leader, followers: [apart, other] }) => {
     ensemble.partition([apart.id]);
     await eventually(() => !apart.isServing, { boundMs: 15_000 });
@@ -273,9 +273,9 @@ test("a minority serves nobody", () =>
   }));
 
 test.each([
-  ["leader", "it is turned away when it reads"],
-  ["follower", "it may read, and is turned away when it writes"],
-] as const)("an old connection of a session that has moved, at a %s: %s", (mode, _told) =>
+  ["leader", "is closed on a read"],
+  ["follower", "serves reads and is closed on a write"],
+] as const)("after a session moves, its old connection to a %s %s", (mode, _told) =>
   onThree(10, async ({ leader, followers: [one, two] }) => {
     const [from, to] = mode === "leader" ? [leader, one] : [one, two];
     const read = { op: "exists", path: "/", watch: false } as const;
@@ -295,7 +295,7 @@ test.each([
   }),
 );
 
-test("a session that its client closes over an old connection is closed", () =>
+test("closeSession on a session's old connection closes the session", () =>
   onThree(5, async ({ followers: [one, two] }) => {
     const old = new RawConnection(addressOf(one));
     const { sessionId = 0n, passwd = null } = (await old.hello())?.response ?? {};
@@ -306,7 +306,7 @@ test("a session that its client closes over an old connection is closed", () =>
     expect(told(await next.next())).toBe("closed");
   }));
 
-test("of two connections that ask for one session at once, the later one has it", () =>
+test("when two connections resume a session concurrently, the later one wins", () =>
   onThree(5, async ({ followers: [member] }) => {
     const first = new RawConnection(addressOf(member));
     const { sessionId = 0n, passwd = null } = (await first.hello())?.response ?? {};
@@ -317,9 +317,9 @@ test("of two connections that ask for one session at once, the later one has it"
     expect(await third.call({ op: "exists", path: "/", watch: false })).toHaveProperty("stat");
   }));
 
-test("an ensemble may have any number of members but none, and any setting that a server has", () =>
+test("ensemble() accepts one member and server options, and rejects invalid values", () =>
   simulate({ seed: 1 }, async (world) => {
-    expect(() => world.ensemble({ members: 0 })).toThrow("members: 0 is no count");
+    expect(() => world.ensemble({ members: 0 })).toThrow("members must be an integer >= 1, got 0");
     expect(() => world.ensemble({ tickTimeMs: -1 })).toThrow("tickTimeMs");
     const ensemble = world.ensemble({ members: 1, maxSessionTimeoutMs: 5_000 });
     await using client = await connect(ensemble.connectString, { sessionTimeoutMs: 30_000 });

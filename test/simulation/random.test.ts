@@ -11,11 +11,11 @@ import { transcribe } from "../conformance/support/transcript.ts";
 import { byTransport } from "../conformance/support/ways.ts";
 import { addressOf } from "../support/wire.ts";
 
-/** Another seed, and more runs, for a longer search. */
+/** Set a different seed and more runs for a longer search. */
 const seed = Number(process.env["QUORATE_SEED"] ?? 38);
 const numRuns = Number(process.env["QUORATE_RUNS"] ?? 20);
 
-test(`a simulated ensemble does whatever it is asked as the embedded server does, seed ${seed}`, async () => {
+test(`random operations give the same results on a simulated ensemble and the embedded server, seed ${seed}`, async () => {
   await using server = await EmbeddedServer.start(options);
   await fc.assert(
     fc.asyncProperty(randomSteps, fc.integer({ min: 1, max: 1_000 }), async (steps, order) => {

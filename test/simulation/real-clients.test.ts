@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** All that two contenders observe under seed 7. `finish` runs in the simulation after that. */
+/** Everything that two contenders observe with seed 7. `finish` runs inside the simulation afterwards. */
 async function history(finish: (world: World) => unknown = () => {}): Promise<string> {
   const log: string[] = [];
   await simulate({ seed: 7 }, async (world) => {
@@ -44,7 +44,7 @@ async function runUntil(world: World, work: Promise<unknown>): Promise<void> {
   while (!isSettled) await world.run("1s");
 }
 
-test("simulate() repeats its history while a real client works, and the client keeps its session and its lease", async () => {
+test("simulate() stays deterministic while a real client works, and that client keeps its session and lease", async () => {
   const expected = await history();
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
@@ -65,7 +65,7 @@ test("simulate() repeats its history while a real client works, and the client k
   expect(server.leaks()).toMatchObject({ sessions: [id], ephemerals: [{ sessionId: id }] });
 });
 
-test("a server and a client that start while simulate() runs are real, and work after it", async () => {
+test("a server and a client that start outside a running simulate() are real, and keep working after it", async () => {
   const expected = await history();
   let announce = (): void => {};
   const opening = new Promise<void>((resolve) => {
@@ -113,7 +113,7 @@ test("a real client keeps its lease when the simulation's callback uses it after
   expect(await client.exists("/from-simulation")).toBeTruthy();
 });
 
-test("simulate() repeats its history under fake timers, and leaves them installed", async () => {
+test("simulate() stays deterministic under fake timers, and leaves them installed", async () => {
   const expected = await history();
   vi.useFakeTimers({ now: 5 });
   onTestFinished(() => void vi.useRealTimers());

@@ -2,7 +2,7 @@ import { simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
 import { connected } from "./support/connected.ts";
 
-test("a server that was frozen reads its connections in any order, and each of them in its own", async () => {
+test("a resumed server reads its connections in random order, but keeps the order within each", async () => {
   const orders = new Set<string>();
   await simulate({ runs: 60 }, async (world) => {
     const zookeeper = world.ensemble({ members: 1 });

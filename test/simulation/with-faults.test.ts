@@ -6,7 +6,7 @@ import { search } from "../conformance/with-faults/search.ts";
 const recorded = new TranscriptFile("with-faults");
 
 test.each(recorded.names)(
-  "clients of simulated servers may see what those of real ones saw under faults: scene %s",
+  "the simulation reproduces the client history that real servers produced under faults: scene %s",
   async (seed) => {
     const seen = recorded.get(seed) ?? "";
     const closest = await search(drawScene(Number(seed)), linesOf(seen));
@@ -14,7 +14,7 @@ test.each(recorded.names)(
   },
 );
 
-/** Each step with the events below it. */
+/** Splits a transcript into steps, each with its indented events. */
 function linesOf(text: string): readonly string[] {
   return text.split(/(?<=\n)(?! )/);
 }

@@ -7,7 +7,7 @@ function as(actor: Actor, ...credentials: readonly string[]): Step {
   return actor.open({ credentials: credentials.map((text) => ({ scheme: "digest", credential: Buffer.from(text) })) });
 }
 
-/** Everything that needs a permission on `/n` itself, then on its children. */
+/** Every operation that needs a permission on `/n` itself, then on its children. */
 const everythingOnN: readonly Step[] = [
   b.exists("/n", "watched"),
   b.get("/n", "watched"),
@@ -57,7 +57,7 @@ const malformed = [
 export const acls: readonly Script[] = [
   ...["r", "w", "c", "d", "a", "rwcda"].map((letters) =>
     script(
-      `anyone may ${letters}`,
+      `operations when world:anyone has the permissions ${letters}`,
       as(a, ann),
       a.create("/n", { data: "a", acl: [forAnyone(perms(letters)), forAnn()] }),
       a.create("/n/kept"),
@@ -68,7 +68,7 @@ export const acls: readonly Script[] = [
     ),
   ),
   script(
-    "nobody may anything, and no permission bits at all",
+    "ACL entries with no, unknown or all permission bits",
     as(a, ann),
     a.create("/n", { acl: [forAnyone(0), forAnn()] }),
     a.create("/bits", { acl: [forAnyone(64), forAnn()] }),
@@ -81,13 +81,13 @@ export const acls: readonly Script[] = [
     a.getAcl("/minus"),
   ),
   script(
-    "what a list may hold",
+    "create() validates each scheme's ids",
     as(a, ann),
     malformed.map((bad, index) => a.create(`/n${index}`, { acl: [bad, forAnn()] })),
     malformed.map((_, index) => a.getAcl(`/n${index}`)),
   ),
   script(
-    "lists with doubles, and empty ones",
+    "duplicate ACL entries are merged and empty ACLs are rejected",
     as(a, ann),
     a.create("/doubles", { acl: [forAnn(), forAnyone(1), forAnn(), forAnyone(1), forAnyone(2)] }),
     a.getAcl("/doubles"),
@@ -99,7 +99,7 @@ export const acls: readonly Script[] = [
     a.getAcl("/doubles"),
   ),
   script(
-    "auth stands for whoever creates",
+    "the auth scheme expands to the creator's identities",
     as(a, ann, "bob:hidden"),
     a.whoAmI(),
     a.create("/own", { acl: [entry("auth", "", perms("rwa"))] }),
@@ -117,7 +117,7 @@ export const acls: readonly Script[] = [
     c.getAcl("/of-c"),
   ),
   script(
-    "auth of somebody without an identity",
+    "the auth scheme is rejected for an unauthenticated client",
     a.create("/n", { acl: [entry("auth", "")] }),
     a.create("/n", { acl: [forAnyone(1), entry("auth", "")] }),
     a.create("/n"),
@@ -126,7 +126,7 @@ export const acls: readonly Script[] = [
     a.getAcl("/n"),
   ),
   script(
-    "digests are shown to who may administer",
+    "getAcl() shows digests only with admin permission",
     as(a, ann),
     a.create("/n", { acl: [forAnn(), forAnyone(perms("r")), entry("digest", "plain:text", 1)] }),
     a.getAcl("/n"),
@@ -137,7 +137,7 @@ export const acls: readonly Script[] = [
     b.getAcl("/n"),
   ),
   script(
-    "an identity presented later counts from then on",
+    "credentials added later apply to later requests",
     as(a, ann),
     a.create("/n", { acl: [forAnn()] }),
     b.get("/n"),
@@ -152,7 +152,7 @@ export const acls: readonly Script[] = [
     b.whoAmI(),
   ),
   script(
-    "an identity is presented again on the next connection",
+    "credentials are sent again after a reconnect",
     as(a, ann),
     a.create("/n", { acl: [forAnn()] }),
     a.away(),
@@ -160,14 +160,14 @@ export const acls: readonly Script[] = [
     a.whoAmI(),
   ),
   script(
-    "a scheme nobody knows",
+    "credentials with an unknown scheme are rejected",
     a.present("nonsense", "x"),
     b.open(),
     b.present("world", "anyone"),
     c.present("auth", ""),
   ),
   script(
-    "odd credentials",
+    "digest credentials with no colon or several colons",
     [a, b, c].flatMap((actor, index) => [
       actor.present("digest", ["", "no-colon", "a:b:c"][index] as string),
       actor.whoAmI(),
@@ -176,7 +176,7 @@ export const acls: readonly Script[] = [
     ]),
   ),
   script(
-    "addresses",
+    "the ip scheme matches addresses and networks",
     a.create("/own", { acl: [entry("ip", "ADDRESS")] }),
     a.create("/net", { acl: [entry("ip", "ADDRESS/8")] }),
     a.create("/any", { acl: [entry("ip", "0.0.0.0/0")] }),
@@ -191,7 +191,7 @@ export const acls: readonly Script[] = [
     a.whoAmI(),
   ),
   script(
-    "a super user",
+    "the superuser bypasses ACLs",
     as(a, ann),
     a.create("/n", { acl: [forAnn()] }),
     a.create("/n/child", { acl: [forAnn()] }),
@@ -208,7 +208,7 @@ export const acls: readonly Script[] = [
     c.get("/auth"),
   ),
   script(
-    "a znode one may not reach has an ephemeral one within",
+    "an open ephemeral znode is accessible under a restricted parent",
     as(a, ann),
     a.create("/n", { acl: [forAnn()] }),
     a.create("/n/open", { mode: "ephemeral" }),

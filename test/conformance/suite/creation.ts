@@ -2,7 +2,7 @@ import { openAcl } from "@quorate/core";
 import { CreateMode } from "@quorate/protocol";
 import { a, b, member, type Script, type Step, script } from "../support/steps.ts";
 
-/** Creates with whatever flags; the operation has to fit them, or not. */
+/** Creates with arbitrary flags, which need not match the opcode. */
 function withFlags(op: "create" | "create2" | "createContainer", path: string, flags: number): Step {
   return a.request({ op, path, data: null, acl: openAcl, flags });
 }
@@ -13,7 +13,7 @@ function ttlWithFlags(path: string, flags: number, ttl: bigint): Step {
 
 export const creation: readonly Script[] = [
   script(
-    "every mode",
+    "create() supports every mode",
     a.create1("/create", { data: "x" }),
     a.create("/persistent", { data: "x" }),
     a.create("/ephemeral", { mode: "ephemeral" }),
@@ -69,7 +69,7 @@ export const creation: readonly Script[] = [
     a.create("/p/s-", { mode: "persistentSequential" }),
   ),
   script(
-    "an odd name before the number",
+    "sequential creates with a dot or slash before the number",
     a.create("/p"),
     a.create("/p/.", { mode: "persistentSequential" }),
     a.create("/p/..", { mode: "persistentSequential" }),
@@ -91,7 +91,7 @@ export const creation: readonly Script[] = [
     a.exists("/e2"),
   ),
   script(
-    "flags that do not fit the operation",
+    "create flags that do not match the opcode",
     withFlags("create", "/create-container", CreateMode.container),
     withFlags("create2", "/create2-container", CreateMode.container),
     withFlags("create", "/create-ttl", CreateMode.persistentWithTtl),
@@ -109,7 +109,7 @@ export const creation: readonly Script[] = [
     a.ephemerals("/"),
   ),
   script(
-    "times to live",
+    "createTtl validates the TTL",
     a.ttl("/zero", 0),
     a.ttl("/negative", -1),
     a.ttl("/least", 1_000_000),
@@ -119,7 +119,7 @@ export const creation: readonly Script[] = [
     a.children("/"),
   ),
   script(
-    "times to live within a transaction",
+    "TTL nodes and containers in a multi",
     a.multi(member.create("/plain"), member.ttl("/ttl", 600_000), member.container("/container")),
     a.multi(member.ttl("/zero", 0)),
     a.multi(member.ttl("/s-", 600_000, { mode: "persistentSequentialWithTtl" })),
@@ -133,7 +133,7 @@ export const creation: readonly Script[] = [
     a.exists("/container3"),
   ),
   script(
-    "containers go with their last child",
+    "a container is reaped after its last child is deleted",
     a.container("/kept"),
     a.container("/reaped"),
     b.exists("/reaped", "watched"),
@@ -149,7 +149,7 @@ export const creation: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "the operation makes a container, not its flags",
+    "the opcode, not the flags, makes a znode a container",
     withFlags("create", "/only-flags", CreateMode.container),
     withFlags("createContainer", "/only-operation", CreateMode.ephemeral),
     a.create("/only-flags/child"),
@@ -157,7 +157,7 @@ export const creation: readonly Script[] = [
     b.exists("/only-operation", "watched"),
     a.multi(member.delete("/only-flags/child"), member.delete("/only-operation/child")),
     b.sees(1),
-    // One more round, in which the other would have gone too.
+    // Wait for one more reaper cycle, which would have deleted the other znode too.
     a.container("/clock"),
     b.exists("/clock", "watched"),
     a.create("/clock/child"),
@@ -167,7 +167,7 @@ export const creation: readonly Script[] = [
     a.exists("/only-operation"),
   ),
   script(
-    "a container within a container",
+    "nested containers are reaped from the inside out",
     a.container("/outer"),
     b.exists("/outer", "watched"),
     a.container("/outer/inner"),
@@ -178,12 +178,12 @@ export const creation: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "TTL nodes go when nothing happens to them",
+    "a TTL node is reaped once it is idle and has no children",
     b.addWatch("/", "recursive"),
     a.multi(member.ttl("/parent", 1000), member.create("/parent/child")),
     a.ttl("/short", 1000),
     b.sees(2),
-    // Older than that, and still there.
+    // The parent is older than its TTL, but still has a child.
     a.exists("/parent"),
     a.delete("/parent/child"),
     b.sees(2),

@@ -3,7 +3,7 @@ import { ann, entry, forAnn, forAnyone, perms } from "../support/acls.ts";
 import { verbatim } from "../support/place.ts";
 import { a, b, member, type NodeOptions, type Script, type Step, script } from "../support/steps.ts";
 
-/** `a` is ann, who may do anything; `b` is nobody in particular. */
+/** `a` authenticates as ann, who has all permissions; `b` is anonymous. */
 const setting: readonly Step[] = [
   a.open({ credentials: [{ scheme: "digest", credential: Buffer.from(ann) }] }),
   b.open(),
@@ -14,7 +14,7 @@ const bad = [entry("nonsense", "x")];
 
 export const errors: readonly Script[] = [
   script(
-    "of create, the first fault is told",
+    "create reports the first of several errors",
     setting,
     a.create("/closed", closed),
     a.create("/closed/there"),
@@ -40,7 +40,7 @@ export const errors: readonly Script[] = [
     b.ttl(verbatim("relative"), 0, { acl: bad }),
   ),
   script(
-    "of delete, the first fault is told",
+    "delete reports the first of several errors",
     setting,
     a.create("/closed", closed),
     a.create("/closed/full"),
@@ -60,7 +60,7 @@ export const errors: readonly Script[] = [
     b.delete("/closed"),
   ),
   script(
-    "of setData, the first fault is told",
+    "setData reports the first of several errors",
     setting,
     a.create("/closed", closed),
     b.set("/missing", "x", 7),
@@ -72,7 +72,7 @@ export const errors: readonly Script[] = [
     b.set("/closed/missing", "x", 7),
   ),
   script(
-    "of setAcl, the first fault is told",
+    "setAcl reports the first of several errors",
     setting,
     a.create("/closed", closed),
     b.setAcl("/missing", bad, 7),
@@ -86,7 +86,7 @@ export const errors: readonly Script[] = [
     b.setAcl("/closed", [forAnn()]),
   ),
   script(
-    "of check, the first fault is told",
+    "check reports the first of several errors",
     setting,
     a.create("/closed", closed),
     b.multi(member.check("/missing", 7)),
@@ -96,7 +96,7 @@ export const errors: readonly Script[] = [
     a.multi(member.check("/closed", 0)),
   ),
   script(
-    "of reads, the first fault is told",
+    "reads report the first of several errors",
     setting,
     a.create("/closed", closed),
     a.create("/closed/child"),
@@ -117,7 +117,7 @@ export const errors: readonly Script[] = [
     b.exists("/closed/missing"),
   ),
   script(
-    "a refused session goes on",
+    "a session survives rejected requests",
     a.create("/n", { mode: "ephemeral" }),
     a.get("/missing"),
     a.create("/n"),
@@ -129,12 +129,12 @@ export const errors: readonly Script[] = [
     b.exists("/n"),
   ),
   script(
-    "reconfiguration is off",
+    "reconfig is disabled by default",
     a.request({ op: "reconfig", joiningServers: null, leavingServers: "3", newMembers: null, curConfigId: -1n }),
     a.request({ op: "reconfig", joiningServers: null, leavingServers: null, newMembers: "x", curConfigId: 7n }),
   ),
   script(
-    "only what is asked for is checked",
+    "each operation checks only the permission that it needs",
     setting,
     a.create("/read", { acl: [forAnyone(perms("r")), forAnn()] }),
     b.get("/read", "watched"),

@@ -3,7 +3,7 @@ import { OpCode, type Operation, SetWatches2Request, SetWatchesRequest, Xid } fr
 import { ask } from "../../support/wire.ts";
 import type { Wire, WireCase } from "../support/wire-case.ts";
 
-/** What tools that watch over a server look for. */
+/** The keys that monitoring tools read. */
 const wanted = {
   mntr: [
     "zk_version",
@@ -45,7 +45,7 @@ function server(wire: Wire): string {
   return wire.servers[0] as string;
 }
 
-/** Without what differs from server to server and from moment to moment. */
+/** Replaces the values that vary between servers and runs with placeholders. */
 function shape(text: string): string {
   return text
     .replace(/^Proposal sizes.*\n/m, "")
@@ -58,13 +58,13 @@ function shape(text: string): string {
 
 export const fourLetterWords: readonly WireCase[] = [
   {
-    name: "words with one answer",
+    name: "ruok and isro have fixed responses",
     async run(wire) {
       for (const word of ["ruok", "isro", "ruok\n"]) wire.tell(`${word.trim()}: ${await ask(server(wire), word)}`);
     },
   },
   {
-    name: "a word nobody knows gets no answer",
+    name: "an unknown word gets no response",
     async run(wire) {
       wire.tell(
         await ask(server(wire), "nope").then(
@@ -75,7 +75,7 @@ export const fourLetterWords: readonly WireCase[] = [
     },
   },
   {
-    name: "srvr, stat and wchs",
+    name: "srvr, stat and wchs have the expected format",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       await connection.call({ op: "getData", path: wire.base, watch: true });
@@ -88,7 +88,7 @@ export const fourLetterWords: readonly WireCase[] = [
     },
   },
   {
-    name: "who watches what",
+    name: "wchp and wchc list watches by path and by session",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       await connection.call({ op: "getData", path: wire.base, watch: true });
@@ -104,7 +104,7 @@ export const fourLetterWords: readonly WireCase[] = [
   },
   ...Object.entries(wanted).map(
     ([word, keys]): WireCase => ({
-      name: `${word} has what one looks for`,
+      name: `${word} has the keys that monitoring tools read`,
       async run(wire) {
         await wire.sessionWithRoot();
         const lines = (await ask(server(wire), word)).split("\n");
@@ -118,7 +118,7 @@ export const fourLetterWords: readonly WireCase[] = [
     }),
   ),
   {
-    name: "cons tells what a connection did last",
+    name: "cons reports each connection's last operation",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       const { base: path } = wire;

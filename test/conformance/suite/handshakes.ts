@@ -2,7 +2,7 @@ import { type ConnectRequest, ConnectRequest as ConnectRequestCodec, CreateMode,
 import { type RawConnection, told } from "../support/raw-connection.ts";
 import { create, type Wire, type WireCase } from "../support/wire-case.ts";
 
-/** Says hello and tells what came of it. */
+/** Sends a connect request and records the result. */
 async function hello(wire: Wire, connection: RawConnection, request: Partial<ConnectRequest> = {}): Promise<Hello> {
   const answer = await connection.hello(request);
   if (answer === undefined) {
@@ -35,7 +35,7 @@ async function isServed(wire: Wire, connection: RawConnection): Promise<void> {
 
 export const handshakes: readonly WireCase[] = [
   {
-    name: "session timeouts are brought into the server's bounds",
+    name: "session timeouts are clamped to the server's limits",
     async run(wire) {
       for (const timeOut of [-1, 0, 1, 999, 1000, 1001, 5000, 9999, 10_000, 10_001, 2 ** 31 - 1]) {
         wire.tell(`asked for ${timeOut} ms:`);
@@ -44,7 +44,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "what a new session's request may hold",
+    name: "a connect request with unusual fields opens a session",
     async run(wire) {
       for (const request of [
         { protocolVersion: 7 },
@@ -60,7 +60,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "a client that knows nothing of reading only",
+    name: "a connect request without the read-only flag is accepted",
     async run(wire) {
       const connection = wire.connection();
       const writer = new Writer();
@@ -83,7 +83,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "who has seen more than the server",
+    name: "a client that has seen a later zxid is disconnected",
     async run(wire) {
       const connection = wire.connection();
       await hello(wire, connection, { lastZxidSeen: 2n ** 62n });
@@ -107,7 +107,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "a wrong password",
+    name: "resuming a session with a wrong password fails",
     async run(wire) {
       const owner = wire.connection();
       const opened = await hello(wire, owner);
@@ -120,7 +120,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "a session nobody knows",
+    name: "resuming an unknown session fails",
     async run(wire) {
       const connection = wire.connection();
       await hello(wire, connection, { sessionId: 0x1234_5678n, passwd: Buffer.alloc(16, 1) });
@@ -128,7 +128,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "a session that was closed",
+    name: "resuming a closed session fails",
     async run(wire) {
       const connection = wire.connection();
       const opened = await hello(wire, connection);
@@ -154,7 +154,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "watches go with their connection",
+    name: "closing a connection removes its watches",
     async run(wire) {
       const writer = await wire.sessionWithRoot();
       const first = wire.connection();
@@ -168,7 +168,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "bytes that are no hello",
+    name: "an invalid first frame closes the connection",
     async run(wire) {
       const lengthOf = (length: number): Buffer => {
         const bytes = Buffer.alloc(4);
@@ -190,7 +190,7 @@ export const handshakes: readonly WireCase[] = [
     },
   },
   {
-    name: "a ping and an unknown user before and after",
+    name: "responses to a ping and to valid and invalid auth packets",
     async run(wire) {
       const connection = await wire.session();
       connection.send(11, () => {}, Xid.ping);
@@ -215,7 +215,7 @@ export const handshakes: readonly WireCase[] = [
   },
 ];
 
-/** For targets of several members. */
+/** For targets with several members. */
 export const moves: readonly WireCase[] = [
   {
     name: "a session that has moved to another member",

@@ -9,7 +9,7 @@ function setData(path: string): { op: "setData"; path: string; data: null; versi
 }
 
 function versionOf(sent: Sent): number | undefined {
-  // Of a Stat at the end: version is its fifth field.
+  // The reply ends with a Stat, whose fifth field is the version.
   return sent.kind === "reply" && sent.err === 0 ? sent.body.readInt32BE(sent.body.length - 36) : undefined;
 }
 
@@ -23,7 +23,7 @@ const none = {
 
 type Watches = Partial<Omit<SetWatches2Request, "relativeZxid">>;
 
-/** Sets watches again, and tells what comes at once and after `changes`. */
+/** Restores watches, and records the events that arrive immediately. */
 async function setAgain(wire: Wire, connection: RawConnection, relativeZxid: bigint, watches: Watches): Promise<void> {
   const request = { relativeZxid, ...none, ...watches };
   connection.send(OpCode.setWatches2, (writer) => SetWatches2Request.write(writer, request), Xid.setWatches);
@@ -37,7 +37,7 @@ async function heard(wire: Wire, connection: RawConnection): Promise<void> {
 
 export const ordering: readonly WireCase[] = [
   {
-    name: "the event of one's own change comes before its answer",
+    name: "the event for a client's own write precedes the response",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       await connection.call({ op: "addWatch", path: wire.base, mode: 1 });
@@ -52,7 +52,7 @@ export const ordering: readonly WireCase[] = [
     },
   },
   {
-    name: "the event of another's change comes before any answer that shows it",
+    name: "the event for another client's write precedes any read that reflects it",
     async run(wire) {
       const writer = await wire.sessionWithRoot();
       const reader = await wire.session();
@@ -63,7 +63,7 @@ export const ordering: readonly WireCase[] = [
         await reader.call({ op: "getData", path: wire.base, watch: true });
         const xid = writer.ask(setData(wire.base));
         const written = writer.until(xid);
-        // Reads go on all the time, so that some are served around the moment of the change.
+        // Read continuously, so that some reads race with the change.
         let seen = false;
         for (;;) {
           const last = reader.ask({ op: "getData", path: wire.base, watch: false });
@@ -84,7 +84,7 @@ export const ordering: readonly WireCase[] = [
     },
   },
   {
-    name: "the events of several changes come in their order",
+    name: "events arrive in the order of their changes",
     async run(wire) {
       const writer = await wire.sessionWithRoot();
       const reader = await wire.session();
@@ -98,7 +98,7 @@ export const ordering: readonly WireCase[] = [
   },
   ...(["dataWatches", "existWatches", "childWatches", "persistentWatches", "persistentRecursiveWatches"] as const).map(
     (kind): WireCase => ({
-      name: `${kind} set again`,
+      name: `setWatches2 restores ${kind}`,
       async run(wire) {
         const writer = await wire.sessionWithRoot();
         for (const since of ["the beginning", "the creation", "the data's change", "the child", "now"] as const) {
@@ -125,7 +125,7 @@ export const ordering: readonly WireCase[] = [
     }),
   ),
   {
-    name: "watches of all kinds set again at once",
+    name: "setWatches2 restores all kinds of watches in one request",
     async run(wire) {
       const writer = await wire.sessionWithRoot();
       const path = `${wire.base}/n`;
@@ -140,7 +140,7 @@ export const ordering: readonly WireCase[] = [
     },
   },
   {
-    name: "watches set again the old way",
+    name: "setWatches restores one-shot watches",
     async run(wire) {
       const writer = await wire.sessionWithRoot();
       const path = `${wire.base}/n`;
@@ -160,7 +160,7 @@ export const ordering: readonly WireCase[] = [
     },
   },
   {
-    name: "where watches are asked for is where they are told",
+    name: "a read with a trailing slash does not change the path of a watch event",
     async run(wire) {
       const writer = await wire.sessionWithRoot();
       const connection = await wire.session();

@@ -29,10 +29,10 @@ const odd: readonly (readonly [name: string, path: string])[] = [
   ["a dot", "/there/."],
   ["two dots", "/there/.."],
   ["a dot within", "/there/./child"],
-  ["a zero character", "/there/\0"],
+  ["a NUL character", "/there/\0"],
   ["a control character", "/there/\u0001"],
-  ["a late control character", "/there/\u0085"],
-  ["a private character", "/there/\ue000"],
+  ["a C1 control character", "/there/\u0085"],
+  ["a private-use character", "/there/\ue000"],
   ["a character beyond the basic plane", "/there/\u{1f600}"],
   ["a special character", "/there/\ufff0"],
 ];
@@ -52,22 +52,22 @@ const ordinary: readonly string[] = [
 
 export const paths: readonly Script[] = [
   ...odd.map(([name, path]) =>
-    script(name, a.create("/there"), everyRead(path), everyWrite(path), a.children("/there")),
+    script(`reads and writes with an invalid path: ${name}`, a.create("/there"), everyRead(path), everyWrite(path), a.children("/there")),
   ),
-  // Reads take it for the root, which is not the script's alone.
-  script("the empty path", everyWrite(verbatim("")), a.create(verbatim(""), { mode: "persistentSequential" })),
+  // No reads: they treat the empty path as the root, which other scripts share.
+  script("writes to the empty path", everyWrite(verbatim("")), a.create(verbatim(""), { mode: "persistentSequential" })),
   script(
-    "a sequential znode of an odd path",
+    "sequential creates with invalid paths",
     a.create("/there"),
     odd.map(([, path]) => a.create(path, { mode: "persistentSequential" })),
   ),
   script(
-    "ordinary though they look odd",
+    "unusual but valid names are accepted",
     ordinary.map((path) => a.create1(path)),
     a.children("/"),
   ),
   script(
-    "the root and the server's own znodes",
+    "the root and the znodes in /zookeeper are protected",
     a.create1(verbatim("/")),
     a.create1(verbatim("/zookeeper")),
     a.delete(verbatim("/")),
@@ -83,7 +83,7 @@ export const paths: readonly Script[] = [
     a.multi(member.delete(verbatim("/zookeeper/quota"))),
   ),
   script(
-    "prefixes of ephemeral znodes",
+    "getEphemerals filters by prefix",
     a.create("/e", { mode: "ephemeral" }),
     a.create("/ee", { mode: "ephemeral" }),
     a.create("/p"),
@@ -100,7 +100,7 @@ export const paths: readonly Script[] = [
     a.ephemerals("/e/"),
   ),
   script(
-    "how many znodes are below",
+    "getAllChildrenNumber counts all descendants",
     a.create("/p"),
     a.create("/p/one"),
     a.create("/p/one/deep"),
@@ -112,5 +112,5 @@ export const paths: readonly Script[] = [
     a.count("/p/one/deep"),
     a.count("/missing"),
   ),
-  script("long names", a.create1(`/${"n".repeat(3000)}`), a.count("/")),
+  script("a name of 3,000 characters is accepted", a.create1(`/${"n".repeat(3000)}`), a.count("/")),
 ];

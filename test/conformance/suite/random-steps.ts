@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { ann, entry, forAnn, forAnyone, perms } from "../support/acls.ts";
 import { Actor, type Step } from "../support/steps.ts";
 
-/** Few of everything, so that steps meet. */
+/** Few paths and sessions, so that steps interact. */
 const paths = ["/x", "/x", "/y", "/x/1", "/x/1", "/x/2", "/y/1", "/x/1/deep"] as const;
 const actors = ["a", "a", "b", "b", "c"].map((name) => new Actor(name));
 const acls: readonly (readonly Acl[])[] = [
@@ -14,7 +14,7 @@ const acls: readonly (readonly Acl[])[] = [
   [forAnyone(perms("cdwa"))],
   [entry("auth", "")],
 ];
-/** No containers: when they are reaped is a matter of time. */
+/** No containers, because their reaping depends on timing. */
 const modes: readonly number[] = [
   ...Array.from({ length: 6 }, () => CreateMode.persistent),
   CreateMode.ephemeral,
@@ -38,7 +38,7 @@ const write: fc.Arbitrary<MultiOperation> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ op: fc.constant("check" as const), path, version }) },
 );
 
-/** A multiRead cannot be told from two reads with its members alone, but fails differently. */
+/** The operations of a multiRead. They return the same results as separate reads, but fail differently. */
 const read = fc.record({ op: fc.constantFrom("getData" as const, "getChildren" as const), path, watch });
 
 function of<Op extends string>(...ops: readonly Op[]): fc.Arbitrary<Op> {
@@ -87,7 +87,7 @@ const setting: readonly Step[] = [
   ...["/x", "/x/1", "/x/2", "/y"].map((name) => ofAnn.create(name)),
 ];
 
-/** What sessions may do, whatever it be; `a` is ann at first. */
+/** Random steps of several sessions. `a` is initially authenticated as ann. */
 export const randomSteps: fc.Arbitrary<readonly Step[]> = fc
   .array(step, { minLength: 30, maxLength: 60, size: "max" })
   .map((steps) => [...setting, ...steps]);

@@ -1,18 +1,20 @@
 import { a, b, type Script, type Step, script } from "../support/steps.ts";
 
-/** What happens while `b` has no connection; its driver sets its watches again, counting from the last transaction it has seen. */
+/**
+ * The changes made while `b` is disconnected. Its driver restores the watches relative to the last zxid that it saw.
+ */
 const meanwhile: Readonly<Record<string, readonly Step[]>> = {
-  nothing: [],
+  "nothing changes": [],
   "the data changes": [a.set("/n", "1")],
   "the data changes twice": [a.set("/n", "1"), a.set("/n", "2")],
-  "the access control list changes": [a.setAcl("/n", [{ perms: 31, id: { scheme: "world", id: "anyone" } }])],
-  "a child comes": [a.create("/n/child")],
-  "a child comes and goes": [a.create("/n/child"), a.delete("/n/child")],
+  "the ACL changes": [a.setAcl("/n", [{ perms: 31, id: { scheme: "world", id: "anyone" } }])],
+  "a child is created": [a.create("/n/child")],
+  "a child is created and deleted": [a.create("/n/child"), a.delete("/n/child")],
   "a child changes": [a.set("/n/old", "1")],
-  "it goes": [a.delete("/n/old"), a.delete("/n")],
-  "it goes and comes again": [a.delete("/n/old"), a.delete("/n"), a.create("/n")],
-  "what was missing comes": [a.create("/missing")],
-  "what was missing comes and goes": [a.create("/missing"), a.delete("/missing")],
+  "the znode is deleted": [a.delete("/n/old"), a.delete("/n")],
+  "the znode is recreated": [a.delete("/n/old"), a.delete("/n"), a.create("/n")],
+  "a missing znode is created": [a.create("/missing")],
+  "a missing znode is created and deleted": [a.create("/missing"), a.delete("/missing")],
 };
 
 const afterwards: readonly Step[] = [
@@ -32,17 +34,17 @@ const watched = {
   "an exists watch": [b.exists("/n", "watched"), b.exists("/missing", "watched")],
   "a data watch": [b.get("/n", "watched")],
   "a children watch": [b.children("/n", "watched")],
-  "lasting watches": [b.addWatch("/n", "persistent"), b.addWatch("/missing", "recursive")],
+  "persistent watches": [b.addWatch("/n", "persistent"), b.addWatch("/missing", "recursive")],
 } as const;
 
 export const reconnects: readonly Script[] = [
   ...Object.entries(watched).flatMap(([what, steps]) =>
     Object.entries(meanwhile).map(([happening, changes]) =>
-      script(`${what}, and ${happening}`, a.create("/n"), a.create("/n/old"), steps, b.away(...changes), afterwards),
+      script(`${what} after a disconnection in which ${happening}`, a.create("/n"), a.create("/n/old"), steps, b.away(...changes), afterwards),
     ),
   ),
   script(
-    "watches used up or removed before are not set again",
+    "triggered and removed watches are not restored",
     a.create("/n"),
     b.get("/n", "watched"),
     a.set("/n", "1"),
@@ -55,7 +57,7 @@ export const reconnects: readonly Script[] = [
     a.create("/n/child"),
   ),
   script(
-    "ephemeral znodes stay",
+    "ephemeral znodes survive a reconnect",
     b.create("/e", { mode: "ephemeral" }),
     a.exists("/e", "watched"),
     b.away(a.exists("/e")),

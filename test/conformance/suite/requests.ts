@@ -6,10 +6,10 @@ import { type Wire, type WireCase } from "../support/wire-case.ts";
 /** The servers' limit of one frame, `jute.maxbuffer`. */
 const maxFrameBytes = 0xfffff;
 
-/** A request that is always answered, to hear whether anything else comes before, or the end. */
+/** A request that always gets a response. It shows whether anything else arrives first, or the connection closes. */
 const sentinel = { op: "exists", path: "/", watch: false } as const;
 
-/** Tells everything there is to hear of what was just sent. */
+/** Records everything that the server sends in reaction to the last request. */
 async function tellOf(wire: Wire, connection: RawConnection, what: string, xid: number): Promise<void> {
   const last = connection.ask(sentinel);
   const all = await connection.until(last);
@@ -20,7 +20,10 @@ async function tellOf(wire: Wire, connection: RawConnection, what: string, xid: 
   wire.tell(`${what}: ${[...heard, ...(all.some(ofSentinel) ? ["goes on"] : [])].join(", ")}`);
 }
 
-/** Tells the answer alone. Whether the connection outlives a malformed request is left to the server: it mostly goes on. */
+/**
+ * Records only the response. Whether the connection survives a malformed request is unspecified, though it usually
+ * does.
+ */
 async function tellAnswer(wire: Wire, connection: RawConnection, what: string): Promise<void> {
   wire.tell(`${what}: ${told(await connection.next()).replace(/ -?\d+/, "")}`);
 }
@@ -37,7 +40,7 @@ function bytes(content: Uint8Array): (writer: Writer) => void {
   };
 }
 
-/** One of each kind, each about the case's root. */
+/** One request of each kind, on the case's root. */
 function oneOfEach(path: string): readonly Operation[] {
   const creation = { path: `${path}/n`, data: Buffer.from("x"), acl: openAcl, flags: CreateMode.persistent };
   return [
@@ -65,7 +68,7 @@ function oneOfEach(path: string): readonly Operation[] {
 
 export const requests: readonly WireCase[] = [
   {
-    name: "operations nobody knows",
+    name: "unknown opcodes",
     async run(wire) {
       for (const type of [999, 99, 10, -5, OpCode.error, OpCode.notification]) {
         const connection = await wire.session();
@@ -75,7 +78,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "requests that end too early",
+    name: "truncated requests",
     async run(wire) {
       for (const operation of oneOfEach(wire.base)) {
         for (const length of [0, 3, encoded(operation).length - 1]) {
@@ -88,7 +91,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "requests with more at the end",
+    name: "requests with trailing bytes",
     async run(wire) {
       await wire.sessionWithRoot();
       for (const operation of oneOfEach(wire.base)) {
@@ -101,7 +104,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "lengths within a request that lead out of it",
+    name: "requests with a string length outside the frame",
     async run(wire) {
       const path = Buffer.alloc(8);
       for (const length of [-2, 2 ** 31 - 1, 500_000]) {
@@ -115,7 +118,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "xids are given back as they came",
+    name: "responses echo the request's xid",
     async run(wire) {
       const connection = await wire.session();
       const xids = [1, 1, 0, -3, -5, -7, 2 ** 31 - 1, -(2 ** 31), 5];
@@ -124,7 +127,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "answers come in the order of the requests",
+    name: "responses arrive in request order",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       const xids: number[] = [];
@@ -145,7 +148,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "the zxid of an answer",
+    name: "the zxid in a response header advances with each write",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       let before = 0n;
@@ -170,7 +173,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "what a transaction tells of each operation",
+    name: "a multi reports a result for each operation",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       const path = wire.base;
@@ -192,7 +195,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "the largest request",
+    name: "a request at jute.maxbuffer is accepted, and a larger one is not",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       const setData = (dataLength: number): Operation<"setData"> => ({
@@ -212,7 +215,7 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "answers may be larger than requests",
+    name: "responses may exceed jute.maxbuffer",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       const names = Array.from({ length: 150 }, (_, index) => `${index}-`.padEnd(9000, "n"));
@@ -230,13 +233,13 @@ export const requests: readonly WireCase[] = [
     },
   },
   {
-    name: "requests behind the end of the session",
+    name: "requests after closeSession are not applied",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       connection.ask({ op: "closeSession" });
       connection.ask({ op: "setData", path: wire.base, data: null, version: -1 });
       wire.tell(told(await connection.next()));
-      // Then the end, or SESSION_EXPIRED before it: the real server's threads race.
+      // Next comes either the close or SESSION_EXPIRED, depending on a race between the real server's threads.
       const other = await wire.session();
       wire.tell(`versions: ${(await other.call({ op: "getData", path: wire.base, watch: false })).stat.version}`);
     },

@@ -4,7 +4,7 @@ import { a, b, c, member, type Script, script } from "../support/steps.ts";
 
 export const sessions: readonly Script[] = [
   script(
-    "closing takes what is the session's own",
+    "closing a session deletes only its ephemeral znodes",
     a.create("/e", { mode: "ephemeral" }),
     a.create("/p"),
     a.create("/p/e-", { mode: "ephemeralSequential" }),
@@ -16,7 +16,7 @@ export const sessions: readonly Script[] = [
     b.children("/p"),
   ),
   script(
-    "an ephemeral znode another session deletes",
+    "another session can delete an ephemeral znode",
     a.create("/e", { mode: "ephemeral" }),
     b.set("/e", "1"),
     b.delete("/e"),
@@ -26,7 +26,7 @@ export const sessions: readonly Script[] = [
     b.exists("/e"),
   ),
   script(
-    "an ephemeral znode another session takes over",
+    "another session can replace an ephemeral znode in a multi",
     a.create("/e", { mode: "ephemeral" }),
     b.multi(member.delete("/e"), member.create("/e", { mode: "ephemeral" })),
     a.ephemerals("/"),
@@ -37,7 +37,7 @@ export const sessions: readonly Script[] = [
     c.exists("/e"),
   ),
   script(
-    "expiry takes what is the session's own, and is told to who watches",
+    "expiry deletes the session's ephemeral znodes and notifies watchers",
     a.open({ sessionTimeoutMs: sessionBounds.minMs }),
     a.create("/e", { mode: "ephemeral" }),
     b.exists("/e", "watched"),
@@ -47,11 +47,11 @@ export const sessions: readonly Script[] = [
     b.create("/e"),
   ),
   script(
-    "a session that only pings lives on",
-    // Not the shortest, so that it lives through a moment in which this process stands still.
+    "pings keep an idle session alive",
+    // Longer than the minimum, so that the session survives a brief stall of this process.
     a.open({ sessionTimeoutMs: 3 * sessionBounds.minMs }),
     a.create("/e", { mode: "ephemeral" }),
-    // The other one expires, so the time was long enough.
+    // The second session's expiry proves that enough time has passed.
     b.open({ sessionTimeoutMs: 3 * sessionBounds.minMs }),
     b.create("/timer", { mode: "ephemeral" }),
     c.exists("/timer", "watched"),
@@ -64,7 +64,7 @@ export const sessions: readonly Script[] = [
 /** For targets that offer SASL. */
 export const saslSessions: readonly Script[] = [
   script(
-    "the user is known, and owns",
+    "a SASL user is authenticated and passes its ACLs",
     a.open({ sasl: saslUser }),
     a.whoAmI(),
     a.create("/own", { acl: [entry("sasl", saslUser.username)] }),
@@ -77,7 +77,8 @@ export const saslSessions: readonly Script[] = [
     a.get("/own"),
     a.whoAmI(),
   ),
-  script("a wrong password", a.open({ sasl: { ...saslUser, password: "open pepper" } }), a.exists("/")),
-  // With another's password 3.8.0 lets an unknown user in once that other was there: it keeps the last name it knew.
-  script("an unknown user", a.open({ sasl: { username: "nobody", password: "open pepper" } }), a.exists("/")),
+  script("SASL authentication with a wrong password", a.open({ sasl: { ...saslUser, password: "open pepper" } }), a.exists("/")),
+  // Uses a password that no user has. 3.8.0 remembers the last known user name, and would accept an unknown user with
+  // that user's password.
+  script("SASL authentication with an unknown user", a.open({ sasl: { username: "nobody", password: "open pepper" } }), a.exists("/")),
 ];

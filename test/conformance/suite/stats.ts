@@ -2,10 +2,10 @@ import { openAcl } from "@quorate/core";
 import { forAnyone, perms } from "../support/acls.ts";
 import { a, b, member, type Script, script } from "../support/steps.ts";
 
-/** What every kind of change does to the stats of a znode and of its parent. */
+/** How each kind of change affects the stats of a znode and its parent. */
 export const stats: readonly Script[] = [
   script(
-    "data",
+    "stats after setData",
     a.create("/n", { data: "one" }),
     a.set("/n", "two!"),
     a.set("/n", null),
@@ -19,7 +19,7 @@ export const stats: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "children",
+    "stats after creating and deleting children",
     a.create("/p"),
     a.create("/p/one"),
     a.exists("/p"),
@@ -39,7 +39,7 @@ export const stats: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "access control lists",
+    "stats after setAcl",
     a.create("/n", { data: "x" }),
     a.setAcl("/n", openAcl),
     a.setAcl("/n", [forAnyone(perms("ra"))], 1),
@@ -51,7 +51,7 @@ export const stats: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "created again",
+    "stats of a recreated znode",
     a.create("/n", { data: "first" }),
     a.set("/n", "second"),
     a.create("/n/child"),
@@ -61,7 +61,7 @@ export const stats: readonly Script[] = [
     a.get("/n"),
   ),
   script(
-    "owners",
+    "ephemeralOwner for each kind of znode",
     b.open(),
     a.create("/persistent"),
     a.create("/ephemeral", { mode: "ephemeral" }),
@@ -79,7 +79,7 @@ export const stats: readonly Script[] = [
     b.ephemerals("/"),
   ),
   script(
-    "one transaction",
+    "stats after a multi",
     a.create("/old", { data: "1" }),
     a.multi(
       member.create("/n", { data: "2" }),
@@ -96,7 +96,7 @@ export const stats: readonly Script[] = [
     a.children("/n"),
   ),
   script(
-    "what changes nothing",
+    "failed writes, checks and sync leave stats unchanged",
     a.create("/n", { data: "x" }),
     a.set("/n", "y", 3),
     a.delete("/n", 3),

@@ -5,7 +5,7 @@ const asAnn = a.open({ credentials: [{ scheme: "digest", credential: Buffer.from
 
 export const transactions: readonly Script[] = [
   script(
-    "every operation",
+    "a multi supports every operation",
     a.create("/there", { data: "1" }),
     a.multi(
       member.check("/there", 0),
@@ -20,9 +20,9 @@ export const transactions: readonly Script[] = [
     a.get("/there"),
     a.ephemerals("/"),
   ),
-  script("none at all", a.multi(), a.multiRead()),
+  script("an empty multi or multiRead", a.multi(), a.multiRead()),
   script(
-    "all or nothing",
+    "a failed multi applies nothing",
     a.create("/there", { data: "1" }),
     a.create("/there/child"),
     b.addWatch("/", "recursive"),
@@ -38,7 +38,7 @@ export const transactions: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "what fails within, and where",
+    "a failed multi reports the error and index of its operation",
     asAnn,
     a.create("/there"),
     a.create("/there/child"),
@@ -68,7 +68,7 @@ export const transactions: readonly Script[] = [
     a.exists("/"),
   ),
   script(
-    "later members see what earlier ones did",
+    "later operations of a multi see the earlier ones",
     asAnn,
     a.multi(
       member.create("/p", { acl: [forAnn()] }),
@@ -96,7 +96,7 @@ export const transactions: readonly Script[] = [
     a.multi(member.delete("/n/child"), member.delete("/n"), member.create("/n")),
   ),
   script(
-    "reads fail each for itself",
+    "the operations of a multiRead fail independently",
     asAnn,
     a.create("/n", { data: "x" }),
     a.create("/n/child"),
@@ -121,7 +121,7 @@ export const transactions: readonly Script[] = [
     a.create("/n/other"),
   ),
   script(
-    "the version counted on is the one at that moment",
+    "version checks in a multi use the version after earlier operations",
     a.create("/n"),
     a.multi(member.set("/n", "1", 0), member.set("/n", "2", 1), member.check("/n", 2)),
     a.multi(member.delete("/n", 2), member.create("/n"), member.check("/n", 0)),

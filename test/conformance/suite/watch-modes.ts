@@ -1,8 +1,9 @@
 import { a, b, c, type Script, type Step, script } from "../support/steps.ts";
 
 /**
- * A session has one mode for a path in each of the server's two tables, data and children. Servers of 3.8 let a later watch of another mode
- * take its place (ZOOKEEPER-4466), and removals are as coarse (ZOOKEEPER-4471). Clients have to live with it, so the suite pins it down.
+ * A session has one mode per path in each of the server's two tables, data and children. On 3.8, a later watch of
+ * another mode replaces the earlier one (ZOOKEEPER-4466), and a removal removes all modes (ZOOKEEPER-4471). Clients
+ * must handle this, so the suite pins it down.
  */
 const kinds = {
   exists: b.exists("/n", "watched"),
@@ -15,7 +16,7 @@ type Kind = keyof typeof kinds;
 
 const allKinds = Object.keys(kinds) as readonly Kind[];
 
-/** Twice, so that it shows which watches stay. */
+/** Applied twice, to show which watches persist. */
 const changes: readonly Step[] = [1, 2].flatMap((round) => [
   a.set("/n", `${round}`),
   a.create("/n/child"),
@@ -31,11 +32,11 @@ export const watchModes: readonly Script[] = [
   ...pairs
     .filter(([first, second]) => first !== second)
     .map(([first, second]) =>
-      script(`${first}, then ${second}`, a.create("/n"), kinds[first], kinds[second], changes, goneAndBack),
+      script(`two watches on one path: ${first}, then ${second}`, a.create("/n"), kinds[first], kinds[second], changes, goneAndBack),
     ),
   ...allKinds.map((kind) =>
     script(
-      `${kind} is asked for and removed`,
+      `checkWatches and removeWatches for the ${kind} watch`,
       a.create("/n"),
       kinds[kind],
       b.checkWatches("/n", "any"),
@@ -56,7 +57,7 @@ export const watchModes: readonly Script[] = [
     ),
   ),
   script(
-    "watches that are not there",
+    "checking and removing watches that do not exist",
     b.checkWatches("/n", "any"),
     b.removeWatches("/n", "any"),
     b.removeWatches("/n", "data"),
@@ -71,7 +72,7 @@ export const watchModes: readonly Script[] = [
     a.set("/n", "1"),
   ),
   script(
-    "a recursive watch is covered by the one above, and covers the one below",
+    "nested recursive watches",
     b.addWatch("/", "recursive"),
     b.addWatch("/n", "recursive"),
     a.create("/n"),

@@ -9,10 +9,12 @@ function as(actor: Actor, credential: string): Step {
   return actor.open({ credentials: [{ scheme: "digest", credential: Buffer.from(credential) }] });
 }
 
-/** Events are for those who may read the znode they are about (CVE-2024-23944); a one-shot watch is used up all the same. */
+/**
+ * Events require read permission on their znode (CVE-2024-23944). A suppressed event still consumes a one-shot watch.
+ */
 export const watchPermissions: readonly Script[] = [
   script(
-    "a znode one may not read",
+    "exists watches on a znode without read permission",
     as(a, ann),
     b.exists("/n", "watched"),
     a.create("/n", closed),
@@ -24,7 +26,7 @@ export const watchPermissions: readonly Script[] = [
     a.create("/n"),
   ),
   script(
-    "a filtered event uses the watch up",
+    "a suppressed event consumes a one-shot watch",
     as(a, ann),
     a.create("/n", closed),
     b.exists("/n", "watched"),
@@ -35,7 +37,7 @@ export const watchPermissions: readonly Script[] = [
     a.set("/n", "3"),
   ),
   script(
-    "closed since it is watched",
+    "read permission is revoked after the watch is set",
     as(a, ann),
     a.create("/n"),
     b.get("/n", "watched"),
@@ -48,7 +50,7 @@ export const watchPermissions: readonly Script[] = [
     a.set("/n", "2"),
   ),
   script(
-    "a branch, of which parts are closed",
+    "a recursive watch on a partly restricted subtree",
     as(a, ann),
     a.create("/n", closed),
     b.addWatch("/", "recursive"),
@@ -68,7 +70,7 @@ export const watchPermissions: readonly Script[] = [
     a.multi(member.create("/m", closed), member.create("/m/open"), member.set("/m", "1"), member.delete("/m/open")),
   ),
   script(
-    "who may do everything but read",
+    "a watcher with every permission except read",
     as(a, ann),
     a.create("/n", { acl: [forAnn(), forAnyone(perms("wcda"))] }),
     b.addWatch("/n", "persistent"),
@@ -78,7 +80,7 @@ export const watchPermissions: readonly Script[] = [
     b.delete("/n"),
   ),
   script(
-    "who may read, by whatever identity",
+    "the owner and the superuser get events",
     as(a, ann),
     a.create("/n", closed),
     as(b, ann),
@@ -89,7 +91,7 @@ export const watchPermissions: readonly Script[] = [
     a.set("/n", "1"),
   ),
   script(
-    "who is known to have the right only later",
+    "a watcher that authenticates after it set the watch",
     as(a, ann),
     a.create("/n", closed),
     b.addWatch("/n", "persistent"),
@@ -98,7 +100,7 @@ export const watchPermissions: readonly Script[] = [
     a.set("/n", "2"),
   ),
   script(
-    "an ephemeral znode that goes with its session",
+    "a restricted ephemeral znode is deleted with its session",
     as(a, ann),
     a.create("/e", { mode: "ephemeral", ...closed }),
     b.exists("/e", "watched"),
@@ -107,7 +109,7 @@ export const watchPermissions: readonly Script[] = [
     a.close(),
   ),
   script(
-    "what a new connection is told of",
+    "missed events for restricted znodes after a reconnect",
     as(a, ann),
     a.create("/n", closed),
     a.create("/open"),
@@ -117,7 +119,7 @@ export const watchPermissions: readonly Script[] = [
     b.away(a.set("/n", "1"), a.create("/missing", closed), a.setAcl("/open", closed.acl), a.create("/open/child")),
   ),
   script(
-    "closed while one is away",
+    "read permission is revoked while the watcher is disconnected",
     as(a, ann),
     a.create("/n"),
     a.create("/dir"),
@@ -153,7 +155,7 @@ export const watchPermissions: readonly Script[] = [
     a.set("/kept", "1"),
   ),
   script(
-    "opened since one looked",
+    "read permission is granted after exists()",
     as(a, ann),
     a.create("/n", closed),
     b.exists("/n", "watched"),
@@ -162,7 +164,7 @@ export const watchPermissions: readonly Script[] = [
     a.delete("/n"),
   ),
   script(
-    "an ephemeral znode that is closed to its own session",
+    "an ephemeral znode that its own session may not read",
     as(a, ann),
     b.create("/e", { mode: "ephemeral", ...closed }),
     b.exists("/e", "watched"),

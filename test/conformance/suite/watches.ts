@@ -23,22 +23,22 @@ const everyChange: readonly Step[] = [
 const again = (watch: Step): readonly Step[] => everyChange.flatMap((change) => [watch, change]);
 
 export const watches: readonly Script[] = [
-  script("exists, once", again(b.exists("/n", "watched"))),
-  script("getData, once", again(b.get("/n", "watched"))),
-  script("getChildren, once", again(b.children("/n", "watched"))),
-  script("getChildren of the parent, once", again(b.children1("/", "watched"))),
+  script("a one-shot exists watch on every kind of change", again(b.exists("/n", "watched"))),
+  script("a one-shot getData watch on every kind of change", again(b.get("/n", "watched"))),
+  script("a one-shot getChildren watch on every kind of change", again(b.children("/n", "watched"))),
+  script("a one-shot getChildren watch on the parent", again(b.children1("/", "watched"))),
   script(
-    "all three at once",
+    "exists, getData and getChildren watches together",
     again(b.exists("/n", "watched")).flatMap((step) =>
       step.do === "request" && step.operation.op === "exists"
         ? [step, b.get("/n", "watched"), b.children("/n", "watched")]
         : [step],
     ),
   ),
-  script("persistent", b.addWatch("/n", "persistent"), everyChange),
-  script("recursive", b.addWatch("/n", "recursive"), everyChange),
-  script("recursive from above", b.addWatch("/", "recursive"), everyChange),
-  script("persistent on the parent", b.addWatch("/", "persistent"), everyChange),
+  script("a persistent watch on every kind of change", b.addWatch("/n", "persistent"), everyChange),
+  script("a recursive watch on every kind of change", b.addWatch("/n", "recursive"), everyChange),
+  script("a recursive watch on an ancestor", b.addWatch("/", "recursive"), everyChange),
+  script("a persistent watch on the parent", b.addWatch("/", "persistent"), everyChange),
   script(
     "persistent and recursive on different paths of one branch",
     b.addWatch("/", "recursive"),
@@ -47,14 +47,14 @@ export const watches: readonly Script[] = [
     everyChange,
   ),
   script(
-    "one session's own changes",
+    "a session gets events for its own changes",
     a.addWatch("/n", "persistent"),
     a.exists("/other", "watched"),
     a.children("/", "watched"),
     everyChange,
   ),
   script(
-    "one event for one change, however often it is watched",
+    "duplicate watches produce one event per change",
     a.create("/n"),
     b.exists("/n", "watched"),
     b.exists("/n", "watched"),
@@ -65,7 +65,7 @@ export const watches: readonly Script[] = [
     a.delete("/n"),
   ),
   script(
-    "each session its own",
+    "each session has independent watches",
     a.create("/n"),
     b.exists("/n", "watched"),
     c.get("/n", "watched"),
@@ -77,7 +77,7 @@ export const watches: readonly Script[] = [
     b.set("/n", "3"),
   ),
   script(
-    "what leaves no watch",
+    "failed and unwatched reads set no watch, and failed writes trigger none",
     b.get("/n", "watched"),
     b.children("/n", "watched"),
     b.exists("/n"),
@@ -91,7 +91,7 @@ export const watches: readonly Script[] = [
     a.multi(member.delete("/n/child"), member.check("/n", 9)),
   ),
   script(
-    "a watch on what one may not read",
+    "watches on a znode without read permission",
     a.open({ credentials: [{ scheme: "digest", credential: Buffer.from(ann) }] }),
     a.create("/n", { acl: [forAnn()] }),
     b.get("/n", "watched"),
@@ -102,7 +102,7 @@ export const watches: readonly Script[] = [
     a.set("/n", "2"),
   ),
   script(
-    "ephemeral znodes that go with their session",
+    "closing a session triggers watches on its ephemeral znodes",
     a.create("/e", { mode: "ephemeral" }),
     b.exists("/e", "watched"),
     b.children("/", "watched"),
@@ -112,7 +112,7 @@ export const watches: readonly Script[] = [
   ),
   ...(["recursive", "persistent"] as const).map((mode) =>
     script(
-      `${mode} outlives the znode`,
+      `a ${mode} watch survives the deletion of its znode`,
       b.addWatch("/n", mode),
       a.create("/n"),
       a.delete("/n"),

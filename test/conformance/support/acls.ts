@@ -1,6 +1,6 @@
 import { type Acl, digestAcl, Permission } from "@quorate/core";
 
-/** The owner of what is closed to others. */
+/** The credentials of the user that owns the restricted znodes. */
 export const ann = "ann:secret";
 
 export function forAnn(allowed: number = Permission.all): Acl {
@@ -23,7 +23,7 @@ const bits = new Map([
   ["a", Permission.admin],
 ]);
 
-/** Of letters, such as `"rwcda"`. */
+/** Parses permission letters such as `"rwcda"`. */
 export function perms(letters: string): number {
   return letters.split("").reduce((sum, letter) => sum | (bits.get(letter) ?? 0), 0);
 }

@@ -2,7 +2,7 @@ import type { Capability } from "@quorate/core";
 import { neededCapabilities } from "@quorate/core/driver";
 import type { Script, Step } from "./steps.ts";
 
-/** What a driver has to be able to do to perform the script. */
+/** The driver capabilities that the script requires. */
 export function neededBy({ steps }: Script): ReadonlySet<Capability> {
   return new Set(steps.flatMap(neededByStep));
 }

@@ -10,7 +10,7 @@ import {
 } from "@quorate/protocol";
 import type { Step } from "./steps.ts";
 
-/** A step in words; `away` is told twice, by what comes before and after it. */
+/** Describes a step. An `away` step appears twice in a transcript: before and after its nested steps. */
 export function describeStep(step: Step): string {
   switch (step.do) {
     case "request":
@@ -80,7 +80,7 @@ function describeOperation(operation: Operation | MultiOperation | MultiReadOper
   }
 }
 
-/** What is short as it is, else how long it is. */
+/** Short data as a quoted string, long data as its length. */
 export function describeData(data: Uint8Array | null): string {
   if (data === null) return "null";
   return data.length > 40 ? `${data.length} bytes` : JSON.stringify(Buffer.from(data).toString());

@@ -13,16 +13,16 @@ export interface Seen {
 
 type State = "connecting" | "connected" | "expired" | "refused" | "closed";
 
-/** Of whatever keeps a session from its server. */
+/** How long a session may take to connect. */
 const searchBoundMs = 60_000;
 
-/** One session of a script, opened by the driver under test on a way that can be blocked. */
+/** One session of a script, opened by the driver under test over a route that can be blocked. */
 export class LiveActor {
   readonly name: string;
   readonly #session: DriverSession;
   readonly #way: Way;
   #state: State = "connecting";
-  /** Called when that changes. */
+  /** Listeners for the next state change. */
   #onState: (() => void)[] = [];
   #events: Seen[] = [];
   sessionId = 0n;
@@ -36,7 +36,7 @@ export class LiveActor {
         sessionTimeoutMs: options.sessionTimeoutMs ?? sessionBounds.maxMs,
         attemptTimeoutMs: 3_000,
         readOnly: false,
-        // Far above the servers' limit: what they say to it is theirs to tell.
+        // Far above the server's limit, so that oversized requests reach the server.
         maxRequestBytes: 8 * 1024 * 1024,
         credentials: options.credentials ?? [],
         sasl: options.sasl,
@@ -76,11 +76,11 @@ export class LiveActor {
     return this.#session.addCredential({ scheme, credential });
   }
 
-  /** Resolves once the session is served, or over. */
+  /** Resolves once the session is connected or has ended. */
   async settled(): Promise<void> {
     while (this.#state === "connecting") {
       await new Promise<void>((resolve, reject) => {
-        const timer = setTimeout(() => reject(new Error(`${this.name} has found no server`)), searchBoundMs);
+        const timer = setTimeout(() => reject(new Error(`${this.name} did not connect within ${searchBoundMs} ms`)), searchBoundMs);
         this.#onState.push(() => {
           clearTimeout(timer);
           resolve();
@@ -89,7 +89,10 @@ export class LiveActor {
     }
   }
 
-  /** Everything the server has told so far has come in: it answers in order. */
+  /**
+   * Waits for all events that the server has sent so far. One round trip suffices, because the server responds in
+   * order.
+   */
   async caughtUp(): Promise<void> {
     if (this.#state === "connecting") await this.settled();
     if (this.#state === "connected") await this.request({ op: "exists", path: "/", watch: false });
@@ -108,7 +111,8 @@ export class LiveActor {
   async leave(): Promise<void> {
     this.#way.block();
     await eventually(() => this.#state !== "connected", { intervalMs: 2 });
-    // The server may notice later. Until then the session's watches are there, and others are told so when they ask for their own.
+    // Wait until the server notices. Until then the session's watches exist, and affect other sessions' checkWatches
+    // results.
     const id = `0x${this.sessionId.toString(16)}`;
     await eventually(async () => !(await ask(this.#way.server, "wchc")).includes(id), { intervalMs: 2 });
   }
@@ -126,9 +130,9 @@ export class LiveActor {
 
   #enter(state: State): void {
     this.#state = state;
-    const told = this.#onState;
+    const listeners = this.#onState;
     this.#onState = [];
-    for (const tell of told) tell();
+    for (const listener of listeners) listener();
   }
 }
 

@@ -6,13 +6,13 @@ import { type Place, placed } from "./place.ts";
 import type { ActorOptions, Script, Step } from "./steps.ts";
 import { byProxy, type Way, type WayTo } from "./ways.ts";
 
-/** What came of one step. */
+/** The result of one step. */
 export interface Outcome {
   readonly step: Step;
-  /** How many sessions are away around it. */
+  /** The number of enclosing `away` steps. */
   readonly depth: number;
   readonly reply: { readonly ok: unknown } | { readonly error: QuorateError };
-  /** What sessions saw from the step before up to now, each in the order it came. */
+  /** The events that each session has received since the previous step, in order. */
   readonly events: ReadonlyMap<string, readonly Seen[]>;
 }
 
@@ -22,7 +22,7 @@ export interface Performance extends Place {
   readonly actors: ReadonlyMap<bigint, string>;
 }
 
-/** Runs a script's steps one after the other, below a znode of its own at one server. */
+/** Runs a script's steps in order on one server, under a dedicated root znode. */
 export async function perform(
   script: Script,
   driver: Driver,
@@ -105,7 +105,7 @@ class Stage {
       case "away":
         return actor.comeBack().then(() => actor.state);
       case "close":
-        // The next step of the same name is that of another session.
+        // A later step with the same actor name opens a new session.
         this.#live.delete(step.actor);
         return actor.close();
       case "wait":
@@ -125,7 +125,9 @@ class Stage {
     return this.#live.get(name) as LiveActor;
   }
 
-  /** @param next what a wait waits for may come before it: it is told there, with all that came by then */
+  /**
+   * @param next if it is a `wait` step, its actor's events are left for that step, even those that have already arrived
+   */
   async #events(next: Step | undefined): Promise<ReadonlyMap<string, readonly Seen[]>> {
     const isWaiting = (name: string): boolean => next?.do === "wait" && next.actor === name;
     const here = [...this.#live.values()].filter(({ name }) => !this.#away.has(name) && !isWaiting(name));

@@ -1,7 +1,7 @@
 import type { Acl } from "@quorate/core";
 import type { Operation } from "@quorate/protocol";
 
-/** Where a script works on a server, and what it looks like from there. */
+/** The server-specific values that a script's paths and ACLs are resolved against. */
 export interface Place {
   /** Path of the znode that is the script's root. */
   readonly base: string;
@@ -9,12 +9,12 @@ export interface Place {
   readonly address: string;
 }
 
-/** A path that is sent as it is, not below the script's root. */
+/** Marks a path to be sent unchanged, without the script's root. */
 export function verbatim(path: string): string {
   return `!${path}`;
 }
 
-/** The operation as it is sent. */
+/** Resolves an operation's paths and ACLs for sending. */
 export function placed(operation: Operation, place: Place): Operation {
   const changed: Record<string, unknown> = { ...operation };
   if ("path" in operation) changed["path"] = placedPath(operation.path, place);

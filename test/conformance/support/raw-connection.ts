@@ -19,7 +19,7 @@ import {
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
 import { addressOf } from "../../support/wire.ts";
 
-/** What a server has sent, one frame or the end. */
+/** A frame from the server, or the end of the connection. */
 export type Sent =
   | { readonly kind: "event"; readonly type: string; readonly path: string }
   | {
@@ -33,14 +33,14 @@ export type Sent =
 
 const answerBoundMs = 10_000;
 
-/** A bare connection: says what no driver would, and hears everything in the order it comes. */
+/** A raw connection. It can send frames that no driver would, and returns the server's frames in order. */
 export class RawConnection {
   readonly #stream: ByteStream;
   readonly #decoder = new FrameDecoder();
   readonly #frames: Buffer[] = [];
   #isClosed = false;
   #wake: () => void = () => {};
-  /** Of the last request without one of its own. */
+  /** The last automatically assigned xid. */
   lastXid = 0;
   sessionId = 0n;
 
@@ -59,7 +59,10 @@ export class RawConnection {
     );
   }
 
-  /** Opens or resumes a session; `bytes` of the answer, as old clients get a shorter one. Undefined: the server hung up. */
+  /**
+   * Opens or resumes a session. `bytes` is the response's length, which is shorter for old clients. Undefined if the
+   * server disconnects.
+   */
   async hello(
     request: Partial<ConnectRequest> = {},
   ): Promise<{ readonly response: ConnectResponse; readonly bytes: number } | undefined> {
@@ -81,7 +84,7 @@ export class RawConnection {
     return { response, bytes: frame.length };
   }
 
-  /** One frame. */
+  /** Sends one frame. */
   write(body: (writer: Writer) => void): void {
     const writer = new Writer();
     writer.frame(() => body(writer));
@@ -116,10 +119,10 @@ export class RawConnection {
     return { kind: "event", type: watchEventTypes.get(type) ?? String(type), path };
   }
 
-  /** What comes next, which must be a good reply to this kind of request. */
+  /** Reads the next frame, which must be a successful reply to this operation. */
   async reply<Name extends OperationName>(op: Name): Promise<Reply<Name>> {
     const sent = await this.next();
-    if (sent.kind !== "reply" || sent.err !== 0) throw new Error(`no good reply to ${op}: ${told(sent)}`);
+    if (sent.kind !== "reply" || sent.err !== 0) throw new Error(`expected a successful reply to ${op}, got ${told(sent)}`);
     return operations[op].reply.read(new Reader(sent.body));
   }
 
@@ -128,7 +131,7 @@ export class RawConnection {
     return this.reply(operation.op);
   }
 
-  /** Everything up to the reply to this request, or to the end. */
+  /** Reads frames until the reply to this request, or until the connection closes. */
   async until(xid: number): Promise<readonly Sent[]> {
     const all: Sent[] = [];
     for (;;) {
@@ -143,7 +146,7 @@ export class RawConnection {
     this.#end();
   }
 
-  /** Undefined once the server has hung up. Rejects if it says nothing for too long. */
+  /** The next frame; undefined once the server has disconnected. Rejects after a timeout. */
   async frame(): Promise<Buffer | undefined> {
     let isLate = false;
     const timer = setTimeout(() => {
@@ -156,7 +159,7 @@ export class RawConnection {
           this.#wake = resolve;
         });
       }
-      if (isLate) throw new Error(`the server has said nothing for ${answerBoundMs} ms`);
+      if (isLate) throw new Error(`the server sent nothing for ${answerBoundMs} ms`);
       return this.#frames.shift();
     } finally {
       clearTimeout(timer);
@@ -169,7 +172,7 @@ export class RawConnection {
   }
 }
 
-/** In short, and without what differs from run to run. */
+/** A short description without run-specific values. */
 export function told(sent: Sent): string {
   if (sent.kind === "closed") return "closed";
   if (sent.kind === "event") return `event ${sent.type} ${sent.path}`;

@@ -22,7 +22,7 @@ const jaas = `Server {
 };
 `;
 
-/** Vitest's global setup: the real cluster, with everything switched on that the suite is about. */
+/** vitest's global setup: starts the real cluster with all features that the suite tests. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   if (process.env["QUORATE_CONFORMANCE"] === "embedded") {
     project.provide("conformance", null);

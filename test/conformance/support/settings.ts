@@ -1,23 +1,23 @@
 import { digestAcl } from "@quorate/core";
 import type { EmbeddedServerOptions } from "@quorate/testing";
 
-/** The version of ZooKeeper whose answers the transcripts hold. Later ones differ, mostly in watches. */
+/** The ZooKeeper version that the transcripts were recorded on. Later versions differ, mostly in watches. */
 export const recordedVersion = "3.8.0";
 
-/** Debian's packages of that version have this fix: watch events are for those who may read the znode. */
+/** Debian's packages of that version backport this fix: watch events require read permission. */
 const carriedBack = "+CVE-2024-23944";
 
-/** What all servers of the suite are set to. */
+/** The tick time of all servers in the suite. */
 export const tickTimeMs = 500;
 
-/** How often containers and TTL nodes are looked for. */
+/** The interval between checks for empty containers and expired TTL nodes. */
 export const containerCheckMs = 100;
 
 export const saslUser = { username: "sasha", password: "open sesame" } as const;
 
 const superPassword = "over all others";
 
-/** The digest user no ACL holds back. */
+/** The digest superuser, which bypasses ACLs. */
 export const superUser = {
   username: "super",
   password: superPassword,
@@ -27,7 +27,7 @@ export const superUser = {
 /** Session timeouts a server grants: 2 to 20 ticks. */
 export const sessionBounds = { minMs: 2 * tickTimeMs, maxMs: 20 * tickTimeMs } as const;
 
-/** The same for servers that are no real ones. */
+/** The same settings for the embedded server and the simulation. */
 export const options = {
   version: recordedVersion + carriedBack,
   tickTimeMs,

@@ -8,16 +8,16 @@ import {
   WatcherType,
 } from "@quorate/protocol";
 
-/** What one of a script's sessions does next. */
+/** One action of a script's session. */
 export type Step = { readonly actor: string } & (
   | { readonly do: "request"; readonly operation: Operation }
-  /** Opens the session; the first request does it too, with the defaults. */
+  /** Opens the session. Otherwise the first request opens it with the defaults. */
   | { readonly do: "open"; readonly options: ActorOptions }
   | { readonly do: "close" }
   | { readonly do: "present"; readonly credential: Credential }
-  /** Loses its connection, and finds it again once the others have done their steps. */
+  /** Disconnects, and reconnects after the other sessions have run the nested steps. */
   | { readonly do: "away"; readonly meanwhile: readonly Step[] }
-  /** Waits for what no reply announces. */
+  /** Waits for events that no request triggers directly, such as an expiry. */
   | { readonly do: "wait"; readonly events: number }
 );
 
@@ -27,7 +27,7 @@ export interface ActorOptions {
   readonly sasl?: SaslCredential;
 }
 
-/** Several requests to one server, told with their answers. */
+/** A named sequence of steps against one server. */
 export interface Script {
   readonly name: string;
   readonly steps: readonly Step[];
@@ -45,7 +45,7 @@ export interface NodeOptions {
 
 type Watched = "watched" | undefined;
 
-/** Members of a multi. */
+/** Operations for a multi. */
 export const member = {
   create: (path: string, options: NodeOptions = {}): MultiOperation => ({ op: "create", ...creation(path, options) }),
   create2: (path: string, options: NodeOptions = {}): MultiOperation => ({ op: "create2", ...creation(path, options) }),
@@ -68,7 +68,7 @@ export const member = {
   }),
 } as const;
 
-/** Members of a multiRead. */
+/** Operations for a multiRead. */
 export const read = {
   get: (path: string): MultiReadOperation => ({ op: "getData", path, watch: false }),
   children: (path: string): MultiReadOperation => ({ op: "getChildren", path, watch: false }),

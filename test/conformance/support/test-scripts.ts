@@ -6,7 +6,7 @@ import type { Script } from "./steps.ts";
 import { testTranscripts } from "./test-transcripts.ts";
 import { transcribe } from "./transcript.ts";
 
-/** Every script on every target that has the feature, and whose driver can: all must show what the reference has shown. */
+/** Tests every script on every target that supports it. Each result must match the reference transcript. */
 export function testScripts(topic: string, scripts: readonly Script[], feature?: Feature): void {
   const cases = scripts.map((script) => ({ name: script.name, script, needs: neededBy(script) }));
   testTranscripts(topic, cases, feature, async ({ script }, { target, servers }) =>

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Feature, type RunningTarget, type Target, targets } from "../targets.ts";
 import { TranscriptFile } from "./transcript-file.ts";
 
-/** Set to write down what the reference shows, instead of comparing with it. */
+/** If set, records the reference's output instead of comparing with it. */
 const isRecording = Boolean(process.env["QUORATE_RECORD"]);
 
 export interface Running {
@@ -14,11 +14,11 @@ export interface Running {
 
 export interface TranscriptCase {
   readonly name: string;
-  /** Of the driver; default nothing. */
+  /** The required driver capabilities; default none. */
   readonly needs?: ReadonlySet<Capability>;
 }
 
-/** Why the case cannot be shown on this target; said in the name of the skipped test. */
+/** The reason to skip the case on this target. It is appended to the test's title. */
 function obstacleTo({ name, needs = new Set() }: TranscriptCase, target: Target): string | undefined {
   if (!target.isOfRecordedVersion) return "written for another version";
   const { capabilities } = target.driver();
@@ -27,7 +27,7 @@ function obstacleTo({ name, needs = new Set() }: TranscriptCase, target: Target)
   return target.differs?.[name];
 }
 
-/** Every case on every target that has the feature: what it shows must be what the reference has shown when the transcripts were written. */
+/** Tests every case on every target that has the feature. Each result must match the recorded transcript. */
 export function testTranscripts<Case extends TranscriptCase>(
   topic: string,
   cases: readonly Case[],
@@ -37,7 +37,7 @@ export function testTranscripts<Case extends TranscriptCase>(
   const expected = new TranscriptFile(topic);
   const names = cases.map(({ name }) => name);
 
-  test(`${topic}: one transcript for each case`, () => {
+  test(`${topic}: every case has exactly one transcript`, () => {
     expect(new Set(names).size).toBe(names.length);
     if (!isRecording) expect(expected.names).toEqual(names);
   });

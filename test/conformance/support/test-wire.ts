@@ -2,7 +2,7 @@ import type { Feature } from "../targets.ts";
 import { testTranscripts } from "./test-transcripts.ts";
 import { Wire, type WireCase } from "./wire-case.ts";
 
-/** Every conversation on every target that has the feature. */
+/** Tests every wire case on every target that has the feature. */
 export function testWire(topic: string, cases: readonly WireCase[], feature?: Feature): void {
   testTranscripts(topic, cases, feature, async ({ run }, { servers }) => {
     const wire = new Wire(servers);

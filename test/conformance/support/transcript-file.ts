@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 
 const heading = "# ";
 
-/** The transcripts of one topic, as the reference has shown them; one file, so that it can be read as a description of the server. */
+/** The reference transcripts of one topic. They share a file, so that it reads as a description of the server. */
 export class TranscriptFile {
   readonly #url: URL;
   readonly #sections: Map<string, string>;
@@ -24,7 +24,7 @@ export class TranscriptFile {
     this.#sections.set(name, transcript);
   }
 
-  /** Writes what these names have, in their order. */
+  /** Writes the transcripts of these names, in this order. */
   save(names: readonly string[]): void {
     writeFileSync(this.#url, names.map((name) => `${heading}${name}\n${this.get(name) ?? ""}`).join("\n"));
   }
@@ -39,7 +39,7 @@ function parse(url: URL): Map<string, string> {
   return sections;
 }
 
-/** A new topic has none yet. */
+/** A new topic has no file yet. */
 function read(url: URL): string {
   try {
     return readFileSync(url, "utf8");

@@ -4,13 +4,13 @@ import { describeAcl, describeData, describeStep } from "./describe-step.ts";
 import type { Seen } from "./live-actor.ts";
 import type { Outcome, Performance } from "./perform.ts";
 
-/** As a stat's owner tells a container; TTL nodes have their time in the lower 40 bits. */
+/** The `ephemeralOwner` of a container. TTL nodes store their TTL in its lower 40 bits. */
 const containerOwner = -(2n ** 63n);
 const ttlMask = 0xffn << 56n;
 
 /**
- * What a performance has shown, the same wherever the servers behave the same: paths without the script's root, transactions numbered in
- * their order, sessions by name, no times.
+ * Formats a script's results so that servers with the same behaviour produce the same text: paths relative to the
+ * script's root, zxids numbered in order, sessions by name, and no timestamps.
  */
 export function transcribe(performance: Performance, options: TranscriptOptions = {}): string {
   const { endsAreUnordered = false } = options;
@@ -22,19 +22,22 @@ export function transcribe(performance: Performance, options: TranscriptOptions 
   return written(told, performance).join("");
 }
 
-/** What somebody did, in words, and what came of it. */
+/** A step's description and its result. */
 export interface Told extends Omit<Outcome, "step"> {
   readonly what: string;
 }
 
-/** The text of each. */
+/** Formats each line. */
 export function written(told: readonly Told[], setting: Omit<Performance, "outcomes">): readonly string[] {
   const names = new Names(told, setting);
   return told.map((one) => names.neutral(lineOf(one, names)));
 }
 
 export interface TranscriptOptions {
-  /** Several ephemeral znodes of one session go in whatever order the server keeps them. Default false. */
+  /**
+   * Sorts the events of a close, because the server deletes a session's ephemeral znodes in unspecified order. Default
+   * false.
+   */
   readonly endsAreUnordered?: boolean;
 }
 
@@ -45,7 +48,7 @@ function inOneOrder(events: Outcome["events"]): Outcome["events"] {
   );
 }
 
-/** What is behind the numbers that differ from run to run. */
+/** Maps run-specific zxids and session ids to stable names. */
 class Names {
   readonly #setting: Omit<Performance, "outcomes">;
   readonly #order: ReadonlyMap<bigint, number>;

@@ -11,14 +11,14 @@ import { FaultProxy } from "@quorate/testing";
 import { defaultTransport } from "../../../packages/core/src/transport/default-transport.ts";
 import { addressOf } from "../../support/wire.ts";
 
-/** From a session to its server. */
+/** The network path from a session to its server. */
 export interface Way {
   readonly driver: Driver;
-  /** Where the driver connects to. */
+  /** The address that the driver connects to. */
   readonly entrance: ServerAddress;
   /** `host:port` of the server itself. */
   readonly server: string;
-  /** Cuts the connection, and lets no other come about. */
+  /** Closes the connection and refuses new ones. */
   block(): void;
   unblock(): void;
   close(): Promise<void>;
@@ -26,7 +26,7 @@ export interface Way {
 
 export type WayTo = (server: ServerAddress, driver: Driver) => Promise<Way>;
 
-/** For every driver. */
+/** A route through a FaultProxy. Works with every driver. */
 export const byProxy: WayTo = async (server, driver) => {
   const proxy = await FaultProxy.listen({ target: server });
   return {
@@ -44,7 +44,7 @@ export const byProxy: WayTo = async (server, driver) => {
   };
 };
 
-const blocked = new Error("the way is blocked");
+const blocked = new Error("the route is blocked");
 const cutOff = new Error("the connection was cut");
 
 function refused(events: StreamEvents): ByteStream {
@@ -52,11 +52,11 @@ function refused(events: StreamEvents): ByteStream {
   return { queuedBytes: 0, write() {}, destroy: () => clearTimeout(timer) };
 }
 
-/** For the wire driver, wherever its transport leads: into a simulation too, where there are no proxies. */
+/** A route that wraps the wire driver's transport. It also works in a simulation, which has no proxies. */
 export class Road implements Way {
-  /** Another one is that of the next connection. */
+  /** The server for the next connection. */
   server: string;
-  /** The next answer gets lost, and the connection with it. */
+  /** If true, drops the next response and closes the connection. */
   losesReply = false;
   readonly #open = new Map<ByteStream, StreamEvents>();
   #isBlocked = false;
@@ -102,7 +102,7 @@ export class Road implements Way {
         open: () => events.open(),
         data: (chunk) =>
           decoder.push(chunk, (frame) => {
-            // What follows the end of a connection is lost with it.
+            // Frames after the close are discarded.
             if (!this.#open.has(stream)) return;
             if (isGreeted && this.losesReply && new Reader(frame).int() > 0) {
               this.losesReply = false;

@@ -3,13 +3,13 @@ import { openAcl } from "@quorate/core";
 import { CreateMode } from "@quorate/protocol";
 import { RawConnection } from "./raw-connection.ts";
 
-/** What is said and heard on bare connections. */
+/** A test case that uses raw connections. */
 export interface WireCase {
   readonly name: string;
   readonly run: (wire: Wire) => Promise<void>;
 }
 
-/** Where a case works, and what it has to tell. */
+/** A wire case's connections, root path and recorded output. */
 export class Wire {
   readonly servers: readonly string[];
   readonly #connections: RawConnection[] = [];
@@ -24,7 +24,7 @@ export class Wire {
     this.#lines.push(line.replaceAll(`${this.base}/`, "/").replaceAll(this.base, "/"));
   };
 
-  /** A connection that has said nothing yet. */
+  /** Opens a connection without a handshake. */
   connection(server: string = this.servers[0] as string): RawConnection {
     const connection = new RawConnection(server);
     this.#connections.push(connection);
@@ -38,7 +38,7 @@ export class Wire {
     return connection;
   }
 
-  /** The same, and the case's root. */
+  /** Like `session()`, and also creates the case's root. */
   async sessionWithRoot(): Promise<RawConnection> {
     const connection = await this.session();
     await create(connection, this.base);
@@ -54,7 +54,7 @@ export class Wire {
   }
 }
 
-/** A znode that is open to anyone. */
+/** Creates a znode with the open ACL. */
 export async function create(connection: RawConnection, path: string, flags: number = CreateMode.persistent) {
   return connection.call({ op: "create2", path, data: null, acl: openAcl, flags });
 }

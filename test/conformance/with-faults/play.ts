@@ -9,18 +9,18 @@ import { Road } from "../support/ways.ts";
 import { type Act, type Deed, type Fault, guests, type Role, roles, type Scene } from "./scene.ts";
 import type { Servers } from "./servers.ts";
 
-/** After this long without an answer the others go on. */
+/** The scene continues if a response takes longer than this. */
 const patienceMs = 1_000;
-/** Of guests that nobody wants to expire. */
+/** The timeout of sessions that should not expire. */
 export const longSessionMs = 30_000;
-/** Of one that shall. */
+/** The timeout of the session that should expire. */
 const shortSessionMs = 3_000;
 
 interface Guest {
   readonly name: string;
   readonly road: Road;
   readonly live: LiveActor;
-  /** What it does, one thing after the other. */
+  /** The tail of its queue of requests. */
   doing: Promise<void>;
   isBusy: boolean;
 }
@@ -30,10 +30,10 @@ function pass(ms: number): Promise<void> {
 }
 
 /**
- * Plays a scene, below a znode of its own.
+ * Runs a scene under a dedicated root znode.
  *
- * @param before called before each of its steps
- * @returns each step with its answer, and with the watch events that its guest had seen by then
+ * @param before called before each step
+ * @returns each step with its response, and the watch events that its session had received by then
  */
 export async function play(
   scene: Scene,
@@ -72,7 +72,7 @@ class Stage {
     const [first, ...others] = guests;
     const { live } = await this.#welcome(first, leaderId, longSessionMs);
     for (const path of ["/", "/x", "/x/1", "/y"]) await live.request(placed(operationOf(a.create(path)), this.#place));
-    // Their sessions are newer than the znodes: no server that has the one lacks the other.
+    // These sessions are opened after the znodes, so any server that knows a session also has the znodes.
     for (const name of others) await this.#welcome(name, leaderId, longSessionMs);
   }
 
@@ -88,11 +88,11 @@ class Stage {
     const end = await this.#strike(fault, ids);
     for (const deed of under) await this.#do(deed, befallen);
     await end();
-    await this.#tell("all is well", () => this.#servers.ready([]));
+    await this.#tell("all members serve", () => this.#servers.ready([]));
     await Promise.all([...this.#guests.values()].map(({ doing }) => doing));
   }
 
-  /** What each guest finds in the end. */
+  /** Records the final state as each session sees it. */
   async lookAround(): Promise<void> {
     for (const name of guests) {
       const actor = new Actor(name);
@@ -140,7 +140,7 @@ class Stage {
     return this.#guests.get(name) as Guest;
   }
 
-  /** It has noticed that its connection is over, and looks for this member. */
+  /** Closes the session's connection, and directs its next one to this member. */
   async #move({ road }: Guest, to?: Role): Promise<void> {
     if (to !== undefined) road.server = this.#servers.addressOf(this.#idOf(to));
     road.cut();
@@ -155,7 +155,7 @@ class Stage {
     return this.#tell(`${deed.who} goes to ${deed.to}`, () => this.#move(guest, deed.to));
   }
 
-  /** The guest does it once it has done what it was asked for before, and has a server. */
+  /** Sends the request once the session's earlier requests have settled and it is connected. */
   async #ask({ who, operation, how }: Deed & { do: "ask" }): Promise<void> {
     const step = await this.#next();
     const guest = this.#guest(who);
@@ -165,7 +165,7 @@ class Stage {
     guest.isBusy = true;
     const doing = guest.doing.then(async () => {
       await live.settled();
-      road.losesReply = how === "in vain";
+      road.losesReply = how === "response lost";
       const reply = await live.request(placed(operation, this.#place)).then(
         (ok) => ({ ok }),
         (error: unknown) => {
@@ -178,10 +178,10 @@ class Stage {
       if (guest.doing === doing) guest.isBusy = false;
     });
     guest.doing = doing;
-    if (how !== "quietly" && !wasBusy) await Promise.race([doing, pass(patienceMs)]);
+    if (how !== "not awaited" && !wasBusy) await Promise.race([doing, pass(patienceMs)]);
   }
 
-  /** @returns what ends it */
+  /** Injects the fault. @returns a function that ends it */
   async #strike({ kind, on }: Fault, ids: readonly number[]): Promise<() => Promise<void>> {
     const { levers } = this.#servers;
     const each = async (act: (id: number) => unknown): Promise<void> => {
@@ -235,6 +235,6 @@ class Stage {
 }
 
 function operationOf(step: ReturnType<Actor["request"]>): Operation {
-  if (step.do !== "request") throw new Error("this is no request");
+  if (step.do !== "request") throw new Error("expected a request step");
   return step.operation;
 }

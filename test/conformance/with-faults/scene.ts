@@ -2,11 +2,11 @@ import type { Operation } from "@quorate/protocol";
 import fc from "fast-check";
 import { Actor, member, type Step } from "../support/steps.ts";
 
-/** Members by what they are when an act begins; the others by their ids. */
+/** The members' roles at the start of an act. Followers are ordered by id. */
 export const roles = ["the leader", "one follower", "the other"] as const;
 export type Role = (typeof roles)[number];
 
-/** Sessions, each at one member at a time. */
+/** The sessions. Each is connected to one member at a time. */
 export const guests = ["a", "b", "c"] as const;
 export type Guest = (typeof guests)[number];
 
@@ -15,24 +15,27 @@ export type Deed =
       readonly do: "ask";
       readonly who: Guest;
       readonly operation: Operation;
-      /** `quietly`: whoever comes next does not wait for the answer. `in vain`: the answer gets lost, and the connection with it. */
-      readonly how: "" | "quietly" | "in vain";
+      /**
+       * `not awaited`: the next step does not wait for the response. `response lost`: the response is dropped and the
+       * connection closed.
+       */
+      readonly how: "" | "not awaited" | "response lost";
     }
   | { readonly do: "cut"; readonly who: Guest }
   | { readonly do: "move"; readonly who: Guest; readonly to: Role }
-  /** Those that nothing has befallen agree on a leader. */
+  /** Waits until the unaffected members have elected a leader. */
   | { readonly do: "recover" };
 
-/** What befalls servers, or a session, until the act ends. */
+/** A fault of servers or of a session. It lasts until the end of the act. */
 export interface Fault {
   readonly kind: "kill" | "pause" | "partition" | "expire" | "none";
   readonly on: readonly Role[];
 }
 
 export interface Act {
-  /** Where each guest is connected, in their order. */
+  /** The member that each session is connected to, in session order. */
   readonly places: readonly Role[];
-  /** Before the fault, and while it lasts. */
+  /** The actions before the fault. `during` has those while it lasts. */
   readonly first: readonly Deed[];
   readonly fault: Fault;
   readonly under: readonly Deed[];
@@ -44,7 +47,7 @@ const who = fc.constantFrom(...guests);
 const role = fc.constantFrom(...roles);
 const path = fc.constantFrom("/x", "/x", "/x", "/y", "/x/1");
 
-/** The data tells the writes apart. */
+/** The data identifies each write. */
 type Asked = (actor: Actor, path: string, data: string) => Step;
 
 const asked: readonly (readonly [number, Asked])[] = [
@@ -70,11 +73,11 @@ const ask = fc
     path,
     data: fc.nat(999),
     make: fc.oneof(...asked.map(([weight, make]) => ({ weight, arbitrary: fc.constant(make) }))),
-    how: fc.constantFrom("" as const, "" as const, "" as const, "" as const, "quietly" as const, "in vain" as const),
+    how: fc.constantFrom("" as const, "" as const, "" as const, "" as const, "not awaited" as const, "response lost" as const),
   })
   .map(({ who: name, path: at, data, make, how }): Deed => {
     const step = make(new Actor(name), at, String(data));
-    if (step.do !== "request") throw new Error("guests ask for something");
+    if (step.do !== "request") throw new Error("expected a request step");
     return { do: "ask", who: name, operation: step.operation, how };
   });
 
@@ -88,7 +91,7 @@ const one = role.map((on) => [on]);
 const some = fc.subarray([...roles], { minLength: 1, maxLength: 2 });
 const fault: fc.Arbitrary<Fault> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("kill" as const), on: some }) },
-  // Real servers of which two were frozen may take minutes until they serve again.
+  // Only one member: after two real servers were frozen, recovery can take minutes.
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("pause" as const), on: one }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("partition" as const), on: one }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("expire" as const), on: one }) },
@@ -104,14 +107,14 @@ const act: fc.Arbitrary<Act> = fc
     later: fc.option(fc.array(deed, { minLength: 1, maxLength: 4, size: "max" })),
   })
   .map(({ later, under, ...rest }) => {
-    // Of three members two are needed for a leader.
+    // A leader needs two of the three members.
     const isWanted = later !== null && rest.fault.on.length === 1;
     return { ...rest, under: isWanted ? [...under, { do: "recover" as const }, ...later] : under };
   });
 
 const scenes = fc.array(act, { minLength: 1, maxLength: 2, size: "max" });
 
-/** The same for the same seed. */
+/** Generates a scene deterministically from the seed. */
 export function drawScene(seed: number): Scene {
   const [scene] = fc.sample(scenes, { seed, numRuns: 1 });
   if (scene === undefined) throw new Error("no scene");

@@ -6,20 +6,20 @@ import { longSessionMs, play } from "./play.ts";
 import type { Scene } from "./scene.ts";
 import { simulatedServers } from "./servers.ts";
 
-/** What decides a run: the world's seed, and one for what happens before each step. */
+/** The seeds of a run: one for the world, and one for the delays before each step. */
 interface Course {
   readonly world: number;
   readonly steps: readonly number[];
 }
 
-/** So many runs show it if it can be at all: most scenes take one, few take more than fifty. */
+/** Enough runs to find a match if one exists: most scenes need one, and few need more than fifty. */
 const mostRuns = 1_000;
 
 /**
- * Looks for a run of the simulated servers in which clients see what they have seen of real ones. The one that comes closest is tried again and
- * again with a few changes.
+ * Searches for a simulated run in which clients observe the same history as on real servers, by repeatedly mutating the
+ * closest run.
  *
- * @returns what the closest run has shown: the same as `seen` if there is such a run
+ * @returns the closest run's history, which equals `seen` if the search succeeded
  */
 export async function search(scene: Scene, seen: readonly string[]): Promise<readonly string[]> {
   const random = new SeededRandom(1);
@@ -41,7 +41,7 @@ export async function search(scene: Scene, seen: readonly string[]): Promise<rea
   return closest;
 }
 
-/** What led to a difference may have happened long before anybody noticed. */
+/** Mutates from a random earlier step, because the cause of a difference may lie long before it. */
 function varied({ world, steps }: Course, reached: number, random: SeededRandom): Course {
   const from = Math.floor(random.float() ** 0.5 * (reached + 1));
   return { world, steps: steps.map((step, index) => (index < from || random.float() < 0.5 ? step : random.word())) };
@@ -52,14 +52,14 @@ async function simulated(scene: Scene, { world: seed, steps }: Course): Promise<
   await simulate({ seed }, async (world) => {
     const ensemble = world.ensemble({ ...options, maxSessionTimeoutMs: longSessionMs });
     const { network } = world as SimulatedWorld;
-    /** Time passes, and members hear from each other early or late. */
+    /** Advances time, and randomizes the latency between members. */
     const before = async (step: number): Promise<void> => {
       const random = new SeededRandom(steps[step] ?? 0);
       const drawn = (share: number, most: number): number => (random.float() < share ? most ** random.float() : 0);
       for (const one of ensemble.members) {
         for (const other of ensemble.members) network.link(one.host, other.host).delayMs = drawn(0.2, 100);
       }
-      // At once is not the same as after no time: what is under way has not left yet.
+      // No pause differs from a pause of 0 ms: without one, pending messages have not been sent yet.
       const pauseMs = drawn(0.3, 3_000);
       if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     };

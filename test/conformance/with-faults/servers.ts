@@ -8,12 +8,12 @@ export interface Servers {
   addressOf(id: number): string;
   /** Resolves once there is a leader. */
   leaderId(): Promise<number>;
-  /** All serve but those that a fault has befallen. */
+  /** Resolves once all members except the faulty ones are serving. */
   ready(befallen: readonly number[]): Promise<void>;
   readonly levers: Levers;
 }
 
-/** What both kinds of ensembles have under the same names. */
+/** The fault-injection methods that real and simulated ensembles have in common. */
 interface Levers {
   kill(id: number): unknown;
   start(id: number): unknown;

@@ -237,7 +237,7 @@ export class EmbeddedServer implements AsyncDisposable {
   }
 
   async #restart(): Promise<void> {
-    if (this.#state === "cannot restart a closed server") throw new EmbeddedServerError("a stopped server cannot be restarted");
+    if (this.#state === "stopped") throw new EmbeddedServerError("cannot restart a closed server");
     this.#state = "down";
     this.#core.dropAll();
     await this.#listener?.close();
