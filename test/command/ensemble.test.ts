@@ -136,7 +136,9 @@ test.skipIf(provider === "process" || !(await providersHere()).includes("process
     const image = `${nobody.connectString}/zookeeper:1`;
     const one = ["ensemble", "up", "--dir", dir, "--port", "23190", "--nodes", "1", "--image", image];
     const { status, stdout, stderr } = await quorate(one);
-    expect(stderr).toMatch(new RegExp(`warning: Docker cannot pull the image ${image} .*: using Java processes instead\n`));
+    expect(stderr).toMatch(
+      new RegExp(`warning: Docker cannot pull the image ${image} .*: using Java processes instead\n`),
+    );
     expect([status, stdout]).toEqual([0, expect.stringContaining("quorum: yes")]);
     const named = await quorate([...one.with(3, join(directory, "named")), "--provider", "docker"]);
     expect(named).toMatchObject({ status: 8, stderr: expect.stringContaining(`docker pull ${image}`) });

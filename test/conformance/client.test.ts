@@ -20,7 +20,7 @@ import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { follow } from "../support/watching.ts";
 import { addressOf } from "../support/wire.ts";
-import { sessionBounds } from "./support/settings.ts";
+import { sessionTimeoutLimits } from "./support/settings.ts";
 import { type RunningTarget, targets } from "./targets.ts";
 
 describe.each(targets)("a client of $name", (target) => {
@@ -93,9 +93,9 @@ describe.each(targets)("a client of $name", (target) => {
       client.exists(`/${round}`),
     ]).flat();
     const order: number[] = [];
-    const answers = await Promise.all(asked.map((answer, index) => answer.finally(() => order.push(index))));
+    const results = await Promise.all(asked.map((call, index) => call.finally(() => order.push(index))));
     expect(order).toEqual(asked.map((_, index) => index));
-    expect(answers.slice(-5)).toEqual([
+    expect(results.slice(-5)).toEqual([
       expect.objectContaining({ data: bytes("2") }),
       expect.objectContaining({ version: 1 }),
       ["49"],
@@ -113,13 +113,13 @@ describe.each(targets)("a client of $name", (target) => {
 
   test("server errors have typed classes and report the path without the chroot", async () => {
     await client.create("/a/b", null, { parents: true });
-    const refused: readonly (readonly [Promise<unknown>, typeof ServerError, string])[] = [
+    const failures: readonly (readonly [Promise<unknown>, typeof ServerError, string])[] = [
       [client.get("/missing"), NoNodeError, "/missing"],
       [client.create("/a"), NodeExistsError, "/a"],
       [client.set("/a", null, { version: 7 }), BadVersionError, "/a"],
       [client.delete("/a"), NotEmptyError, "/a"],
     ];
-    for (const [call, type, path] of refused) {
+    for (const [call, type, path] of failures) {
       const error = await failureOf(call);
       expect(error).toBeInstanceOf(type);
       expect(error.path).toBe(path);
@@ -160,7 +160,7 @@ describe.each(targets)("a client of $name", (target) => {
     await Promise.all(watches.map(({ ready }) => ready));
     // Up to 3.8, a child list under a recursive watch is reread after each event, and one read may cover two changes.
     // So wait for every watch.
-    for (const [change, told] of [
+    for (const [change, counts] of [
       [() => other.create("/w"), [1, 1, 1]],
       [() => other.create("/w/child"), [1, 2, 2]],
       [() => other.set("/w", "1"), [2, 2, 3]],
@@ -169,7 +169,7 @@ describe.each(targets)("a client of $name", (target) => {
       [() => other.delete("/w"), [3, 4, 6]],
     ] as const) {
       await change();
-      await eventually(() => expect([node.length, children.length, tree.length]).toEqual(told));
+      await eventually(() => expect([node.length, children.length, tree.length]).toEqual(counts));
     }
     expect(node).toEqual(["created /w", "dataChanged /w", "deleted /w"]);
     expect(children).toEqual(["created /w", "childrenChanged /w", "childrenChanged /w", "deleted /w"]);
@@ -206,9 +206,9 @@ describe.each(targets)("a client of $name", (target) => {
 
   test("negotiatedTimeoutMs is clamped to the server's limits", async () => {
     for (const [sessionTimeoutMs, granted] of [
-      [100, sessionBounds.minMs],
+      [100, sessionTimeoutLimits.minMs],
       [3_000, 3_000],
-      [60_000, sessionBounds.maxMs],
+      [60_000, sessionTimeoutLimits.maxMs],
     ] as const) {
       expect((await open({ sessionTimeoutMs })).session.negotiatedTimeoutMs).toBe(granted);
     }
@@ -234,7 +234,7 @@ describe.each(targets)("a client of $name", (target) => {
   });
 
   test("a session expires after a long disconnection, and the client opens a new one", async () => {
-    const { client: lost, proxy } = await openBehindProxy({ sessionTimeoutMs: sessionBounds.minMs });
+    const { client: lost, proxy } = await openBehindProxy({ sessionTimeoutMs: sessionTimeoutLimits.minMs });
     const { session } = lost;
     await lost.create("/e", null, { mode: "ephemeral" });
     proxy.mode = "refuse";

@@ -13,7 +13,7 @@ const seed = Number(process.env["QUORATE_SEED"] ?? 38);
 const numRuns = Number(process.env["QUORATE_RUNS"] ?? 20);
 
 /** Stops shrinking early enough to report the counterexample before the test times out. */
-const searchBoundMs = 40_000;
+const shrinkTimeoutMs = 40_000;
 
 const reference = targets.find(({ isReference, isOfRecordedVersion }) => isReference && isOfRecordedVersion);
 // The steps use every server feature, so only drivers with all capabilities can be compared.
@@ -29,10 +29,10 @@ describe.skipIf(reference === undefined).each(others)("$name", (target) => {
         const random = script("random", steps);
         const run = async (on: Target, { servers }: RunningTarget): Promise<string> =>
           transcribe(await perform(random, on.driver(), addressOf(servers[0] as string)), { endsAreUnordered: true });
-        const [wanted, shown] = await Promise.all([run(reference as Target, expected), run(target, running)]);
-        expect(shown).toBe(wanted);
+        const [wanted, actual] = await Promise.all([run(reference as Target, expected), run(target, running)]);
+        expect(actual).toBe(wanted);
       }),
-      { seed, numRuns, plugins: [fc.interruptAfterTimeLimit(searchBoundMs)] },
+      { seed, numRuns, plugins: [fc.interruptAfterTimeLimit(shrinkTimeoutMs)] },
     );
   });
 });

@@ -56,10 +56,10 @@ const embeddedServer: Target = {
   },
 };
 
-const looksAtPaths = "the C client rejects such paths itself";
+const validatesPaths = "the C client rejects such paths itself";
 const byCClient = {
-  "sequential creates with a dot or slash before the number": looksAtPaths,
-  "sequential creates with invalid paths": looksAtPaths,
+  "sequential creates with a dot or slash before the number": validatesPaths,
+  "sequential creates with invalid paths": validatesPaths,
 };
 
 /** The same servers through the native driver. Unsupported cases are skipped. */

@@ -47,7 +47,9 @@ describe.skipIf(provider === "process")("when Docker is reachable but cannot pul
   test("without Java, the error names both causes and what to install", async () => {
     vi.stubEnv("JAVA_HOME", "/nonexistent");
     const starting = ZooKeeperEnsemble.start({ nodes: 1, image });
-    await expect(starting).rejects.toThrow(/Docker cannot pull the image .*docker pull .*cannot find Java .*apt-get install default-jre/);
+    await expect(starting).rejects.toThrow(
+      /Docker cannot pull the image .*docker pull .*cannot find Java .*apt-get install default-jre/,
+    );
   });
 
   test("start() times out on an unresponsive registry before Docker does", async () => {

@@ -38,7 +38,7 @@ test("stats() counts pipelined requests as one round trip", async () => {
   expect(proxy.stats().requestsByOp).toMatchObject({ exists: 3 });
 });
 
-test("\"blackhole\" mode disconnects the client, and \"pass\" mode lets it reconnect", async () => {
+test('"blackhole" mode disconnects the client, and "pass" mode lets it reconnect', async () => {
   await using client = await connect(proxy.connectString, { sessionTimeoutMs: 3000 });
   proxy.mode = "blackhole";
   await eventually(() => client.state !== "connected");

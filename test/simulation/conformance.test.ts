@@ -17,11 +17,11 @@ import { watchModes } from "../conformance/suite/watch-modes.ts";
 import { watchPermissions } from "../conformance/suite/watch-permissions.ts";
 import { watches } from "../conformance/suite/watches.ts";
 import { perform } from "../conformance/support/perform.ts";
+import { byTransport } from "../conformance/support/routes.ts";
 import { options } from "../conformance/support/settings.ts";
 import type { Script } from "../conformance/support/steps.ts";
 import { transcribe } from "../conformance/support/transcript.ts";
 import { TranscriptFile } from "../conformance/support/transcript-file.ts";
-import { byTransport } from "../conformance/support/ways.ts";
 import { Wire, type WireCase } from "../conformance/support/wire-case.ts";
 import { addressOf } from "../support/wire.ts";
 

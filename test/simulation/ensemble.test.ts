@@ -6,7 +6,7 @@ import { parseSrvr } from "../../packages/testing/src/ensemble/ensemble-member.t
 import type { SimulatedEnsemble } from "../../packages/testing/src/simulation/ensemble/ensemble.ts";
 import type { Member } from "../../packages/testing/src/simulation/ensemble/member.ts";
 import type { SimulatedWorld } from "../../packages/testing/src/simulation/world.ts";
-import { RawConnection, told } from "../conformance/support/raw-connection.ts";
+import { describeFrame, RawConnection } from "../conformance/support/raw-connection.ts";
 import { create } from "../conformance/support/wire-case.ts";
 import { text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
@@ -135,7 +135,7 @@ test("a committed value is not overwritten by the unreplicated proposals of earl
       const client = new RawConnection(addressOf(member));
       await client.hello({ sessionId, passwd });
       ensemble.partition([member.id]);
-      client.ask({ op: "setData", path: "/n", data: Buffer.from(change), version: -1 });
+      client.request({ op: "setData", path: "/n", data: Buffer.from(change), version: -1 });
       await world.run(10);
       ensemble.kill(member.id);
       await world.run(10);
@@ -201,7 +201,7 @@ test("a write that a follower forwarded is discarded if the leader has disconnec
     const client = new RawConnection(addressOf(apart));
     await client.hello({ timeOut: 40_000 });
     ensemble.partition([apart.id]);
-    client.ask({ op: "setData", path: "/n", data: Buffer.from("new"), version: -1 });
+    client.request({ op: "setData", path: "/n", data: Buffer.from("new"), version: -1 });
     await eventually(() => !apart.isServing, { boundMs: 15_000 });
     await new Promise((resolve) => setTimeout(resolve, 2_000));
     ensemble.heal();
@@ -285,12 +285,12 @@ test.each([
     const next = new RawConnection(addressOf(to));
     await next.hello({ sessionId, passwd });
     expect(next.sessionId).toBe(sessionId);
-    if (mode === "leader") old.ask(read);
+    if (mode === "leader") old.request(read);
     else {
       expect(await old.call(read)).toHaveProperty("stat");
-      old.ask({ op: "setData", path: "/n", data: null, version: -1 });
+      old.request({ op: "setData", path: "/n", data: null, version: -1 });
     }
-    expect(told(await old.next())).toBe("closed");
+    expect(describeFrame(await old.next())).toBe("closed");
     expect(await next.call({ ...read, path: "/n" })).toMatchObject({ stat: { version: 0 } });
   }),
 );
@@ -301,9 +301,9 @@ test("closeSession on a session's old connection closes the session", () =>
     const { sessionId = 0n, passwd = null } = (await old.hello())?.response ?? {};
     const next = new RawConnection(addressOf(two));
     await next.hello({ sessionId, passwd });
-    old.ask({ op: "closeSession" });
-    expect(told(await old.next())).toBe("reply 1 0 bytes");
-    expect(told(await next.next())).toBe("closed");
+    old.request({ op: "closeSession" });
+    expect(describeFrame(await old.next())).toBe("reply 1 0 bytes");
+    expect(describeFrame(await next.next())).toBe("closed");
   }));
 
 test("when two connections resume a session concurrently, the later one wins", () =>
@@ -313,7 +313,7 @@ test("when two connections resume a session concurrently, the later one wins", (
     const second = new RawConnection(addressOf(member));
     const third = new RawConnection(addressOf(member));
     await Promise.all([second.hello({ sessionId, passwd }), third.hello({ sessionId, passwd })]);
-    expect([told(await first.next()), told(await second.next())]).toEqual(["closed", "closed"]);
+    expect([describeFrame(await first.next()), describeFrame(await second.next())]).toEqual(["closed", "closed"]);
     expect(await third.call({ op: "exists", path: "/", watch: false })).toHaveProperty("stat");
   }));
 

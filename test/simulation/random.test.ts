@@ -5,10 +5,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { randomSteps } from "../conformance/suite/random-steps.ts";
 import { perform } from "../conformance/support/perform.ts";
+import { byTransport } from "../conformance/support/routes.ts";
 import { options } from "../conformance/support/settings.ts";
 import { script } from "../conformance/support/steps.ts";
 import { transcribe } from "../conformance/support/transcript.ts";
-import { byTransport } from "../conformance/support/ways.ts";
 import { addressOf } from "../support/wire.ts";
 
 /** Set a different seed and more runs for a longer search. */

@@ -1,6 +1,6 @@
 import { openAcl } from "@quorate/core";
 import { ann, entry, forAnn, forAnyone, perms } from "../support/acls.ts";
-import { verbatim } from "../support/place.ts";
+import { verbatim } from "../support/script-root.ts";
 import { a, b, member, type NodeOptions, type Script, type Step, script } from "../support/steps.ts";
 
 /** `a` authenticates as ann, who has all permissions; `b` is anonymous. */

@@ -60,13 +60,13 @@ export const fourLetterWords: readonly WireCase[] = [
   {
     name: "ruok and isro have fixed responses",
     async run(wire) {
-      for (const word of ["ruok", "isro", "ruok\n"]) wire.tell(`${word.trim()}: ${await ask(server(wire), word)}`);
+      for (const word of ["ruok", "isro", "ruok\n"]) wire.record(`${word.trim()}: ${await ask(server(wire), word)}`);
     },
   },
   {
     name: "an unknown word gets no response",
     async run(wire) {
-      wire.tell(
+      wire.record(
         await ask(server(wire), "nope").then(
           (text) => text,
           () => "none",
@@ -79,12 +79,12 @@ export const fourLetterWords: readonly WireCase[] = [
     async run(wire) {
       const connection = await wire.sessionWithRoot();
       await connection.call({ op: "getData", path: wire.base, watch: true });
-      wire.tell(shape(await ask(server(wire), "srvr")));
+      wire.record(shape(await ask(server(wire), "srvr")));
       const [version, clients, ...stat] = shape(await ask(server(wire), "stat")).split("\n");
       const lines = stat.filter((line) => line.startsWith(" /"));
-      wire.tell([version, clients, ...new Set(lines)].join("\n"));
-      wire.tell(stat.filter((line) => !line.startsWith(" /")).join("\n"));
-      wire.tell(shape(await ask(server(wire), "wchs")));
+      wire.record([version, clients, ...new Set(lines)].join("\n"));
+      wire.record(stat.filter((line) => !line.startsWith(" /")).join("\n"));
+      wire.record(shape(await ask(server(wire), "wchs")));
     },
   },
   {
@@ -93,13 +93,13 @@ export const fourLetterWords: readonly WireCase[] = [
       const connection = await wire.sessionWithRoot();
       await connection.call({ op: "getData", path: wire.base, watch: true });
       await connection.call({ op: "getChildren", path: wire.base, watch: true });
-      connection.ask({ op: "exists", path: `${wire.base}/missing`, watch: true });
+      connection.request({ op: "exists", path: `${wire.base}/missing`, watch: true });
       await connection.next();
       const byPath = (await ask(server(wire), "wchp")).split(/\n(?=\/)/).filter((part) => part.includes(wire.base));
-      for (const part of byPath.sort()) wire.tell(shape(part.trimEnd().replaceAll(wire.base, "/base")));
+      for (const part of byPath.sort()) wire.record(shape(part.trimEnd().replaceAll(wire.base, "/base")));
       const bySession = (await ask(server(wire), "wchc")).split(/\n(?=0x)/).filter((part) => part.includes(wire.base));
       for (const part of bySession)
-        wire.tell(shape(part.trimEnd().replaceAll(wire.base, "/base").split("\n").sort().join("\n")));
+        wire.record(shape(part.trimEnd().replaceAll(wire.base, "/base").split("\n").sort().join("\n")));
     },
   },
   ...Object.entries(wanted).map(
@@ -112,7 +112,7 @@ export const fourLetterWords: readonly WireCase[] = [
           const isThere = lines.some(
             (line) => line === key || line.startsWith(`${key}=`) || line.startsWith(`${key}\t`),
           );
-          wire.tell(`${key}: ${isThere ? "there" : "missing"}`);
+          wire.record(`${key}: ${isThere ? "there" : "missing"}`);
         }
       },
     }),
@@ -147,33 +147,33 @@ export const fourLetterWords: readonly WireCase[] = [
         { op: "getAllChildrenNumber", path },
         { op: "whoAmI" },
       ];
-      const tellLast = async (what: string): Promise<void> => {
+      const recordLast = async (what: string): Promise<void> => {
         const lines = (await ask(server(wire), "cons")).split("\n");
         const own = lines.find((line) => line.includes(`sid=0x${session},`)) ?? "not there";
-        if (what === "create") wire.tell(shape(own).replace(/lop=\w+/, "lop=some"));
-        wire.tell(`${what}: ${/lop=\w+/.exec(own)?.[0]}`);
+        if (what === "create") wire.record(shape(own).replace(/lop=\w+/, "lop=some"));
+        wire.record(`${what}: ${/lop=\w+/.exec(own)?.[0]}`);
       };
       for (const operation of done) {
         await connection.call(operation);
-        await tellLast(operation.op);
+        await recordLast(operation.op);
       }
-      connection.ask({ op: "getData", path: `${path}/missing`, watch: false });
+      connection.request({ op: "getData", path: `${path}/missing`, watch: false });
       await connection.next();
-      await tellLast("a refused getData");
-      connection.ask({ op: "setData", path, data: null, version: 99 });
+      await recordLast("a refused getData");
+      connection.request({ op: "setData", path, data: null, version: 99 });
       await connection.next();
-      await tellLast("a refused setData");
+      await recordLast("a refused setData");
       connection.send(OpCode.ping, () => {}, Xid.ping);
       await connection.next();
-      await tellLast("ping");
+      await recordLast("ping");
       const nothing = { relativeZxid: 0n, dataWatches: [], existWatches: [], childWatches: [] };
       connection.send(OpCode.setWatches, (writer) => SetWatchesRequest.write(writer, nothing), Xid.setWatches);
       await connection.next();
-      await tellLast("setWatches");
+      await recordLast("setWatches");
       const lasting = { ...nothing, persistentWatches: [], persistentRecursiveWatches: [] };
       connection.send(OpCode.setWatches2, (writer) => SetWatches2Request.write(writer, lasting), Xid.setWatches);
       await connection.next();
-      await tellLast("setWatches2");
+      await recordLast("setWatches2");
     },
   },
 ];

@@ -1,20 +1,20 @@
 import { type ConnectRequest, ConnectRequest as ConnectRequestCodec, CreateMode, Writer, Xid } from "@quorate/protocol";
-import { type RawConnection, told } from "../support/raw-connection.ts";
+import { describeFrame, type RawConnection } from "../support/raw-connection.ts";
 import { create, type Wire, type WireCase } from "../support/wire-case.ts";
 
 /** Sends a connect request and records the result. */
 async function hello(wire: Wire, connection: RawConnection, request: Partial<ConnectRequest> = {}): Promise<Hello> {
-  const answer = await connection.hello(request);
-  if (answer === undefined) {
-    wire.tell("hung up");
+  const result = await connection.hello(request);
+  if (result === undefined) {
+    wire.record("hung up");
     return { sessionId: 0n, passwd: Buffer.alloc(16) };
   }
-  const { protocolVersion, timeOut, sessionId, passwd, readOnly } = answer.response;
+  const { protocolVersion, timeOut, sessionId, passwd, readOnly } = result.response;
   const sameId = sessionId === request.sessionId ? "the same id" : "another id";
   const id = sessionId === 0n ? "no id" : sameId;
   const password = `${passwd?.length} bytes of password${isZero(passwd) ? ", all zero" : ""}`;
-  wire.tell(
-    `${timeOut} ms, ${id}, ${password}, version ${protocolVersion}, ${readOnly ? "read-only, " : ""}${answer.bytes} bytes`,
+  wire.record(
+    `${timeOut} ms, ${id}, ${password}, version ${protocolVersion}, ${readOnly ? "read-only, " : ""}${result.bytes} bytes`,
   );
   return { sessionId, passwd: Buffer.from(passwd ?? []) };
 }
@@ -29,8 +29,8 @@ function isZero(bytes: Uint8Array | null): boolean {
 }
 
 async function isServed(wire: Wire, connection: RawConnection): Promise<void> {
-  connection.ask({ op: "exists", path: "/", watch: false });
-  wire.tell(`a request: ${told(await connection.next())}`);
+  connection.request({ op: "exists", path: "/", watch: false });
+  wire.record(`a request: ${describeFrame(await connection.next())}`);
 }
 
 export const handshakes: readonly WireCase[] = [
@@ -38,7 +38,7 @@ export const handshakes: readonly WireCase[] = [
     name: "session timeouts are clamped to the server's limits",
     async run(wire) {
       for (const timeOut of [-1, 0, 1, 999, 1000, 1001, 5000, 9999, 10_000, 10_001, 2 ** 31 - 1]) {
-        wire.tell(`asked for ${timeOut} ms:`);
+        wire.record(`asked for ${timeOut} ms:`);
         await hello(wire, wire.connection(), { timeOut });
       }
     },
@@ -78,7 +78,7 @@ export const handshakes: readonly WireCase[] = [
       frame.set(full.subarray(0, -1), 4);
       connection.writeBytes(frame);
       const sent = await connection.frame();
-      wire.tell(`${sent?.length} bytes`);
+      wire.record(`${sent?.length} bytes`);
       await isServed(wire, connection);
     },
   },
@@ -87,7 +87,7 @@ export const handshakes: readonly WireCase[] = [
     async run(wire) {
       const connection = wire.connection();
       await hello(wire, connection, { lastZxidSeen: 2n ** 62n });
-      wire.tell(told(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
     },
   },
   {
@@ -101,9 +101,9 @@ export const handshakes: readonly WireCase[] = [
       before.close();
       const after = wire.connection();
       const resumed = await hello(wire, after, { ...opened, timeOut: 1500 });
-      wire.tell(resumed.passwd.equals(opened.passwd) ? "the same password" : "another password");
+      wire.record(resumed.passwd.equals(opened.passwd) ? "the same password" : "another password");
       const { ephemerals } = await after.call({ op: "getEphemerals", prefixPath: "/" });
-      wire.tell(`ephemeral znodes: ${ephemerals.join()}`);
+      wire.record(`ephemeral znodes: ${ephemerals.join()}`);
     },
   },
   {
@@ -114,7 +114,7 @@ export const handshakes: readonly WireCase[] = [
       for (const passwd of [Buffer.alloc(16, 7), Buffer.alloc(16), Buffer.alloc(0), null, opened.passwd.subarray(1)]) {
         const other = wire.connection();
         await hello(wire, other, { sessionId: opened.sessionId, passwd });
-        wire.tell(told(await other.next()));
+        wire.record(describeFrame(await other.next()));
       }
       await isServed(wire, owner);
     },
@@ -124,7 +124,7 @@ export const handshakes: readonly WireCase[] = [
     async run(wire) {
       const connection = wire.connection();
       await hello(wire, connection, { sessionId: 0x1234_5678n, passwd: Buffer.alloc(16, 1) });
-      wire.tell(told(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
     },
   },
   {
@@ -132,12 +132,12 @@ export const handshakes: readonly WireCase[] = [
     async run(wire) {
       const connection = wire.connection();
       const opened = await hello(wire, connection);
-      connection.ask({ op: "closeSession" });
-      wire.tell(told(await connection.next()));
-      wire.tell(told(await connection.next()));
+      connection.request({ op: "closeSession" });
+      wire.record(describeFrame(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
       const late = wire.connection();
       await hello(wire, late, opened);
-      wire.tell(told(await late.next()));
+      wire.record(describeFrame(await late.next()));
     },
   },
   {
@@ -148,8 +148,8 @@ export const handshakes: readonly WireCase[] = [
       const second = wire.connection();
       await hello(wire, second, opened);
       await isServed(wire, second);
-      first.ask({ op: "exists", path: "/", watch: false });
-      wire.tell(`the first one: ${told(await first.next())}`);
+      first.request({ op: "exists", path: "/", watch: false });
+      wire.record(`the first one: ${describeFrame(await first.next())}`);
       await isServed(wire, second);
     },
   },
@@ -184,7 +184,7 @@ export const handshakes: readonly WireCase[] = [
       ] as const) {
         const connection = wire.connection();
         connection.writeBytes(bytes);
-        wire.tell(`${name}: ${(await connection.frame()) === undefined ? "hung up" : "answered"}`);
+        wire.record(`${name}: ${(await connection.frame()) === undefined ? "hung up" : "answered"}`);
       }
       await isServed(wire, await wire.session());
     },
@@ -194,7 +194,7 @@ export const handshakes: readonly WireCase[] = [
     async run(wire) {
       const connection = await wire.session();
       connection.send(11, () => {}, Xid.ping);
-      wire.tell(told(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
       const auth = (scheme: string): void => {
         connection.send(
           100,
@@ -207,10 +207,10 @@ export const handshakes: readonly WireCase[] = [
         );
       };
       auth("digest");
-      wire.tell(told(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
       auth("nonsense");
-      wire.tell(told(await connection.next()));
-      wire.tell(told(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
     },
   },
 ];
@@ -226,9 +226,9 @@ export const moves: readonly WireCase[] = [
       const second = wire.connection(wire.servers[1]);
       await hello(wire, second, opened);
       await isServed(wire, second);
-      first.ask({ op: "setData", path: "/", data: null, version: 9 });
-      wire.tell(`the first one: ${told(await first.next())}`);
-      wire.tell(told(await first.next()));
+      first.request({ op: "setData", path: "/", data: null, version: 9 });
+      wire.record(`the first one: ${describeFrame(await first.next())}`);
+      wire.record(describeFrame(await first.next()));
       await isServed(wire, second);
     },
   },

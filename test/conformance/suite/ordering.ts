@@ -1,5 +1,5 @@
 import { OpCode, SetWatches2Request, SetWatchesRequest, Xid } from "@quorate/protocol";
-import { type RawConnection, type Sent, told } from "../support/raw-connection.ts";
+import { describeFrame, type RawConnection, type ServerFrame } from "../support/raw-connection.ts";
 import { create, type Wire, type WireCase } from "../support/wire-case.ts";
 
 const rounds = 30;
@@ -8,7 +8,7 @@ function setData(path: string): { op: "setData"; path: string; data: null; versi
   return { op: "setData", path, data: null, version: -1 };
 }
 
-function versionOf(sent: Sent): number | undefined {
+function versionOf(sent: ServerFrame): number | undefined {
   // The reply ends with a Stat, whose fifth field is the version.
   return sent.kind === "reply" && sent.err === 0 ? sent.body.readInt32BE(sent.body.length - 36) : undefined;
 }
@@ -24,15 +24,20 @@ const none = {
 type Watches = Partial<Omit<SetWatches2Request, "relativeZxid">>;
 
 /** Restores watches, and records the events that arrive immediately. */
-async function setAgain(wire: Wire, connection: RawConnection, relativeZxid: bigint, watches: Watches): Promise<void> {
+async function restoreWatches(
+  wire: Wire,
+  connection: RawConnection,
+  relativeZxid: bigint,
+  watches: Watches,
+): Promise<void> {
   const request = { relativeZxid, ...none, ...watches };
   connection.send(OpCode.setWatches2, (writer) => SetWatches2Request.write(writer, request), Xid.setWatches);
-  for (const sent of await connection.until(Xid.setWatches)) wire.tell(told(sent));
+  for (const sent of await connection.until(Xid.setWatches)) wire.record(describeFrame(sent));
 }
 
-async function heard(wire: Wire, connection: RawConnection): Promise<void> {
-  const last = connection.ask({ op: "exists", path: "/", watch: false });
-  for (const sent of (await connection.until(last)).slice(0, -1)) wire.tell(`later: ${told(sent)}`);
+async function recordEvents(wire: Wire, connection: RawConnection): Promise<void> {
+  const last = connection.request({ op: "exists", path: "/", watch: false });
+  for (const sent of (await connection.until(last)).slice(0, -1)) wire.record(`later: ${describeFrame(sent)}`);
 }
 
 export const ordering: readonly WireCase[] = [
@@ -42,13 +47,13 @@ export const ordering: readonly WireCase[] = [
       const connection = await wire.sessionWithRoot();
       await connection.call({ op: "addWatch", path: wire.base, mode: 1 });
       for (const version of [-1, 9]) {
-        const xid = connection.ask({ ...setData(wire.base), version });
-        for (const sent of await connection.until(xid)) wire.tell(told(sent));
+        const xid = connection.request({ ...setData(wire.base), version });
+        for (const sent of await connection.until(xid)) wire.record(describeFrame(sent));
       }
-      connection.ask({ op: "getData", path: wire.base, watch: true });
-      connection.ask(setData(wire.base));
-      const xid = connection.ask({ op: "getData", path: wire.base, watch: true });
-      for (const sent of await connection.until(xid)) wire.tell(told(sent));
+      connection.request({ op: "getData", path: wire.base, watch: true });
+      connection.request(setData(wire.base));
+      const xid = connection.request({ op: "getData", path: wire.base, watch: true });
+      for (const sent of await connection.until(xid)) wire.record(describeFrame(sent));
     },
   },
   {
@@ -58,20 +63,20 @@ export const ordering: readonly WireCase[] = [
       const reader = await wire.session();
       let early = 0;
       let events = 0;
-      let answers = 0;
+      let responses = 0;
       for (let round = 0; round < rounds; round++) {
         await reader.call({ op: "getData", path: wire.base, watch: true });
-        const xid = writer.ask(setData(wire.base));
+        const xid = writer.request(setData(wire.base));
         const written = writer.until(xid);
         // Read continuously, so that some reads race with the change.
         let seen = false;
         for (;;) {
-          const last = reader.ask({ op: "getData", path: wire.base, watch: false });
+          const last = reader.request({ op: "getData", path: wire.base, watch: false });
           let version: number | undefined;
           for (const sent of await reader.until(last)) {
             if (sent.kind === "event") seen = true;
             version = versionOf(sent) ?? version;
-            if (sent.kind === "reply") answers++;
+            if (sent.kind === "reply") responses++;
             if (version === round + 1 && !seen) early++;
           }
           if (version === round + 1) break;
@@ -79,8 +84,8 @@ export const ordering: readonly WireCase[] = [
         if (seen) events++;
         await written;
       }
-      wire.tell(`${events} events for ${rounds} changes, ${early} of them late`);
-      if (answers < rounds) wire.tell("not enough answers");
+      wire.record(`${events} events for ${rounds} changes, ${early} of them late`);
+      if (responses < rounds) wire.record("not enough answers");
     },
   },
   {
@@ -91,9 +96,9 @@ export const ordering: readonly WireCase[] = [
       await reader.call({ op: "addWatch", path: wire.base, mode: 1 });
       const names = ["c", "a", "b"];
       for (const name of names) await create(writer, `${wire.base}/${name}`);
-      for (const name of names) writer.ask({ op: "delete", path: `${wire.base}/${name}`, version: -1 });
-      await writer.until(writer.ask(setData(wire.base)));
-      await heard(wire, reader);
+      for (const name of names) writer.request({ op: "delete", path: `${wire.base}/${name}`, version: -1 });
+      await writer.until(writer.request(setData(wire.base)));
+      await recordEvents(wire, reader);
     },
   },
   ...(["dataWatches", "existWatches", "childWatches", "persistentWatches", "persistentRecursiveWatches"] as const).map(
@@ -113,13 +118,13 @@ export const ordering: readonly WireCase[] = [
             "the child": child.czxid,
             now: child.czxid + 1000n,
           };
-          wire.tell(`counting from ${since}:`);
+          wire.record(`counting from ${since}:`);
           const connection = await wire.session();
-          await setAgain(wire, connection, zxids[since], { [kind]: [path, `${path}/missing`] });
+          await restoreWatches(wire, connection, zxids[since], { [kind]: [path, `${path}/missing`] });
           await writer.call(setData(path));
           await create(writer, `${path}/missing`);
           await create(writer, `${path}/missing/child`);
-          await heard(wire, connection);
+          await recordEvents(wire, connection);
         }
       },
     }),
@@ -133,10 +138,10 @@ export const ordering: readonly WireCase[] = [
       const connection = await wire.session();
       const both = [path, `${wire.base}/missing`];
       const all = { dataWatches: both, existWatches: both, childWatches: both };
-      await setAgain(wire, connection, 0n, { ...all, persistentWatches: both });
+      await restoreWatches(wire, connection, 0n, { ...all, persistentWatches: both });
       await writer.call(setData(path));
       await create(writer, `${wire.base}/missing`);
-      await heard(wire, connection);
+      await recordEvents(wire, connection);
     },
   },
   {
@@ -153,10 +158,10 @@ export const ordering: readonly WireCase[] = [
         childWatches: [path],
       };
       connection.send(OpCode.setWatches, (out) => SetWatchesRequest.write(out, request), Xid.setWatches);
-      wire.tell(told(await connection.next()));
+      wire.record(describeFrame(await connection.next()));
       await writer.call(setData(path));
       await create(writer, `${path}/x`);
-      await heard(wire, connection);
+      await recordEvents(wire, connection);
     },
   },
   {
@@ -166,10 +171,10 @@ export const ordering: readonly WireCase[] = [
       const connection = await wire.session();
       for (const path of ["", "/"]) {
         await connection.call({ op: "getData", path: wire.base, watch: true });
-        connection.ask({ op: "getData", path: `${wire.base}${path}`, watch: true });
-        wire.tell(`${path || "nothing"} at the end: ${told(await connection.next()).replace(/ \d+/, "")}`);
+        connection.request({ op: "getData", path: `${wire.base}${path}`, watch: true });
+        wire.record(`${path || "nothing"} at the end: ${describeFrame(await connection.next()).replace(/ \d+/, "")}`);
         await writer.call(setData(wire.base));
-        await heard(wire, connection);
+        await recordEvents(wire, connection);
       }
     },
   },

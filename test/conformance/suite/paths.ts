@@ -1,5 +1,5 @@
 import { openAcl } from "@quorate/core";
-import { verbatim } from "../support/place.ts";
+import { verbatim } from "../support/script-root.ts";
 import { a, member, type Script, type Step, script } from "../support/steps.ts";
 
 function everyRead(path: string): readonly Step[] {
@@ -52,10 +52,20 @@ const ordinary: readonly string[] = [
 
 export const paths: readonly Script[] = [
   ...odd.map(([name, path]) =>
-    script(`reads and writes with an invalid path: ${name}`, a.create("/there"), everyRead(path), everyWrite(path), a.children("/there")),
+    script(
+      `reads and writes with an invalid path: ${name}`,
+      a.create("/there"),
+      everyRead(path),
+      everyWrite(path),
+      a.children("/there"),
+    ),
   ),
   // No reads: they treat the empty path as the root, which other scripts share.
-  script("writes to the empty path", everyWrite(verbatim("")), a.create(verbatim(""), { mode: "persistentSequential" })),
+  script(
+    "writes to the empty path",
+    everyWrite(verbatim("")),
+    a.create(verbatim(""), { mode: "persistentSequential" }),
+  ),
   script(
     "sequential creates with invalid paths",
     a.create("/there"),

@@ -40,7 +40,14 @@ const watched = {
 export const reconnects: readonly Script[] = [
   ...Object.entries(watched).flatMap(([what, steps]) =>
     Object.entries(meanwhile).map(([happening, changes]) =>
-      script(`${what} after a disconnection in which ${happening}`, a.create("/n"), a.create("/n/old"), steps, b.away(...changes), afterwards),
+      script(
+        `${what} after a disconnection in which ${happening}`,
+        a.create("/n"),
+        a.create("/n/old"),
+        steps,
+        b.away(...changes),
+        afterwards,
+      ),
     ),
   ),
   script(

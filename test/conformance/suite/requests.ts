@@ -1,6 +1,6 @@
 import { openAcl } from "@quorate/core";
 import { CreateMode, errorName, OpCode, type Operation, operations, Reader, Writer } from "@quorate/protocol";
-import { type RawConnection, type Sent, told } from "../support/raw-connection.ts";
+import { describeFrame, type RawConnection, type ServerFrame } from "../support/raw-connection.ts";
 import { type Wire, type WireCase } from "../support/wire-case.ts";
 
 /** The servers' limit of one frame, `jute.maxbuffer`. */
@@ -10,22 +10,24 @@ const maxFrameBytes = 0xfffff;
 const sentinel = { op: "exists", path: "/", watch: false } as const;
 
 /** Records everything that the server sends in reaction to the last request. */
-async function tellOf(wire: Wire, connection: RawConnection, what: string, xid: number): Promise<void> {
-  const last = connection.ask(sentinel);
+async function recordAll(wire: Wire, connection: RawConnection, what: string, xid: number): Promise<void> {
+  const last = connection.request(sentinel);
   const all = await connection.until(last);
-  const ofSentinel = (sent: Sent): boolean => sent.kind === "reply" && sent.xid === last;
+  const ofSentinel = (sent: ServerFrame): boolean => sent.kind === "reply" && sent.xid === last;
   const heard = all
     .filter((sent) => !ofSentinel(sent))
-    .map((sent) => (sent.kind === "reply" && sent.xid === xid ? told(sent).replace(/ -?\d+/, "") : told(sent)));
-  wire.tell(`${what}: ${[...heard, ...(all.some(ofSentinel) ? ["goes on"] : [])].join(", ")}`);
+    .map((sent) =>
+      sent.kind === "reply" && sent.xid === xid ? describeFrame(sent).replace(/ -?\d+/, "") : describeFrame(sent),
+    );
+  wire.record(`${what}: ${[...heard, ...(all.some(ofSentinel) ? ["goes on"] : [])].join(", ")}`);
 }
 
 /**
  * Records only the response. Whether the connection survives a malformed request is unspecified, though it usually
  * does.
  */
-async function tellAnswer(wire: Wire, connection: RawConnection, what: string): Promise<void> {
-  wire.tell(`${what}: ${told(await connection.next()).replace(/ -?\d+/, "")}`);
+async function recordResponse(wire: Wire, connection: RawConnection, what: string): Promise<void> {
+  wire.record(`${what}: ${describeFrame(await connection.next()).replace(/ -?\d+/, "")}`);
 }
 
 function encoded(operation: Operation): Buffer {
@@ -73,7 +75,7 @@ export const requests: readonly WireCase[] = [
       for (const type of [999, 99, 10, -5, OpCode.error, OpCode.notification]) {
         const connection = await wire.session();
         connection.send(type);
-        await tellAnswer(wire, connection, `operation ${type}`);
+        await recordResponse(wire, connection, `operation ${type}`);
       }
     },
   },
@@ -85,7 +87,7 @@ export const requests: readonly WireCase[] = [
           const connection = await wire.session();
           connection.send(operations[operation.op].type, bytes(encoded(operation).subarray(0, length)));
           const how = length < 4 ? `${length} bytes` : "the last byte missing";
-          await tellAnswer(wire, connection, `${operation.op}, ${how}`);
+          await recordResponse(wire, connection, `${operation.op}, ${how}`);
         }
       }
     },
@@ -99,7 +101,7 @@ export const requests: readonly WireCase[] = [
         const connection = await wire.session();
         const longer = Buffer.concat([encoded(operation), Buffer.alloc(5, 1)]);
         const xid = connection.send(operations[operation.op].type, bytes(longer));
-        await tellOf(wire, connection, operation.op, xid);
+        await recordAll(wire, connection, operation.op, xid);
       }
     },
   },
@@ -112,7 +114,7 @@ export const requests: readonly WireCase[] = [
         for (const op of ["getData", "delete", "setData", "create", "sync"] as const) {
           const connection = await wire.session();
           connection.send(operations[op].type, bytes(path));
-          await tellAnswer(wire, connection, `${op}, a path of ${length}`);
+          await recordResponse(wire, connection, `${op}, a path of ${length}`);
         }
       }
     },
@@ -122,8 +124,8 @@ export const requests: readonly WireCase[] = [
     async run(wire) {
       const connection = await wire.session();
       const xids = [1, 1, 0, -3, -5, -7, 2 ** 31 - 1, -(2 ** 31), 5];
-      for (const xid of xids) connection.ask(sentinel, xid);
-      for (const _ of xids) wire.tell(told(await connection.next()).replace(/\d+ bytes/, "ok"));
+      for (const xid of xids) connection.request(sentinel, xid);
+      for (const _ of xids) wire.record(describeFrame(await connection.next()).replace(/\d+ bytes/, "ok"));
     },
   },
   {
@@ -132,19 +134,21 @@ export const requests: readonly WireCase[] = [
       const connection = await wire.sessionWithRoot();
       const xids: number[] = [];
       for (let round = 0; round < 50; round++) {
-        xids.push(connection.ask({ op: "setData", path: wire.base, data: Buffer.from(`${round}`), version: round }));
-        xids.push(connection.ask({ op: "getData", path: wire.base, watch: false }));
-        xids.push(connection.ask({ op: "sync", path: wire.base }));
-        xids.push(connection.ask({ op: "getData", path: `${wire.base}/missing`, watch: false }));
-        xids.push(connection.ask({ op: "delete", path: `${wire.base}/missing`, version: -1 }));
+        xids.push(
+          connection.request({ op: "setData", path: wire.base, data: Buffer.from(`${round}`), version: round }),
+        );
+        xids.push(connection.request({ op: "getData", path: wire.base, watch: false }));
+        xids.push(connection.request({ op: "sync", path: wire.base }));
+        xids.push(connection.request({ op: "getData", path: `${wire.base}/missing`, watch: false }));
+        xids.push(connection.request({ op: "delete", path: `${wire.base}/missing`, version: -1 }));
       }
-      const answers = await connection.until(xids.at(-1) as number);
-      const got = answers.map((sent) => (sent.kind === "reply" ? sent.xid : Number.NaN));
-      wire.tell(got.join() === xids.join() ? "in order" : `${got.join()} instead of ${xids.join()}`);
-      const versions = answers.flatMap((sent, index) =>
+      const responses = await connection.until(xids.at(-1) as number);
+      const got = responses.map((sent) => (sent.kind === "reply" ? sent.xid : Number.NaN));
+      wire.record(got.join() === xids.join() ? "in order" : `${got.join()} instead of ${xids.join()}`);
+      const versions = responses.flatMap((sent, index) =>
         index % 5 === 1 && sent.kind === "reply" ? [sent.body.readInt32BE(sent.body.length - 36)] : [],
       );
-      wire.tell(`each read sees the write before it: ${versions.every((version, round) => version === round + 1)}`);
+      wire.record(`each read sees the write before it: ${versions.every((version, round) => version === round + 1)}`);
     },
   },
   {
@@ -153,16 +157,16 @@ export const requests: readonly WireCase[] = [
       const connection = await wire.sessionWithRoot();
       let before = 0n;
       const ask = async (what: string, operation: Operation): Promise<void> => {
-        connection.ask(operation);
+        connection.request(operation);
         const sent = await connection.next();
-        if (sent.kind !== "reply") return wire.tell(told(sent));
+        if (sent.kind !== "reply") return wire.record(describeFrame(sent));
         const than =
           sent.zxid > before ? "newer than before" : sent.zxid === before ? "as before" : "older than before";
-        wire.tell(`${what}: ${sent.err === 0 ? "ok" : errorName(sent.err)}, ${than}`);
+        wire.record(`${what}: ${sent.err === 0 ? "ok" : errorName(sent.err)}, ${than}`);
         before = sent.zxid;
         if (operation.op !== "create2") return;
         const { stat } = operations.create2.reply.read(new Reader(sent.body)) as { readonly stat: { czxid: bigint } };
-        wire.tell(`that of the creation: ${stat.czxid === sent.zxid}`);
+        wire.record(`that of the creation: ${stat.czxid === sent.zxid}`);
       };
       const path = `${wire.base}/n`;
       await ask("create2", { op: "create2", path, data: null, acl: openAcl, flags: 0 });
@@ -183,14 +187,14 @@ export const requests: readonly WireCase[] = [
         version,
       });
       for (const versions of [[0], [0, 0], [9], [0, 9], [9, 0], [0, 0, 9, 0, 9], []]) {
-        connection.ask({ op: "multi", operations: versions.map(check) });
+        connection.request({ op: "multi", operations: versions.map(check) });
         const sent = await connection.next();
-        if (sent.kind !== "reply") return wire.tell(told(sent));
+        if (sent.kind !== "reply") return wire.record(describeFrame(sent));
         const { results } = operations.multi.reply.read(new Reader(sent.body));
         const each = results.map((result) =>
           result.op === "error" ? (errorName(result.err) ?? result.err) : result.op,
         );
-        wire.tell(`${versions.join()} of version 0: header ${sent.err}, ${each.join()}`);
+        wire.record(`${versions.join()} of version 0: header ${sent.err}, ${each.join()}`);
       }
     },
   },
@@ -204,14 +208,14 @@ export const requests: readonly WireCase[] = [
         data: Buffer.alloc(dataLength, 1),
         version: -1,
       });
-      const room = maxFrameBytes - 8 - encoded(setData(0)).length;
-      await tellOf(wire, connection, "at the limit", connection.ask(setData(room)));
+      const maxDataLength = maxFrameBytes - 8 - encoded(setData(0)).length;
+      await recordAll(wire, connection, "at the limit", connection.request(setData(maxDataLength)));
       const { data } = await connection.call({ op: "getData", path: wire.base, watch: false });
-      wire.tell(`all of it is there: ${data?.length === room}`);
+      wire.record(`all of it is there: ${data?.length === maxDataLength}`);
       const other = await wire.session();
-      await tellOf(wire, other, "one byte above", other.ask(setData(room + 1)));
+      await recordAll(wire, other, "one byte above", other.request(setData(maxDataLength + 1)));
       const { stat } = await connection.call({ op: "getData", path: wire.base, watch: false });
-      wire.tell(`versions: ${stat.version}`);
+      wire.record(`versions: ${stat.version}`);
     },
   },
   {
@@ -226,22 +230,22 @@ export const requests: readonly WireCase[] = [
         acl: openAcl,
         flags: 0,
       });
-      const xids = names.map((name) => connection.ask(create(name)));
+      const xids = names.map((name) => connection.request(create(name)));
       await connection.until(xids.at(-1) as number);
       const { children } = await connection.call({ op: "getChildren", path: wire.base, watch: false });
-      wire.tell(`${children.length} children, ${children.join("").length} characters`);
+      wire.record(`${children.length} children, ${children.join("").length} characters`);
     },
   },
   {
     name: "requests after closeSession are not applied",
     async run(wire) {
       const connection = await wire.sessionWithRoot();
-      connection.ask({ op: "closeSession" });
-      connection.ask({ op: "setData", path: wire.base, data: null, version: -1 });
-      wire.tell(told(await connection.next()));
+      connection.request({ op: "closeSession" });
+      connection.request({ op: "setData", path: wire.base, data: null, version: -1 });
+      wire.record(describeFrame(await connection.next()));
       // Next comes either the close or SESSION_EXPIRED, depending on a race between the real server's threads.
       const other = await wire.session();
-      wire.tell(`versions: ${(await other.call({ op: "getData", path: wire.base, watch: false })).stat.version}`);
+      wire.record(`versions: ${(await other.call({ op: "getData", path: wire.base, watch: false })).stat.version}`);
     },
   },
 ];

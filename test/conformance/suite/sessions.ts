@@ -1,5 +1,5 @@
 import { entry } from "../support/acls.ts";
-import { saslUser, sessionBounds } from "../support/settings.ts";
+import { saslUser, sessionTimeoutLimits } from "../support/settings.ts";
 import { a, b, c, member, type Script, script } from "../support/steps.ts";
 
 export const sessions: readonly Script[] = [
@@ -38,7 +38,7 @@ export const sessions: readonly Script[] = [
   ),
   script(
     "expiry deletes the session's ephemeral znodes and notifies watchers",
-    a.open({ sessionTimeoutMs: sessionBounds.minMs }),
+    a.open({ sessionTimeoutMs: sessionTimeoutLimits.minMs }),
     a.create("/e", { mode: "ephemeral" }),
     b.exists("/e", "watched"),
     c.addWatch("/", "persistent"),
@@ -49,10 +49,10 @@ export const sessions: readonly Script[] = [
   script(
     "pings keep an idle session alive",
     // Longer than the minimum, so that the session survives a brief stall of this process.
-    a.open({ sessionTimeoutMs: 3 * sessionBounds.minMs }),
+    a.open({ sessionTimeoutMs: 3 * sessionTimeoutLimits.minMs }),
     a.create("/e", { mode: "ephemeral" }),
     // The second session's expiry proves that enough time has passed.
-    b.open({ sessionTimeoutMs: 3 * sessionBounds.minMs }),
+    b.open({ sessionTimeoutMs: 3 * sessionTimeoutLimits.minMs }),
     b.create("/timer", { mode: "ephemeral" }),
     c.exists("/timer", "watched"),
     b.away(c.sees(1)),
@@ -77,8 +77,16 @@ export const saslSessions: readonly Script[] = [
     a.get("/own"),
     a.whoAmI(),
   ),
-  script("SASL authentication with a wrong password", a.open({ sasl: { ...saslUser, password: "open pepper" } }), a.exists("/")),
+  script(
+    "SASL authentication with a wrong password",
+    a.open({ sasl: { ...saslUser, password: "open pepper" } }),
+    a.exists("/"),
+  ),
   // Uses a password that no user has. 3.8.0 remembers the last known user name, and would accept an unknown user with
   // that user's password.
-  script("SASL authentication with an unknown user", a.open({ sasl: { username: "nobody", password: "open pepper" } }), a.exists("/")),
+  script(
+    "SASL authentication with an unknown user",
+    a.open({ sasl: { username: "nobody", password: "open pepper" } }),
+    a.exists("/"),
+  ),
 ];

@@ -32,7 +32,14 @@ export const watchModes: readonly Script[] = [
   ...pairs
     .filter(([first, second]) => first !== second)
     .map(([first, second]) =>
-      script(`two watches on one path: ${first}, then ${second}`, a.create("/n"), kinds[first], kinds[second], changes, goneAndBack),
+      script(
+        `two watches on one path: ${first}, then ${second}`,
+        a.create("/n"),
+        kinds[first],
+        kinds[second],
+        changes,
+        goneAndBack,
+      ),
     ),
   ...allKinds.map((kind) =>
     script(

@@ -2,9 +2,9 @@ import { type DriverSession, type Logger, systemRandom } from "@quorate/core";
 import type { Operation, WatchEventType } from "@quorate/protocol";
 import { eventually } from "../../support/eventually.ts";
 import { ask } from "../../support/wire.ts";
-import { sessionBounds } from "./settings.ts";
+import type { Route } from "./routes.ts";
+import { sessionTimeoutLimits } from "./settings.ts";
 import type { ActorOptions } from "./steps.ts";
-import type { Way } from "./ways.ts";
 
 export interface Seen {
   readonly type: WatchEventType;
@@ -14,26 +14,26 @@ export interface Seen {
 type State = "connecting" | "connected" | "expired" | "refused" | "closed";
 
 /** How long a session may take to connect. */
-const searchBoundMs = 60_000;
+const connectTimeoutMs = 60_000;
 
 /** One session of a script, opened by the driver under test over a route that can be blocked. */
 export class LiveActor {
   readonly name: string;
   readonly #session: DriverSession;
-  readonly #way: Way;
+  readonly #route: Route;
   #state: State = "connecting";
   /** Listeners for the next state change. */
   #onState: (() => void)[] = [];
   #events: Seen[] = [];
   sessionId = 0n;
 
-  private constructor(name: string, way: Way, options: ActorOptions) {
+  private constructor(name: string, route: Route, options: ActorOptions) {
     this.name = name;
-    this.#way = way;
-    this.#session = way.driver.open(
+    this.#route = route;
+    this.#session = route.driver.open(
       {
-        servers: [way.entrance],
-        sessionTimeoutMs: options.sessionTimeoutMs ?? sessionBounds.maxMs,
+        servers: [route.address],
+        sessionTimeoutMs: options.sessionTimeoutMs ?? sessionTimeoutLimits.maxMs,
         attemptTimeoutMs: 3_000,
         readOnly: false,
         // Far above the server's limit, so that oversized requests reach the server.
@@ -58,8 +58,8 @@ export class LiveActor {
     );
   }
 
-  static async open(name: string, way: Way, options: ActorOptions): Promise<LiveActor> {
-    const actor = new LiveActor(name, way, options);
+  static async open(name: string, route: Route, options: ActorOptions): Promise<LiveActor> {
+    const actor = new LiveActor(name, route, options);
     await actor.settled();
     return actor;
   }
@@ -80,7 +80,10 @@ export class LiveActor {
   async settled(): Promise<void> {
     while (this.#state === "connecting") {
       await new Promise<void>((resolve, reject) => {
-        const timer = setTimeout(() => reject(new Error(`${this.name} did not connect within ${searchBoundMs} ms`)), searchBoundMs);
+        const timer = setTimeout(
+          () => reject(new Error(`${this.name} did not connect within ${connectTimeoutMs} ms`)),
+          connectTimeoutMs,
+        );
         this.#onState.push(() => {
           clearTimeout(timer);
           resolve();
@@ -109,23 +112,23 @@ export class LiveActor {
   }
 
   async leave(): Promise<void> {
-    this.#way.block();
+    this.#route.block();
     await eventually(() => this.#state !== "connected", { intervalMs: 2 });
     // Wait until the server notices. Until then the session's watches exist, and affect other sessions' checkWatches
     // results.
     const id = `0x${this.sessionId.toString(16)}`;
-    await eventually(async () => !(await ask(this.#way.server, "wchc")).includes(id), { intervalMs: 2 });
+    await eventually(async () => !(await ask(this.#route.server, "wchc")).includes(id), { intervalMs: 2 });
   }
 
   async comeBack(): Promise<void> {
-    this.#way.unblock();
+    this.#route.unblock();
     await this.settled();
   }
 
   async close(): Promise<void> {
     await this.#session.close();
     this.#enter("closed");
-    await this.#way.close();
+    await this.#route.close();
   }
 
   #enter(state: State): void {

@@ -2,9 +2,9 @@ import { randomUUID } from "node:crypto";
 import { type Driver, openAcl, type ServerAddress, wireDriver } from "@quorate/core";
 import { CreateMode, type Operation, QuorateError, type WhoAmIReply } from "@quorate/protocol";
 import { LiveActor, type Seen } from "./live-actor.ts";
-import { type Place, placed } from "./place.ts";
+import { byProxy, type Route, type RouteFactory } from "./routes.ts";
+import { resolveOperation, type ScriptRoot } from "./script-root.ts";
 import type { ActorOptions, Script, Step } from "./steps.ts";
-import { byProxy, type Way, type WayTo } from "./ways.ts";
 
 /** The result of one step. */
 export interface Outcome {
@@ -16,7 +16,7 @@ export interface Outcome {
   readonly events: ReadonlyMap<string, readonly Seen[]>;
 }
 
-export interface Performance extends Place {
+export interface ScriptResult extends ScriptRoot {
   readonly outcomes: readonly Outcome[];
   /** Names of the sessions by id. */
   readonly actors: ReadonlyMap<bigint, string>;
@@ -27,46 +27,46 @@ export async function perform(
   script: Script,
   driver: Driver,
   server: ServerAddress,
-  wayTo: WayTo = byProxy,
-): Promise<Performance> {
-  const director = await LiveActor.open("director", await wayTo(server, wireDriver()), {});
-  const stage = new Stage(() => wayTo(server, driver), await findPlace(director));
+  routeTo: RouteFactory = byProxy,
+): Promise<ScriptResult> {
+  const admin = await LiveActor.open("director", await routeTo(server, wireDriver()), {});
+  const stage = new ScriptRunner(() => routeTo(server, driver), await createRoot(admin));
   try {
     await stage.performAll(script.steps, 0);
     return stage.result();
   } finally {
     await stage.close();
-    await director.close();
+    await admin.close();
   }
 }
 
-async function findPlace(director: LiveActor): Promise<Place> {
+async function createRoot(admin: LiveActor): Promise<ScriptRoot> {
   const base = `/conformance-${randomUUID()}`;
   const flags = CreateMode.persistent;
-  await director.request({ op: "create2", path: base, data: null, acl: openAcl, flags });
-  const { clientInfo } = (await director.request({ op: "whoAmI" })) as WhoAmIReply;
+  await admin.request({ op: "create2", path: base, data: null, acl: openAcl, flags });
+  const { clientInfo } = (await admin.request({ op: "whoAmI" })) as WhoAmIReply;
   return { base, address: clientInfo.find(({ authScheme }) => authScheme === "ip")?.user ?? "unknown" };
 }
 
-class Stage {
-  readonly #wayToServer: () => Promise<Way>;
-  readonly #place: Place;
+class ScriptRunner {
+  readonly #routeToServer: () => Promise<Route>;
+  readonly #root: ScriptRoot;
   readonly #live = new Map<string, LiveActor>();
   readonly #names = new Map<bigint, string>();
   readonly #away = new Set<string>();
   readonly #outcomes: Outcome[] = [];
 
-  constructor(wayToServer: () => Promise<Way>, place: Place) {
-    this.#wayToServer = wayToServer;
-    this.#place = place;
+  constructor(routeToServer: () => Promise<Route>, root: ScriptRoot) {
+    this.#routeToServer = routeToServer;
+    this.#root = root;
   }
 
   async performAll(steps: readonly Step[], depth: number): Promise<void> {
     for (const [index, step] of steps.entries()) await this.#perform(step, depth, steps[index + 1]);
   }
 
-  result(): Performance {
-    return { ...this.#place, outcomes: this.#outcomes, actors: this.#names };
+  result(): ScriptResult {
+    return { ...this.#root, outcomes: this.#outcomes, actors: this.#names };
   }
 
   async close(): Promise<void> {
@@ -99,7 +99,7 @@ class Stage {
     const actor = await this.#actor(step.actor);
     switch (step.do) {
       case "request":
-        return actor.request(placed(step.operation as Operation, this.#place));
+        return actor.request(resolveOperation(step.operation as Operation, this.#root));
       case "present":
         return actor.present(step.credential.scheme, step.credential.credential);
       case "away":
@@ -114,7 +114,7 @@ class Stage {
   }
 
   async #open(name: string, options: ActorOptions): Promise<string> {
-    const actor = await LiveActor.open(name, await this.#wayToServer(), options);
+    const actor = await LiveActor.open(name, await this.#routeToServer(), options);
     this.#live.set(name, actor);
     this.#names.set(actor.sessionId, name);
     return actor.state;

@@ -20,7 +20,7 @@ import { defaultTransport } from "../../../packages/core/src/transport/default-t
 import { addressOf } from "../../support/wire.ts";
 
 /** A frame from the server, or the end of the connection. */
-export type Sent =
+export type ServerFrame =
   | { readonly kind: "event"; readonly type: string; readonly path: string }
   | {
       readonly kind: "reply";
@@ -31,7 +31,7 @@ export type Sent =
     }
   | { readonly kind: "closed" };
 
-const answerBoundMs = 10_000;
+const responseTimeoutMs = 10_000;
 
 /** A raw connection. It can send frames that no driver would, and returns the server's frames in order. */
 export class RawConnection {
@@ -104,12 +104,12 @@ export class RawConnection {
     return xid;
   }
 
-  ask<Name extends OperationName>(operation: Operation<Name>, xid?: number): number {
+  request<Name extends OperationName>(operation: Operation<Name>, xid?: number): number {
     const { type, request } = operations[operation.op];
     return this.send(type, (writer) => request.write(writer, operation), xid);
   }
 
-  async next(): Promise<Sent> {
+  async next(): Promise<ServerFrame> {
     const frame = await this.frame();
     if (frame === undefined) return { kind: "closed" };
     const reader = new Reader(frame);
@@ -122,18 +122,19 @@ export class RawConnection {
   /** Reads the next frame, which must be a successful reply to this operation. */
   async reply<Name extends OperationName>(op: Name): Promise<Reply<Name>> {
     const sent = await this.next();
-    if (sent.kind !== "reply" || sent.err !== 0) throw new Error(`expected a successful reply to ${op}, got ${told(sent)}`);
+    if (sent.kind !== "reply" || sent.err !== 0)
+      throw new Error(`expected a successful reply to ${op}, got ${describeFrame(sent)}`);
     return operations[op].reply.read(new Reader(sent.body));
   }
 
   async call<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {
-    this.ask(operation);
+    this.request(operation);
     return this.reply(operation.op);
   }
 
   /** Reads frames until the reply to this request, or until the connection closes. */
-  async until(xid: number): Promise<readonly Sent[]> {
-    const all: Sent[] = [];
+  async until(xid: number): Promise<readonly ServerFrame[]> {
+    const all: ServerFrame[] = [];
     for (;;) {
       const sent = await this.next();
       all.push(sent);
@@ -152,14 +153,14 @@ export class RawConnection {
     const timer = setTimeout(() => {
       isLate = true;
       this.close();
-    }, answerBoundMs);
+    }, responseTimeoutMs);
     try {
       while (this.#frames.length === 0 && !this.#isClosed) {
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
         });
       }
-      if (isLate) throw new Error(`the server sent nothing for ${answerBoundMs} ms`);
+      if (isLate) throw new Error(`the server sent nothing for ${responseTimeoutMs} ms`);
       return this.#frames.shift();
     } finally {
       clearTimeout(timer);
@@ -173,7 +174,7 @@ export class RawConnection {
 }
 
 /** A short description without run-specific values. */
-export function told(sent: Sent): string {
+export function describeFrame(sent: ServerFrame): string {
   if (sent.kind === "closed") return "closed";
   if (sent.kind === "event") return `event ${sent.type} ${sent.path}`;
   const result = sent.err === 0 ? `${sent.body.length} bytes` : (errorName(sent.err) ?? String(sent.err));

@@ -5,7 +5,7 @@ import type { EmbeddedServerOptions } from "@quorate/testing";
 export const recordedVersion = "3.8.0";
 
 /** Debian's packages of that version backport this fix: watch events require read permission. */
-const carriedBack = "+CVE-2024-23944";
+const backport = "+CVE-2024-23944";
 
 /** The tick time of all servers in the suite. */
 export const tickTimeMs = 500;
@@ -25,13 +25,13 @@ export const superUser = {
 } as const;
 
 /** Session timeouts a server grants: 2 to 20 ticks. */
-export const sessionBounds = { minMs: 2 * tickTimeMs, maxMs: 20 * tickTimeMs } as const;
+export const sessionTimeoutLimits = { minMs: 2 * tickTimeMs, maxMs: 20 * tickTimeMs } as const;
 
 /** The same settings for the embedded server and the simulation. */
 export const options = {
-  version: recordedVersion + carriedBack,
+  version: recordedVersion + backport,
   tickTimeMs,
-  maxSessionTimeoutMs: sessionBounds.maxMs,
+  maxSessionTimeoutMs: sessionTimeoutLimits.maxMs,
   containerCheckIntervalMs: containerCheckMs,
   saslUsers: { [saslUser.username]: saslUser.password },
   superDigest: superUser.digest,

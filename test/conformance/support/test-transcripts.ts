@@ -19,7 +19,7 @@ export interface TranscriptCase {
 }
 
 /** The reason to skip the case on this target. It is appended to the test's title. */
-function obstacleTo({ name, needs = new Set() }: TranscriptCase, target: Target): string | undefined {
+function skipReasonFor({ name, needs = new Set() }: TranscriptCase, target: Target): string | undefined {
   if (!target.isOfRecordedVersion) return "written for another version";
   const { capabilities } = target.driver();
   const missing = [...needs].filter((needed) => !capabilities.has(needed));
@@ -57,13 +57,13 @@ export function testTranscripts<Case extends TranscriptCase>(
     });
 
     for (const example of cases) {
-      const obstacle = obstacleTo(example, target);
-      test.skipIf(obstacle !== undefined)(
-        obstacle === undefined ? example.name : `${example.name} (${obstacle})`,
+      const skipReason = skipReasonFor(example, target);
+      test.skipIf(skipReason !== undefined)(
+        skipReason === undefined ? example.name : `${example.name} (${skipReason})`,
         async () => {
-          const shown = await show(example, { target, servers: running.servers });
-          if (writes) expected.set(example.name, shown);
-          else expect(shown).toBe(expected.get(example.name));
+          const actual = await show(example, { target, servers: running.servers });
+          if (writes) expected.set(example.name, actual);
+          else expect(actual).toBe(expected.get(example.name));
         },
       );
     }

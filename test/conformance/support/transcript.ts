@@ -2,7 +2,7 @@ import { ServerError } from "@quorate/core";
 import type { Acl, ClientInfo, MultiResult, QuorateError, Stat } from "@quorate/protocol";
 import { describeAcl, describeData, describeStep } from "./describe-step.ts";
 import type { Seen } from "./live-actor.ts";
-import type { Outcome, Performance } from "./perform.ts";
+import type { Outcome, ScriptResult } from "./perform.ts";
 
 /** The `ephemeralOwner` of a container. TTL nodes store their TTL in its lower 40 bits. */
 const containerOwner = -(2n ** 63n);
@@ -12,25 +12,28 @@ const ttlMask = 0xffn << 56n;
  * Formats a script's results so that servers with the same behaviour produce the same text: paths relative to the
  * script's root, zxids numbered in order, sessions by name, and no timestamps.
  */
-export function transcribe(performance: Performance, options: TranscriptOptions = {}): string {
+export function transcribe(performance: ScriptResult, options: TranscriptOptions = {}): string {
   const { endsAreUnordered = false } = options;
-  const told = performance.outcomes.map((outcome) => {
+  const lines = performance.outcomes.map((outcome) => {
     const isUnordered = endsAreUnordered && outcome.step.do === "close";
     const events = isUnordered ? inOneOrder(outcome.events) : outcome.events;
     return { ...outcome, what: describeStep(outcome.step), events };
   });
-  return written(told, performance).join("");
+  return formatLines(lines, performance).join("");
 }
 
 /** A step's description and its result. */
-export interface Told extends Omit<Outcome, "step"> {
+export interface TranscriptLine extends Omit<Outcome, "step"> {
   readonly what: string;
 }
 
 /** Formats each line. */
-export function written(told: readonly Told[], setting: Omit<Performance, "outcomes">): readonly string[] {
-  const names = new Names(told, setting);
-  return told.map((one) => names.neutral(lineOf(one, names)));
+export function formatLines(
+  lines: readonly TranscriptLine[],
+  setting: Omit<ScriptResult, "outcomes">,
+): readonly string[] {
+  const names = new Names(lines, setting);
+  return lines.map((one) => names.neutral(lineOf(one, names)));
 }
 
 export interface TranscriptOptions {
@@ -50,13 +53,13 @@ function inOneOrder(events: Outcome["events"]): Outcome["events"] {
 
 /** Maps run-specific zxids and session ids to stable names. */
 class Names {
-  readonly #setting: Omit<Performance, "outcomes">;
+  readonly #setting: Omit<ScriptResult, "outcomes">;
   readonly #order: ReadonlyMap<bigint, number>;
 
-  constructor(told: readonly Told[], setting: Omit<Performance, "outcomes">) {
+  constructor(lines: readonly TranscriptLine[], setting: Omit<ScriptResult, "outcomes">) {
     this.#setting = setting;
     const zxids = new Set<bigint>();
-    for (const { reply } of told) if ("ok" in reply) collectZxids(reply.ok, zxids);
+    for (const { reply } of lines) if ("ok" in reply) collectZxids(reply.ok, zxids);
     const sorted = [...zxids].sort((left, right) => (left < right ? -1 : 1));
     this.#order = new Map(sorted.map((zxid, index) => [zxid, index + 1]));
   }
@@ -93,10 +96,10 @@ function collectZxids(value: unknown, into: Set<bigint>): void {
   }
 }
 
-function lineOf({ what, depth, reply, events }: Told, names: Names): string {
+function lineOf({ what, depth, reply, events }: TranscriptLine, names: Names): string {
   const indent = "  ".repeat(depth);
-  const answer = "ok" in reply ? describeReply(reply.ok, names) : describeError(reply.error);
-  let text = `${indent}${what} -> ${answer}\n`;
+  const result = "ok" in reply ? describeReply(reply.ok, names) : describeError(reply.error);
+  let text = `${indent}${what} -> ${result}\n`;
   for (const [actor, seen] of events) {
     for (const { type, path } of seen) text += `${indent}    ${actor}: ${type} ${path}\n`;
   }

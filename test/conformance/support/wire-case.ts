@@ -20,7 +20,7 @@ export class Wire {
     this.servers = servers;
   }
 
-  readonly tell = (line: string): void => {
+  readonly record = (line: string): void => {
     this.#lines.push(line.replaceAll(`${this.base}/`, "/").replaceAll(this.base, "/"));
   };
 

@@ -2,23 +2,23 @@ import { randomUUID } from "node:crypto";
 import { type Operation, QuorateError } from "@quorate/protocol";
 import { describeStep } from "../support/describe-step.ts";
 import { LiveActor } from "../support/live-actor.ts";
-import { type Place, placed } from "../support/place.ts";
+import { TransportRoute } from "../support/routes.ts";
+import { resolveOperation, type ScriptRoot } from "../support/script-root.ts";
 import { Actor, a } from "../support/steps.ts";
-import { type Told, written } from "../support/transcript.ts";
-import { Road } from "../support/ways.ts";
-import { type Act, type Deed, type Fault, guests, type Role, roles, type Scene } from "./scene.ts";
+import { formatLines, type TranscriptLine } from "../support/transcript.ts";
+import { type Act, type Action, clientNames, type Fault, type Role, roles, type Scene } from "./scene.ts";
 import type { Servers } from "./servers.ts";
 
 /** The scene continues if a response takes longer than this. */
-const patienceMs = 1_000;
+const responseWaitMs = 1_000;
 /** The timeout of sessions that should not expire. */
 export const longSessionMs = 30_000;
 /** The timeout of the session that should expire. */
 const shortSessionMs = 3_000;
 
-interface Guest {
+interface SceneClient {
   readonly name: string;
-  readonly road: Road;
+  readonly route: TransportRoute;
   readonly live: LiveActor;
   /** The tail of its queue of requests. */
   doing: Promise<void>;
@@ -40,24 +40,24 @@ export async function play(
   servers: Servers,
   before: (step: number) => Promise<void> = async () => {},
 ): Promise<readonly string[]> {
-  const stage = new Stage(servers, before);
+  const stage = new SceneRunner(servers, before);
   try {
     await stage.open();
     for (const act of scene) await stage.play(act);
-    await stage.lookAround();
+    await stage.readFinalState();
     return stage.written();
   } finally {
     await stage.close();
   }
 }
 
-class Stage {
+class SceneRunner {
   readonly #servers: Servers;
   readonly #before: (step: number) => Promise<void>;
-  readonly #place: Place = { base: `/scene-${randomUUID()}`, address: "ADDRESS" };
-  readonly #guests = new Map<string, Guest>();
+  readonly #root: ScriptRoot = { base: `/scene-${randomUUID()}`, address: "ADDRESS" };
+  readonly #clients = new Map<string, SceneClient>();
   readonly #names = new Map<bigint, string>();
-  readonly #told: Told[] = [];
+  readonly #lines: TranscriptLine[] = [];
   #steps = 0;
   /** The members by their roles in this act. */
   #cast: ReadonlyMap<Role, number> = new Map();
@@ -69,32 +69,33 @@ class Stage {
 
   async open(): Promise<void> {
     const leaderId = await this.#servers.leaderId();
-    const [first, ...others] = guests;
-    const { live } = await this.#welcome(first, leaderId, longSessionMs);
-    for (const path of ["/", "/x", "/x/1", "/y"]) await live.request(placed(operationOf(a.create(path)), this.#place));
+    const [first, ...others] = clientNames;
+    const { live } = await this.#openSession(first, leaderId, longSessionMs);
+    for (const path of ["/", "/x", "/x/1", "/y"])
+      await live.request(resolveOperation(operationOf(a.create(path)), this.#root));
     // These sessions are opened after the znodes, so any server that knows a session also has the znodes.
-    for (const name of others) await this.#welcome(name, leaderId, longSessionMs);
+    for (const name of others) await this.#openSession(name, leaderId, longSessionMs);
   }
 
-  async play({ places, first, fault, under }: Act): Promise<void> {
+  async play({ members, first, fault, during }: Act): Promise<void> {
     await this.#castRoles();
-    await this.#tell(guests.map((name, index) => `${name} at ${places[index]}`).join(", "), async () => {
-      for (const [index, name] of guests.entries()) await this.#move(this.#guest(name), places[index]);
-      for (const name of guests) await this.#guest(name).live.settled();
+    await this.#record(clientNames.map((name, index) => `${name} at ${members[index]}`).join(", "), async () => {
+      for (const [index, name] of clientNames.entries()) await this.#move(this.#client(name), members[index]);
+      for (const name of clientNames) await this.#client(name).live.settled();
     });
-    for (const deed of first) await this.#do(deed, []);
+    for (const action of first) await this.#do(action, []);
     const ids = fault.on.map((role) => this.#idOf(role));
-    const befallen = fault.kind === "expire" ? [] : ids;
-    const end = await this.#strike(fault, ids);
-    for (const deed of under) await this.#do(deed, befallen);
+    const faulty = fault.kind === "expire" ? [] : ids;
+    const end = await this.#inject(fault, ids);
+    for (const action of during) await this.#do(action, faulty);
     await end();
-    await this.#tell("all members serve", () => this.#servers.ready([]));
-    await Promise.all([...this.#guests.values()].map(({ doing }) => doing));
+    await this.#record("all members serve", () => this.#servers.ready([]));
+    await Promise.all([...this.#clients.values()].map(({ doing }) => doing));
   }
 
   /** Records the final state as each session sees it. */
-  async lookAround(): Promise<void> {
-    for (const name of guests) {
+  async readFinalState(): Promise<void> {
+    for (const name of clientNames) {
       const actor = new Actor(name);
       for (const step of [
         actor.sync("/x"),
@@ -106,24 +107,24 @@ class Stage {
         await this.#do({ do: "ask", who: name, operation: operationOf(step), how: "" }, []);
       }
     }
-    await Promise.all([...this.#guests.values()].map(({ doing }) => doing));
+    await Promise.all([...this.#clients.values()].map(({ doing }) => doing));
   }
 
   written(): readonly string[] {
-    return written(this.#told, { ...this.#place, actors: this.#names });
+    return formatLines(this.#lines, { ...this.#root, actors: this.#names });
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#guests.values()].map(({ live }) => live.close()));
+    await Promise.all([...this.#clients.values()].map(({ live }) => live.close()));
   }
 
-  async #welcome(name: string, memberId: number, sessionTimeoutMs: number): Promise<Guest> {
-    const road = new Road(this.#servers.addressOf(memberId));
-    const live = await LiveActor.open(name, road, { sessionTimeoutMs });
+  async #openSession(name: string, memberId: number, sessionTimeoutMs: number): Promise<SceneClient> {
+    const route = new TransportRoute(this.#servers.addressOf(memberId));
+    const live = await LiveActor.open(name, route, { sessionTimeoutMs });
     this.#names.set(live.sessionId, name);
-    const guest: Guest = { name, road, live, doing: Promise.resolve(), isBusy: false };
-    this.#guests.set(name, guest);
-    return guest;
+    const client: SceneClient = { name, route, live, doing: Promise.resolve(), isBusy: false };
+    this.#clients.set(name, client);
+    return client;
   }
 
   async #castRoles(): Promise<void> {
@@ -136,90 +137,90 @@ class Stage {
     return this.#cast.get(role) as number;
   }
 
-  #guest(name: string): Guest {
-    return this.#guests.get(name) as Guest;
+  #client(name: string): SceneClient {
+    return this.#clients.get(name) as SceneClient;
   }
 
   /** Closes the session's connection, and directs its next one to this member. */
-  async #move({ road }: Guest, to?: Role): Promise<void> {
-    if (to !== undefined) road.server = this.#servers.addressOf(this.#idOf(to));
-    road.cut();
+  async #move({ route }: SceneClient, to?: Role): Promise<void> {
+    if (to !== undefined) route.server = this.#servers.addressOf(this.#idOf(to));
+    route.cut();
     await pass(1);
   }
 
-  async #do(deed: Deed, befallen: readonly number[]): Promise<void> {
-    if (deed.do === "ask") return this.#ask(deed);
-    if (deed.do === "recover") return this.#tell("the others recover", () => this.#servers.ready(befallen));
-    const guest = this.#guest(deed.who);
-    if (deed.do === "cut") return this.#tell(`${deed.who} is cut off`, () => this.#move(guest));
-    return this.#tell(`${deed.who} goes to ${deed.to}`, () => this.#move(guest, deed.to));
+  async #do(action: Action, faulty: readonly number[]): Promise<void> {
+    if (action.do === "ask") return this.#ask(action);
+    if (action.do === "recover") return this.#record("the others recover", () => this.#servers.ready(faulty));
+    const client = this.#client(action.who);
+    if (action.do === "cut") return this.#record(`${action.who} is cut off`, () => this.#move(client));
+    return this.#record(`${action.who} goes to ${action.to}`, () => this.#move(client, action.to));
   }
 
   /** Sends the request once the session's earlier requests have settled and it is connected. */
-  async #ask({ who, operation, how }: Deed & { do: "ask" }): Promise<void> {
+  async #ask({ who, operation, how }: Action & { do: "ask" }): Promise<void> {
     const step = await this.#next();
-    const guest = this.#guest(who);
-    const { live, road } = guest;
+    const client = this.#client(who);
+    const { live, route } = client;
     const what = [describeStep(new Actor(who).request(operation)), ...(how === "" ? [] : [how])].join(", ");
-    const wasBusy = guest.isBusy;
-    guest.isBusy = true;
-    const doing = guest.doing.then(async () => {
+    const wasBusy = client.isBusy;
+    client.isBusy = true;
+    const doing = client.doing.then(async () => {
       await live.settled();
-      road.losesReply = how === "response lost";
-      const reply = await live.request(placed(operation, this.#place)).then(
+      route.losesReply = how === "response lost";
+      const reply = await live.request(resolveOperation(operation, this.#root)).then(
         (ok) => ({ ok }),
         (error: unknown) => {
           if (error instanceof QuorateError) return { error };
           throw error;
         },
       );
-      road.losesReply = false;
-      this.#told[step] = { what, depth: 0, reply, events: new Map([[who, live.takeEvents()]]) };
-      if (guest.doing === doing) guest.isBusy = false;
+      route.losesReply = false;
+      this.#lines[step] = { what, depth: 0, reply, events: new Map([[who, live.takeEvents()]]) };
+      if (client.doing === doing) client.isBusy = false;
     });
-    guest.doing = doing;
-    if (how !== "not awaited" && !wasBusy) await Promise.race([doing, pass(patienceMs)]);
+    client.doing = doing;
+    if (how !== "not awaited" && !wasBusy) await Promise.race([doing, pass(responseWaitMs)]);
   }
 
   /** Injects the fault. @returns a function that ends it */
-  async #strike({ kind, on }: Fault, ids: readonly number[]): Promise<() => Promise<void>> {
-    const { levers } = this.#servers;
+  async #inject({ kind, on }: Fault, ids: readonly number[]): Promise<() => Promise<void>> {
+    const { faults } = this.#servers;
     const each = async (act: (id: number) => unknown): Promise<void> => {
       for (const id of ids) await act(id);
     };
     const [begin, end]: readonly [() => unknown, () => unknown] = (
       {
         none: [() => {}, () => {}],
-        kill: [() => each((id) => levers.kill(id)), () => each((id) => levers.start(id))],
-        pause: [() => each((id) => levers.pause(id)), () => each((id) => levers.resume(id))],
-        partition: [() => levers.partition(ids), () => levers.heal()],
+        kill: [() => each((id) => faults.kill(id)), () => each((id) => faults.start(id))],
+        pause: [() => each((id) => faults.pause(id)), () => each((id) => faults.resume(id))],
+        partition: [() => faults.partition(ids), () => faults.heal()],
         expire: [() => this.#vanish(ids[0] as number), () => this.#comeBack()],
       } as const
     )[kind];
     const what = [kind, ...on].join(" ");
-    await this.#tell(what, begin);
-    return () => this.#tell(`${what} ends`, end);
+    await this.#record(what, begin);
+    return () => this.#record(`${what} ends`, end);
   }
 
   async #vanish(memberId: number): Promise<void> {
-    const { live, road } = await this.#welcome("d", memberId, shortSessionMs);
+    const { live, route } = await this.#openSession("d", memberId, shortSessionMs);
     const creation = operationOf(new Actor("d").create("/x/d", { mode: "ephemeral" }));
-    await live.request(placed(creation, this.#place)).catch(() => {});
-    road.block();
+    await live.request(resolveOperation(creation, this.#root)).catch(() => {});
+    route.block();
   }
 
   async #comeBack(): Promise<string> {
-    const { live, road } = this.#guest("d");
+    const { live, route } = this.#client("d");
     await pass(2 * shortSessionMs);
-    road.unblock();
+    route.unblock();
     await live.settled();
     return live.state;
   }
 
-  async #tell(what: string, act: () => unknown): Promise<void> {
+  async #record(what: string, act: () => unknown): Promise<void> {
     const step = await this.#next();
     const result = await act();
-    this.#told[step] = {
+    this.#lines[step] = {
       what,
       depth: 0,
       reply: { ok: typeof result === "string" ? result : undefined },

@@ -7,13 +7,13 @@ export const roles = ["the leader", "one follower", "the other"] as const;
 export type Role = (typeof roles)[number];
 
 /** The sessions. Each is connected to one member at a time. */
-export const guests = ["a", "b", "c"] as const;
-export type Guest = (typeof guests)[number];
+export const clientNames = ["a", "b", "c"] as const;
+export type ClientName = (typeof clientNames)[number];
 
-export type Deed =
+export type Action =
   | {
       readonly do: "ask";
-      readonly who: Guest;
+      readonly who: ClientName;
       readonly operation: Operation;
       /**
        * `not awaited`: the next step does not wait for the response. `response lost`: the response is dropped and the
@@ -21,8 +21,8 @@ export type Deed =
        */
       readonly how: "" | "not awaited" | "response lost";
     }
-  | { readonly do: "cut"; readonly who: Guest }
-  | { readonly do: "move"; readonly who: Guest; readonly to: Role }
+  | { readonly do: "cut"; readonly who: ClientName }
+  | { readonly do: "move"; readonly who: ClientName; readonly to: Role }
   /** Waits until the unaffected members have elected a leader. */
   | { readonly do: "recover" };
 
@@ -34,16 +34,16 @@ export interface Fault {
 
 export interface Act {
   /** The member that each session is connected to, in session order. */
-  readonly places: readonly Role[];
+  readonly members: readonly Role[];
   /** The actions before the fault. `during` has those while it lasts. */
-  readonly first: readonly Deed[];
+  readonly first: readonly Action[];
   readonly fault: Fault;
-  readonly under: readonly Deed[];
+  readonly during: readonly Action[];
 }
 
 export type Scene = readonly Act[];
 
-const who = fc.constantFrom(...guests);
+const who = fc.constantFrom(...clientNames);
 const role = fc.constantFrom(...roles);
 const path = fc.constantFrom("/x", "/x", "/x", "/y", "/x/1");
 
@@ -73,15 +73,22 @@ const ask = fc
     path,
     data: fc.nat(999),
     make: fc.oneof(...asked.map(([weight, make]) => ({ weight, arbitrary: fc.constant(make) }))),
-    how: fc.constantFrom("" as const, "" as const, "" as const, "" as const, "not awaited" as const, "response lost" as const),
+    how: fc.constantFrom(
+      "" as const,
+      "" as const,
+      "" as const,
+      "" as const,
+      "not awaited" as const,
+      "response lost" as const,
+    ),
   })
-  .map(({ who: name, path: at, data, make, how }): Deed => {
+  .map(({ who: name, path: at, data, make, how }): Action => {
     const step = make(new Actor(name), at, String(data));
     if (step.do !== "request") throw new Error("expected a request step");
     return { do: "ask", who: name, operation: step.operation, how };
   });
 
-const deed: fc.Arbitrary<Deed> = fc.oneof(
+const action: fc.Arbitrary<Action> = fc.oneof(
   { weight: 12, arbitrary: ask },
   { weight: 1, arbitrary: fc.record({ do: fc.constant("cut" as const), who }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant("move" as const), who, to: role }) },
@@ -100,16 +107,16 @@ const fault: fc.Arbitrary<Fault> = fc.oneof(
 
 const act: fc.Arbitrary<Act> = fc
   .record({
-    places: fc.array(role, { minLength: guests.length, maxLength: guests.length }),
-    first: fc.array(deed, { maxLength: 3, size: "max" }),
+    members: fc.array(role, { minLength: clientNames.length, maxLength: clientNames.length }),
+    first: fc.array(action, { maxLength: 3, size: "max" }),
     fault,
-    under: fc.array(deed, { minLength: 2, maxLength: 6, size: "max" }),
-    later: fc.option(fc.array(deed, { minLength: 1, maxLength: 4, size: "max" })),
+    during: fc.array(action, { minLength: 2, maxLength: 6, size: "max" }),
+    later: fc.option(fc.array(action, { minLength: 1, maxLength: 4, size: "max" })),
   })
-  .map(({ later, under, ...rest }) => {
+  .map(({ later, during, ...rest }) => {
     // A leader needs two of the three members.
     const isWanted = later !== null && rest.fault.on.length === 1;
-    return { ...rest, under: isWanted ? [...under, { do: "recover" as const }, ...later] : under };
+    return { ...rest, during: isWanted ? [...during, { do: "recover" as const }, ...later] : during };
   });
 
 const scenes = fc.array(act, { minLength: 1, maxLength: 2, size: "max" });

@@ -7,7 +7,7 @@ import type { Scene } from "./scene.ts";
 import { simulatedServers } from "./servers.ts";
 
 /** The seeds of a run: one for the world, and one for the delays before each step. */
-interface Course {
+interface RunSeeds {
   readonly world: number;
   readonly steps: readonly number[];
 }
@@ -23,32 +23,32 @@ const mostRuns = 1_000;
  */
 export async function search(scene: Scene, seen: readonly string[]): Promise<readonly string[]> {
   const random = new SeededRandom(1);
-  const fresh = (): Course => ({ world: random.word(), steps: seen.map(() => random.word()) });
+  const fresh = (): RunSeeds => ({ world: random.word(), steps: seen.map(() => random.word()) });
   let best = fresh();
   let closest: readonly string[] = [];
   let reached = -1;
   for (let run = 1; run <= mostRuns; run++) {
-    const course = run % 20 === 0 ? fresh() : varied(best, reached, random);
-    const shown = await simulated(scene, course);
-    const same = seen.findIndex((line, index) => line !== shown[index]);
-    if (same === -1) return shown;
+    const seeds = run % 20 === 0 ? fresh() : varied(best, reached, random);
+    const actual = await simulated(scene, seeds);
+    const same = seen.findIndex((line, index) => line !== actual[index]);
+    if (same === -1) return actual;
     if (same >= reached) {
       reached = same;
-      best = course;
-      closest = shown;
+      best = seeds;
+      closest = actual;
     }
   }
   return closest;
 }
 
 /** Mutates from a random earlier step, because the cause of a difference may lie long before it. */
-function varied({ world, steps }: Course, reached: number, random: SeededRandom): Course {
+function varied({ world, steps }: RunSeeds, reached: number, random: SeededRandom): RunSeeds {
   const from = Math.floor(random.float() ** 0.5 * (reached + 1));
   return { world, steps: steps.map((step, index) => (index < from || random.float() < 0.5 ? step : random.word())) };
 }
 
-async function simulated(scene: Scene, { world: seed, steps }: Course): Promise<readonly string[]> {
-  let shown: readonly string[] = [];
+async function simulated(scene: Scene, { world: seed, steps }: RunSeeds): Promise<readonly string[]> {
+  let actual: readonly string[] = [];
   await simulate({ seed }, async (world) => {
     const ensemble = world.ensemble({ ...options, maxSessionTimeoutMs: longSessionMs });
     const { network } = world as SimulatedWorld;
@@ -63,7 +63,7 @@ async function simulated(scene: Scene, { world: seed, steps }: Course): Promise<
       const pauseMs = drawn(0.3, 3_000);
       if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     };
-    shown = await play(scene, simulatedServers(ensemble), before);
+    actual = await play(scene, simulatedServers(ensemble), before);
   });
-  return shown;
+  return actual;
 }

@@ -9,12 +9,12 @@ export interface Servers {
   /** Resolves once there is a leader. */
   leaderId(): Promise<number>;
   /** Resolves once all members except the faulty ones are serving. */
-  ready(befallen: readonly number[]): Promise<void>;
-  readonly levers: Levers;
+  ready(faulty: readonly number[]): Promise<void>;
+  readonly faults: FaultControls;
 }
 
 /** The fault-injection methods that real and simulated ensembles have in common. */
-interface Levers {
+interface FaultControls {
   kill(id: number): unknown;
   start(id: number): unknown;
   pause(id: number): unknown;
@@ -28,7 +28,7 @@ export function realServers(ensemble: ZooKeeperEnsemble): Servers {
     addressOf: (id) => ensemble.member(id).connectString,
     leaderId: () => eventually(async () => (await ensemble.leader())?.id),
     ready: () => ensemble.ready(),
-    levers: ensemble,
+    faults: ensemble,
   };
 }
 
@@ -36,12 +36,12 @@ export function simulatedServers(ensemble: SimulatedEnsemble): Servers {
   return {
     addressOf: (id) => `${ensemble.member(id).name}:2181`,
     leaderId: () => eventually(() => ensemble.leader?.id),
-    async ready(befallen) {
-      const others = ensemble.members.filter(({ id }) => !befallen.includes(id));
+    async ready(faulty) {
+      const others = ensemble.members.filter(({ id }) => !faulty.includes(id));
       await eventually(
         () => others.every(({ isServing }) => isServing) && others.some(({ role }) => role.name === "leading"),
       );
     },
-    levers: ensemble,
+    faults: ensemble,
   };
 }

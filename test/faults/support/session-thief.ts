@@ -70,7 +70,7 @@ async function resumeAndClose({ connectString }: Proxy, sessionId: bigint, passw
   const answer = await connection.hello({ timeOut: 10_000, sessionId, passwd });
   // Hung up before it was answered: the client has its session back.
   if (answer === undefined) return true;
-  connection.ask({ op: "closeSession" });
+  connection.request({ op: "closeSession" });
   while ((await connection.next()).kind !== "closed");
   return answer.response.timeOut > 0;
 }

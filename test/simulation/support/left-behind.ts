@@ -9,7 +9,7 @@ import { eventually } from "./storm.ts";
 export function leftBehind({ members }: SimulatedEnsemble): readonly string[] {
   const [first = [], ...others] = members.map(({ state: { tree } }) =>
     [...tree.nodes]
-      .filter(([path, { lifetime }]) => !(tree.isOwn(path) || lifetime.kind === "container"))
+      .filter(([path, { lifetime }]) => !(tree.isSystemPath(path) || lifetime.kind === "container"))
       .map(([path]) => path)
       .sort(),
   );

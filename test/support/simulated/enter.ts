@@ -15,7 +15,7 @@ beforeAll(async () => {
   const left = new Promise<void>((resolve) => {
     leave = resolve;
   });
-  const world = new SimulatedWorld({ seed: Number(process.env["SIMULATION_SEED"] ?? 1), spared: new Set() });
+  const world = new SimulatedWorld({ seed: Number(process.env["SIMULATION_SEED"] ?? 1), skipped: new Set() });
   beIn(world);
   await new Promise<void>((entered, reject) => {
     over = world.play(async () => {

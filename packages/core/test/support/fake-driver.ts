@@ -1,5 +1,5 @@
 import type { Operation, OperationName, QuorateError, Reply } from "@quorate/protocol";
-import { Refusal } from "../../../testing/src/embedded/requests/outcome.ts";
+import { RequestError } from "../../../testing/src/embedded/requests/outcome.ts";
 import { allCapabilities } from "../../src/driver/capabilities.ts";
 import type { Capability } from "../../src/driver/capability.ts";
 import type {
@@ -213,7 +213,7 @@ export class FakeSession implements DriverSession {
       try {
         await this.answer(this.#tree.apply(operation, this.id, this.#onChange));
       } catch (error) {
-        if (!(error instanceof Refusal)) throw error;
+        if (!(error instanceof RequestError)) throw error;
         await this.refuse(error.errorCode);
       }
     }
@@ -225,7 +225,7 @@ export class FakeSession implements DriverSession {
       try {
         this.#tree.apply(operation, this.id, this.#onChange);
       } catch (error) {
-        if (!(error instanceof Refusal)) throw error;
+        if (!(error instanceof RequestError)) throw error;
       }
     }
     await this.disconnect();

@@ -36,7 +36,7 @@ export class ZnodeTree {
 
   get paths(): string[] {
     const { tree } = this.#state;
-    return [...tree.nodes.keys()].filter((path) => path === "/" || !tree.isOwn(path)).sort();
+    return [...tree.nodes.keys()].filter((path) => path === "/" || !tree.isSystemPath(path)).sort();
   }
 
   /** The paths that have a watch. */

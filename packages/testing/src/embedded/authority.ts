@@ -1,10 +1,10 @@
 import type { Command } from "./requests/commands.ts";
 import type { Outcome } from "./requests/outcome.ts";
-import type { Caller } from "./requests/request-context.ts";
+import type { RequestContext } from "./requests/request-context.ts";
 import type { Session } from "./sessions/session-tracker.ts";
 
 /** The values that a client sends to resume its session. */
-export interface Claim {
+export interface ResumeRequest {
   readonly sessionId: bigint;
   readonly password: Uint8Array;
   readonly timeoutMs: number;
@@ -25,13 +25,13 @@ export interface Authority {
   readonly initialZxid: bigint;
   openSession(timeoutMs: number, opened: (session: Session) => void): void;
   /** Calls back with undefined if the session has ended or the password is wrong. */
-  resumeSession(claim: Claim, resumed: (session: Session | undefined) => void): void;
+  resumeSession(claim: ResumeRequest, resumed: (session: Session | undefined) => void): void;
   closeSession(session: Session, closed: () => void): void;
   /** Records activity of the session's client. */
   touch(session: Session): void;
   /** Whether this server still owns the session. */
   serves(session: Session): boolean;
-  change(command: Command, caller: Caller, request: unknown, changed: (outcome: Outcome) => void): void;
+  change(command: Command, caller: RequestContext, request: unknown, changed: (outcome: Outcome) => void): void;
   /** Calls back once this server has applied all previously committed writes. */
   sync(done: () => void): void;
 }

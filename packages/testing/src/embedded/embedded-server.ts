@@ -157,8 +157,9 @@ export class EmbeddedServer implements AsyncDisposable {
 
   /** Delays every response and event from now on. 0 removes the delay. */
   delay(delayMs: number): void {
-    if (!(delayMs >= 0 && delayMs < 2 ** 31)) throw new EmbeddedServerError(`delayMs must be a number >= 0 and < 2^31, got ${delayMs}`);
-    this.#core.conditions.delayMs = delayMs;
+    if (!(delayMs >= 0 && delayMs < 2 ** 31))
+      throw new EmbeddedServerError(`delayMs must be a number >= 0 and < 2^31, got ${delayMs}`);
+    this.#core.faults.delayMs = delayMs;
   }
 
   /**

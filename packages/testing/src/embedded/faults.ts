@@ -1,7 +1,7 @@
 import { ReplyDrop, type ReplyMatch, type SeenRequest } from "../proxy/reply-drop.ts";
 
 /** Fault-injection settings, shared by all connections. */
-export interface Conditions {
+export interface FaultSettings {
   /** The server does not read, respond or expire sessions. */
   isFrozen: boolean;
   /** The delay of responses and events, in milliseconds. */
@@ -43,7 +43,7 @@ export class Failures {
   }
 
   /** Triggers the first failure that matches the request, if any, and returns its timing. */
-  strike(request: SeenRequest): FailureMoment | undefined {
+  trigger(request: SeenRequest): FailureMoment | undefined {
     for (const { drop, when } of this.#armed) {
       if (!drop.takes(request)) continue;
       drop.dropped();

@@ -1,6 +1,6 @@
 import { arch, homedir, hostname, platform, release, tmpdir, userInfo } from "node:os";
 import type { ServedClient } from "./connection/connection-host.ts";
-import type { DropReason, Traffic } from "./connection/statistics.ts";
+import type { DropReason, PacketCounts } from "./connection/statistics.ts";
 import type { ServerState } from "./server-state.ts";
 import type { WatchTable } from "./watches/watch-table.ts";
 
@@ -9,7 +9,7 @@ export interface ServerReport {
   /** Such as 3.9.6. */
   readonly release: string;
   readonly state: ServerState;
-  readonly traffic: Traffic;
+  readonly traffic: PacketCounts;
   readonly connections: readonly ServedClient[];
   readonly dropped: Readonly<Record<DropReason, number>>;
   readonly isReadOnly: boolean;

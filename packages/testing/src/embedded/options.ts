@@ -112,7 +112,9 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
     options.maxSessionTimeoutMs ?? Math.max(usualMaxSessionTimeoutMs, 20 * tickTimeMs, minSessionTimeoutMs),
   );
   if (minSessionTimeoutMs > maxSessionTimeoutMs) {
-    throw new EmbeddedServerError(`option minSessionTimeoutMs must be at most maxSessionTimeoutMs (${maxSessionTimeoutMs}), got ${minSessionTimeoutMs}`);
+    throw new EmbeddedServerError(
+      `option minSessionTimeoutMs must be at most maxSessionTimeoutMs (${maxSessionTimeoutMs}), got ${minSessionTimeoutMs}`,
+    );
   }
   const version = resolveVersion(options.version);
   const { enforceQuota = false } = options;

@@ -4,8 +4,8 @@ import type { Authority } from "./authority.ts";
 import { ClientConnection } from "./connection/client-connection.ts";
 import type { ConnectionHost, ConnectionOptions, ServedClient } from "./connection/connection-host.ts";
 import type { ServerStream, ServerStreamEvents } from "./connection/server-stream.ts";
-import { DropCounts, type DropReason, Traffic } from "./connection/statistics.ts";
-import type { Conditions } from "./faults.ts";
+import { DropCounts, type DropReason, PacketCounts } from "./connection/statistics.ts";
+import type { FaultSettings } from "./faults.ts";
 import { Failures } from "./faults.ts";
 import type { ServerReport } from "./four-letter-words.ts";
 import { fourLetterWords } from "./four-letter-words.ts";
@@ -23,11 +23,11 @@ export class ServerCore implements ConnectionHost {
   readonly authority: Authority;
   readonly options: ConnectionOptions;
   readonly random: RandomSource;
-  readonly conditions: Conditions = { isFrozen: false, delayMs: 0, isReadOnly: false };
+  readonly faults: FaultSettings = { isFrozen: false, delayMs: 0, isReadOnly: false };
   readonly soon: ConnectionHost["soon"];
   readonly failures: Failures = new Failures();
-  readonly traffic: Traffic = new Traffic();
-  readonly silent: ExpiryQueue<ServedClient>;
+  readonly traffic: PacketCounts = new PacketCounts();
+  readonly connectionTimeouts: ExpiryQueue<ServedClient>;
   readonly dropCounts: DropCounts = new DropCounts();
   readonly #tickTimeMs: number;
   readonly #version: ServerVersion;
@@ -58,8 +58,8 @@ export class ServerCore implements ConnectionHost {
       enforceQuota: options.enforceQuota,
       onFatal: () => this.dropAll(),
     });
-    this.authority = authority ?? new Standalone(this.state, this.conditions);
-    this.silent = new ExpiryQueue(tickTimeMs, (connection) => connection.drop("half-open"));
+    this.authority = authority ?? new Standalone(this.state, this.faults);
+    this.connectionTimeouts = new ExpiryQueue(tickTimeMs, (connection) => connection.drop("half-open"));
   }
 
   get connections(): ReadonlySet<ServedClient> {
@@ -74,8 +74,8 @@ export class ServerCore implements ConnectionHost {
       traffic: this.traffic,
       connections: [...this.#connections],
       dropped: this.dropCounts.all,
-      isReadOnly: this.conditions.isReadOnly,
-      mode: this.conditions.isReadOnly ? "read-only" : this.authority.mode,
+      isReadOnly: this.faults.isReadOnly,
+      mode: this.faults.isReadOnly ? "read-only" : this.authority.mode,
       uptimeMs: timers.performance.now() - this.#startedAt,
       port: this.port,
       tickTimeMs: this.#tickTimeMs,
@@ -90,18 +90,18 @@ export class ServerCore implements ConnectionHost {
     return connection;
   }
 
-  left(reason: DropReason): void {
+  onDropped(reason: DropReason): void {
     this.dropCounts.count(reason);
   }
 
-  gone(connection: ServedClient): void {
+  onClosed(connection: ServedClient): void {
     this.#connections.delete(connection);
   }
 
   fourLetterWord(word: string): string | undefined {
-    const answer = fourLetterWords.get(word);
-    if (answer !== undefined && word !== "ruok" && !this.authority.isServing) return notServing;
-    return answer?.(this.report);
+    const handler = fourLetterWords.get(word);
+    if (handler !== undefined && word !== "ruok" && !this.authority.isServing) return notServing;
+    return handler?.(this.report);
   }
 
   dropAll(): void {
@@ -109,27 +109,27 @@ export class ServerCore implements ConnectionHost {
   }
 
   freeze(): void {
-    if (this.conditions.isFrozen) return;
-    this.conditions.isFrozen = true;
+    if (this.faults.isFrozen) return;
+    this.faults.isFrozen = true;
     this.state.pause();
-    this.silent.pause();
+    this.connectionTimeouts.pause();
     for (const connection of this.#connections) connection.freeze();
   }
 
   /** Expires overdue sessions and connections before the server reads anything. */
   thaw(): void {
-    if (!this.conditions.isFrozen) return;
-    this.conditions.isFrozen = false;
+    if (!this.faults.isFrozen) return;
+    this.faults.isFrozen = false;
     this.state.resume();
-    this.silent.resume();
+    this.connectionTimeouts.resume();
     for (const connection of [...this.#connections]) connection.thaw();
   }
 
   /** Like a server that loses or regains its quorum: disconnects all clients and ends its local sessions. */
   setReadOnly(isReadOnly: boolean): void {
-    if (this.conditions.isReadOnly === isReadOnly) return;
+    if (this.faults.isReadOnly === isReadOnly) return;
     this.dropAll();
-    this.conditions.isReadOnly = isReadOnly;
+    this.faults.isReadOnly = isReadOnly;
     const { sessions } = this.state;
     if (isReadOnly) return sessions.suspendAll();
     for (const session of [...sessions.all.values()]) if (session.isLocal) sessions.remove(session);
@@ -139,7 +139,7 @@ export class ServerCore implements ConnectionHost {
   stop(): void {
     this.dropAll();
     this.failures.clear();
-    this.silent.clear();
+    this.connectionTimeouts.clear();
     this.state.stop();
   }
 }

@@ -1,19 +1,19 @@
 import type { RandomSource } from "@quorate/core";
 import type { EmbeddedServerError } from "../errors.ts";
 import { AccessControl } from "./acl/access-control.ts";
-import { wallClockMs } from "./clock.ts";
+import { serverTimeMs } from "./clock.ts";
 import { ephemeralOverflow } from "./sessions/ephemeral-limit.ts";
 import type { Session } from "./sessions/session-tracker.ts";
 import { SessionTracker } from "./sessions/session-tracker.ts";
 import { DataTree } from "./tree/data-tree.ts";
-import { overdue, Reaper } from "./tree/reaper.ts";
+import { findReapable, Reaper } from "./tree/reaper.ts";
 import { type TreeSnapshot, znodesOf } from "./tree/snapshot.ts";
 import type { Transaction } from "./tree/znode.ts";
-import type { Rules } from "./version.ts";
+import type { VersionTraits } from "./version.ts";
 import { Watches } from "./watches/watches.ts";
 
 export interface ServerStateOptions {
-  readonly rules: Rules;
+  readonly rules: VersionTraits;
   readonly tickTimeMs: number;
   readonly random: RandomSource;
   readonly withSasl: boolean;
@@ -26,7 +26,7 @@ export interface ServerStateOptions {
 
 /** The server's znodes, sessions and watches. It does no I/O. Its only timers expire sessions and reap znodes. */
 export class ServerState {
-  readonly rules: Rules;
+  readonly rules: VersionTraits;
   readonly watches: Watches;
   readonly tree: DataTree;
   readonly sessions: SessionTracker;
@@ -72,7 +72,7 @@ export class ServerState {
 
   /** Runs one transaction. As on a standalone server, a failed one also consumes a zxid. */
   write<T>(change: (transaction: Transaction) => T, committedZxid: bigint = this.#lastZxid): T {
-    const result = this.apply({ zxid: this.#lastZxid + 1n, time: BigInt(wallClockMs()), committedZxid }, change);
+    const result = this.apply({ zxid: this.#lastZxid + 1n, time: BigInt(serverTimeMs()), committedZxid }, change);
     this.#watchForReaping();
     return result;
   }
@@ -96,7 +96,7 @@ export class ServerState {
 
   /** Deletes empty containers and expired TTL nodes, each in its own transaction. */
   reap(): void {
-    for (const path of overdue(this.tree)) this.write((transaction) => this.tree.delete(path, transaction));
+    for (const path of findReapable(this.tree)) this.write((transaction) => this.tree.delete(path, transaction));
     this.#watchForReaping();
   }
 

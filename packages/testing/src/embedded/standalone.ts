@@ -1,8 +1,8 @@
-import type { Authority, Claim } from "./authority.ts";
-import type { Conditions } from "./faults.ts";
+import type { Authority, ResumeRequest } from "./authority.ts";
+import type { FaultSettings } from "./faults.ts";
 import type { Command } from "./requests/commands.ts";
 import { type Outcome, outcomeOf } from "./requests/outcome.ts";
-import type { Caller } from "./requests/request-context.ts";
+import type { RequestContext } from "./requests/request-context.ts";
 import type { ServerState } from "./server-state.ts";
 import type { Session } from "./sessions/session-tracker.ts";
 import type { Transaction } from "./tree/znode.ts";
@@ -12,13 +12,13 @@ export class Standalone implements Authority {
   readonly mode = "standalone";
   readonly initialZxid = 0n;
   readonly #state: ServerState;
-  readonly #conditions: Conditions;
+  readonly #faults: FaultSettings;
   /** The last zxid before this turn. Requests that arrive in one turn count as in flight together. */
   #committedZxid: bigint | undefined;
 
-  constructor(state: ServerState, conditions: Conditions) {
+  constructor(state: ServerState, faults: FaultSettings) {
     this.#state = state;
-    this.#conditions = conditions;
+    this.#faults = faults;
   }
 
   get isServing(): boolean {
@@ -26,10 +26,13 @@ export class Standalone implements Authority {
   }
 
   openSession(timeoutMs: number, opened: (session: Session) => void): void {
-    opened(this.#state.openSession(timeoutMs, this.#conditions.isReadOnly));
+    opened(this.#state.openSession(timeoutMs, this.#faults.isReadOnly));
   }
 
-  resumeSession({ sessionId, password, timeoutMs }: Claim, resumed: (session: Session | undefined) => void): void {
+  resumeSession(
+    { sessionId, password, timeoutMs }: ResumeRequest,
+    resumed: (session: Session | undefined) => void,
+  ): void {
     const session = this.#state.sessions.all.get(sessionId);
     if (session === undefined || !session.password.equals(password)) return resumed(undefined);
     session.timeoutMs = timeoutMs;
@@ -50,7 +53,7 @@ export class Standalone implements Authority {
     return true;
   }
 
-  change(command: Command, caller: Caller, request: unknown, changed: (outcome: Outcome) => void): void {
+  change(command: Command, caller: RequestContext, request: unknown, changed: (outcome: Outcome) => void): void {
     const state = this.#state;
     if (this.#committedZxid === undefined) {
       this.#committedZxid = state.lastZxid;

@@ -2,7 +2,7 @@ import { EmbeddedServerError } from "../errors.ts";
 import type { WireOp } from "../proxy/reply-drop.ts";
 
 /** Behaviour that differs between releases, as measured on real servers. */
-export interface Rules {
+export interface VersionTraits {
   /** Only sessions with read permission get a znode's watch events. */
   readonly eventsNeedRead: boolean;
   /** Without read permission, `exists` fails with NO_AUTH and sets no watch. */
@@ -45,7 +45,7 @@ interface Change {
   readonly fix?: string;
 }
 
-const changes: Readonly<Record<Extract<keyof Rules, `${string}Read`>, Change>> = {
+const changes: Readonly<Record<Extract<keyof VersionTraits, `${string}Read`>, Change>> = {
   eventsNeedRead: { since: { 8: 4, 9: 2 }, fix: "CVE-2024-23944" },
   existsNeedsRead: { since: { 8: 4, 9: 2 } },
   missedEventsNeedRead: { since: { 8: 7, 9: 6 }, fix: "CVE-2026-59739" },
@@ -60,13 +60,13 @@ const pattern = /^3\.([4-9])\.(\d{1,3})((?:\+CVE-\d{4}-\d{4,7})*)$/;
 export interface ServerVersion {
   /** Such as `3.9.6`. */
   readonly release: string;
-  readonly rules: Rules;
+  readonly rules: VersionTraits;
 }
 
 /** @throws EmbeddedServerError for a version that the server cannot emulate */
 export function resolveVersion(version: string = defaultVersion): ServerVersion {
-  const [, line, patch, carried = ""] = pattern.exec(version) ?? [];
-  const fixes = carried.split("+").slice(1);
+  const [, line, patch, backports = ""] = pattern.exec(version) ?? [];
+  const fixes = backports.split("+").slice(1);
   const known = Object.values(changes).map(({ fix }) => fix);
   if (line === undefined || !fixes.every((fix) => known.includes(fix))) {
     throw new EmbeddedServerError(

@@ -59,8 +59,8 @@ export async function queryServer({ host, port }: ProxyTarget, word: string, tim
 const modes: readonly ServerMode[] = ["leader", "follower", "observer", "standalone", "read-only"];
 
 /** Parses the response to `srvr`; undefined if the server is not serving. */
-export function parseSrvr(answer: string): { readonly mode: ServerMode; readonly zxid: bigint } | undefined {
-  const mode = modes.find((known) => known === /^Mode: (.+)$/m.exec(answer)?.[1]);
-  const zxid = /^Zxid: (0x[0-9a-f]+)$/m.exec(answer)?.[1];
+export function parseSrvr(response: string): { readonly mode: ServerMode; readonly zxid: bigint } | undefined {
+  const mode = modes.find((known) => known === /^Mode: (.+)$/m.exec(response)?.[1]);
+  const zxid = /^Zxid: (0x[0-9a-f]+)$/m.exec(response)?.[1];
   return mode === undefined || zxid === undefined ? undefined : { mode, zxid: BigInt(zxid) };
 }

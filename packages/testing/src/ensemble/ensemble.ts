@@ -11,11 +11,11 @@ import { startBackend } from "./provider.ts";
 import { leaderAmong, statusOf, waitUntilReady } from "./readiness.ts";
 import { throwIfAborted } from "./wait.ts";
 
-const wordBoundMs = 5000;
-const readyBoundMs = 60_000;
+const wordTimeoutMs = 5000;
+const readyTimeoutMs = 60_000;
 
 /** A member's state, as set by calls on the ensemble. */
-type Condition = "running" | "paused" | "stopped";
+type MemberState = "running" | "paused" | "stopped";
 
 export interface ReadyOptions {
   /** In milliseconds; default 60000. */
@@ -48,7 +48,7 @@ export interface StartMemberOptions {
  */
 export class ZooKeeperEnsemble implements AsyncDisposable {
   readonly #backend: Backend;
-  readonly #conditions: Map<number, Condition>;
+  readonly #states: Map<number, MemberState>;
   /** The side of the partition that cannot have a leader. */
   #lost: ReadonlySet<number> = new Set();
   #closing: Promise<void> | undefined;
@@ -57,7 +57,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   private constructor(backend: Backend, members: readonly EnsembleMember[]) {
     this.#backend = backend;
     this.members = members;
-    this.#conditions = new Map(members.map(({ id }) => [id, "running"]));
+    this.#states = new Map(members.map(({ id }) => [id, "running"]));
   }
 
   /**
@@ -99,7 +99,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
    * With Docker, a member's address changes on every start.
    */
   async directConnectString(): Promise<string> {
-    const running = this.members.filter(({ id }) => this.#conditions.get(id) === "running");
+    const running = this.members.filter(({ id }) => this.#states.get(id) === "running");
     const addresses = await Promise.all(running.map(({ id }) => this.#backendMember(id).address("client")));
     return addresses.map(({ host, port }) => `${host}:${port}`).join(",");
   }
@@ -136,9 +136,12 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
     checkOptions(options, callOptionNames, { op: "ready" });
-    const running = this.members.map(({ id }) => id).filter((id) => this.#conditions.get(id) === "running");
+    const running = this.members.map(({ id }) => id).filter((id) => this.#states.get(id) === "running");
     const ids = running.filter((id) => !this.#lost.has(id));
-    await waitUntilReady(this.#backend, ids, { timeoutMs: options.timeoutMs ?? readyBoundMs, signal: options.signal });
+    await waitUntilReady(this.#backend, ids, {
+      timeoutMs: options.timeoutMs ?? readyTimeoutMs,
+      signal: options.signal,
+    });
   }
 
   /** Kills the member (SIGKILL) and keeps its data. Does nothing if it is stopped. */
@@ -159,11 +162,13 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   async start(id: number, { zookeeperHome }: StartMemberOptions = {}): Promise<void> {
     const member = this.#backendMember(id);
     if (zookeeperHome !== undefined && this.provider !== "process") {
-      throw new UnsupportedError("option \"zookeeperHome\" requires the process provider: a container runs the ZooKeeper version of its image");
+      throw new UnsupportedError(
+        'option "zookeeperHome" requires the process provider: a container runs the ZooKeeper version of its image',
+      );
     }
-    if (this.#conditions.get(id) !== "stopped") return;
+    if (this.#states.get(id) !== "stopped") return;
     await this.#do(id, "start", member.start(zookeeperHome));
-    this.#conditions.set(id, "running");
+    this.#states.set(id, "running");
   }
 
   /** Stops the member if it runs, and starts it. */
@@ -179,20 +184,19 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
    */
   async pause(id: number): Promise<void> {
     const member = this.#backendMember(id);
-    const condition = this.#conditions.get(id);
-    if (condition === "paused") return;
-    if (condition === "stopped")
-      throw new EnsembleError(`member ${id} is stopped and cannot be paused`, { memberId: id });
+    const state = this.#states.get(id);
+    if (state === "paused") return;
+    if (state === "stopped") throw new EnsembleError(`member ${id} is stopped and cannot be paused`, { memberId: id });
     await this.#do(id, "pause", member.pause());
-    this.#conditions.set(id, "paused");
+    this.#states.set(id, "paused");
   }
 
   /** Resumes a paused member. Does nothing otherwise. */
   async resume(id: number): Promise<void> {
     const member = this.#backendMember(id);
-    if (this.#conditions.get(id) !== "paused") return;
+    if (this.#states.get(id) !== "paused") return;
     await this.#do(id, "resume", member.resume());
-    this.#conditions.set(id, "running");
+    this.#states.set(id, "running");
   }
 
   /**
@@ -218,7 +222,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
    * s
    */
   async fourLetter(id: number, word: string): Promise<string> {
-    return queryServer(await this.#backendMember(id).address("client"), word, wordBoundMs);
+    return queryServer(await this.#backendMember(id).address("client"), word, wordTimeoutMs);
   }
 
   /** The last lines of the member's output, for messages of failed tests. */
@@ -238,11 +242,11 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
 
   async #bringDown(id: number, how: (member: BackendMember) => Promise<void>): Promise<void> {
     const member = this.#backendMember(id);
-    if (this.#conditions.get(id) === "stopped") return;
+    if (this.#states.get(id) === "stopped") return;
     // Neither Docker nor a process can shut a frozen member down.
     await this.resume(id);
     await this.#do(id, "stop", how(member));
-    this.#conditions.set(id, "stopped");
+    this.#states.set(id, "stopped");
   }
 
   #backendMember(id: number): BackendMember {
@@ -252,7 +256,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   }
 
   async #statusOf(id: number): Promise<MemberStatus> {
-    if (this.#conditions.get(id) === "stopped" || this.#closing !== undefined)
+    if (this.#states.get(id) === "stopped" || this.#closing !== undefined)
       return { id, mode: "stopped", zxid: undefined };
     return statusOf(this.#backend, id);
   }

@@ -122,7 +122,9 @@ export function planEnsemble(options: EnsembleOptions): EnsemblePlan {
   }
   const { zookeeperHome } = options;
   if (zookeeperHome !== undefined && provider === "docker") {
-    throw new InvalidArgumentError("option \"zookeeperHome\" requires the process provider; use \"image\" with the docker provider");
+    throw new InvalidArgumentError(
+      'option "zookeeperHome" requires the process provider; use "image" with the docker provider',
+    );
   }
   return {
     members: Array.from({ length: nodes + observers }, (_, index) => ({
@@ -135,8 +137,8 @@ export function planEnsemble(options: EnsembleOptions): EnsemblePlan {
     syncLimit: checkInteger("syncLimit", options.syncLimit ?? 5, { min: 1, max: 10_000 }),
     image: options.image ?? process.env["ZK_IMAGE"] ?? "zookeeper:3.9",
     zookeeperHome,
-    config: written("config", { ...tlsConfig(options.tls), ...options.config }, /^[^\r\n]*$/, "one line"),
-    systemProperties: written("systemProperties", options.systemProperties ?? {}, /^\S*$/, "free of whitespace"),
+    config: checkSettings("config", { ...tlsConfig(options.tls), ...options.config }, /^[^\r\n]*$/, "one line"),
+    systemProperties: checkSettings("systemProperties", options.systemProperties ?? {}, /^\S*$/, "free of whitespace"),
     files: checkFiles({ ...tlsFiles(options.tls), ...options.files }),
     hasTls: options.tls !== undefined,
     labels: options.labels ?? {},
@@ -165,14 +167,15 @@ function tlsFiles(tls: EnsembleTls | undefined): Record<string, string> {
   return { "server.pem": `${tls.key.trim()}\n${tls.cert.trim()}\n`, "ca.pem": tls.ca };
 }
 
-function written(
+function checkSettings(
   option: string,
   values: Readonly<Record<string, string | number | boolean>>,
   allowed: RegExp,
   rule: string,
 ): Readonly<Record<string, string>> {
   for (const [key, value] of Object.entries(values)) {
-    if (!/^[^\s=]+$/.test(key)) throw invalidArgument(`a key of ${option}`, 'non-empty, without whitespace or "="', key);
+    if (!/^[^\s=]+$/.test(key))
+      throw invalidArgument(`a key of ${option}`, 'non-empty, without whitespace or "="', key);
     if (!allowed.test(String(value))) throw new InvalidArgumentError(`${option}: the value of ${key} must be ${rule}`);
   }
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, String(value)]));

@@ -33,18 +33,18 @@ export async function startBackend(plan: EnsemblePlan): Promise<Backend> {
  * @throws EnsembleError that says what to install if no provider is available
  */
 export async function chooseProvider({
-  provider: asked,
+  provider: requested,
   image,
   zookeeperHome,
 }: Pick<EnsemblePlan, "provider" | "image" | "zookeeperHome">): Promise<ChosenProvider> {
-  if (asked === "process") {
+  if (requested === "process") {
     await javaRuntime(zookeeperHome);
-    return { provider: asked };
+    return { provider: requested };
   }
-  const lack = await lackOfDocker(image);
-  if (lack === undefined) return { provider: "docker" };
-  const { cause, advice, isSurprising, error } = lack;
-  if (asked === "docker") throw new EnsembleError(`${cause}: ${advice}`, { cause: error });
+  const problem = await findDockerProblem(image);
+  if (problem === undefined) return { provider: "docker" };
+  const { cause, advice, isSurprising, error } = problem;
+  if (requested === "docker") throw new EnsembleError(`${cause}: ${advice}`, { cause: error });
   if ((await findJavaRuntime()) === undefined) {
     const local = `cannot find Java or ZooKeeper's jars: ${processAdvice}`;
     throw new EnsembleError(`neither Docker nor a local ZooKeeper is available: ${cause}: ${advice}; or ${local}`);
@@ -53,7 +53,7 @@ export async function chooseProvider({
 }
 
 /** Why Docker is unavailable, and how to fix that. */
-interface Lack {
+interface DockerProblem {
   readonly cause: string;
   readonly advice: string;
   /** Whether the user has set up containers, so that a fallback deserves a warning. */
@@ -61,13 +61,14 @@ interface Lack {
   readonly error?: unknown;
 }
 
-async function lackOfDocker(image: string): Promise<Lack | undefined> {
+async function findDockerProblem(image: string): Promise<DockerProblem | undefined> {
   // Loaded lazily: Testcontainers takes longer to load than the embedded server takes to start and serve.
   const docker = await tryDockerPackage(() => import("./docker/backend.ts"));
   if ("problem" in docker) return { ...docker.problem, isSurprising: docker.problem.isInstalled };
-  if (!(await docker.module.dockerAnswers())) return { cause: "Docker is not reachable", advice: dockerAdvice, isSurprising: false };
-  const { whyNoImage } = await import("./docker/image.ts");
-  const reason = await whyNoImage(image);
+  if (!(await docker.module.isDockerReachable()))
+    return { cause: "Docker is not reachable", advice: dockerAdvice, isSurprising: false };
+  const { pullIfMissing } = await import("./docker/image.ts");
+  const reason = await pullIfMissing(image);
   if (reason === undefined) return undefined;
   const advice = `try \`docker pull ${image}\`, or set ZK_IMAGE to another image`;
   return { cause: `Docker cannot pull the image ${image} (${reason})`, advice, isSurprising: true };

@@ -15,17 +15,17 @@ import {
 import { EnsembleError } from "../errors.ts";
 import type { ProxyTarget } from "../proxy/proxied-connection.ts";
 import { type Backend, exitedError } from "./backend.ts";
-import { queryServer, type MemberStatus, parseSrvr } from "./ensemble-member.ts";
+import { type MemberStatus, parseSrvr, queryServer } from "./ensemble-member.ts";
 import { type WaitOptions, waitFor } from "./wait.ts";
 
-const answerBoundMs = 2000;
-const probeBoundMs = 5000;
+const statusTimeoutMs = 2000;
+const probeTimeoutMs = 5000;
 
 /** Queries a running member directly, so that faults injected in its proxy have no effect. */
 export async function statusOf(backend: Backend, id: number): Promise<MemberStatus> {
   try {
     const target = await backend.members.get(id)?.address("client");
-    const served = target && parseSrvr(await queryServer(target, "srvr", answerBoundMs));
+    const served = target && parseSrvr(await queryServer(target, "srvr", statusTimeoutMs));
     return { id, mode: served?.mode ?? "unreachable", zxid: served?.zxid };
   } catch {
     return { id, mode: "unreachable", zxid: undefined };
@@ -48,7 +48,7 @@ export function leaderAmong(statuses: readonly MemberStatus[]): MemberStatus | u
  */
 export async function waitUntilReady(backend: Backend, ids: readonly number[], options: WaitOptions): Promise<void> {
   let last = "";
-  const ask = async (): Promise<true | undefined> => {
+  const check = async (): Promise<true | undefined> => {
     const statuses = await Promise.all(ids.map((id) => statusOf(backend, id)));
     last = statuses.map(({ id, mode }) => `${id} ${mode}`).join(", ");
     const silent = statuses.filter(({ mode }) => mode === "unreachable");
@@ -61,13 +61,13 @@ export async function waitUntilReady(backend: Backend, ids: readonly number[], o
     if (problem !== undefined) last += `; ${problem}`;
     return problem === undefined ? true : undefined;
   };
-  await waitFor(ask, () => `the ensemble is not ready (${last})`, options);
+  await waitFor(check, () => `the ensemble is not ready (${last})`, options);
 }
 
 async function problemWithWriting(backend: Backend, id: number): Promise<string | undefined> {
   try {
     const target = await backend.members.get(id)?.address("client");
-    if (target !== undefined) await probeWrite(target, probeBoundMs);
+    if (target !== undefined) await probeWrite(target, probeTimeoutMs);
     return undefined;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
@@ -88,7 +88,7 @@ const closeXid = 2;
  * write. A server with local sessions has written nothing, but it rejects ephemeral znodes, so this is the best
  * available evidence.
  */
-const refusals: readonly number[] = [
+const acceptedErrors: readonly number[] = [
   ErrorCode.EPHEMERAL_ON_LOCAL_SESSION,
   ErrorCode.NO_AUTH,
   ErrorCode.AUTH_FAILED,
@@ -124,7 +124,7 @@ function probeWrite(target: ProxyTarget, timeoutMs: number): Promise<void> {
       const { xid, err } = ReplyHeader.read(reader);
       if (xid === closeXid) finish(undefined);
       else if (err === 0) isCreated = true;
-      else finish(refusals.includes(err) ? undefined : `error ${err}`);
+      else finish(acceptedErrors.includes(err) ? undefined : `error ${err}`);
     };
     socket.on("connect", () => socket.write(probeRequests()));
     socket.on("data", (chunk) => {

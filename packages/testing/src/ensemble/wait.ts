@@ -42,7 +42,7 @@ function pause(durationMs: number): Promise<void> {
   });
 }
 
-const stopBoundMs = 10_000;
+const stopTimeoutMs = 10_000;
 
 /**
  * Waits until a process has stopped after SIGSTOP. The signal stops its threads one by one, so a thread may still
@@ -50,9 +50,9 @@ const stopBoundMs = 10_000;
  *
  * @throws TimeoutError after 10 s
  */
-export async function untilStopped(pid: number): Promise<void> {
+export async function waitUntilStopped(pid: number): Promise<void> {
   const hasStopped = async (): Promise<true | undefined> => ((await isStopped(pid)) ? true : undefined);
-  await waitFor(hasStopped, () => `process ${pid} has not stopped`, { timeoutMs: stopBoundMs });
+  await waitFor(hasStopped, () => `process ${pid} has not stopped`, { timeoutMs: stopTimeoutMs });
 }
 
 /** Also true for a process that has ended. */

@@ -139,7 +139,7 @@ interface PipeHooks {
   filter(chunk: Buffer): { readonly pass: Buffer; readonly isLast: boolean };
 }
 
-type Piece =
+type QueuedChunk =
   | { readonly kind: "bytes"; readonly bytes: Buffer; readonly dueAtMs: number }
   /** The source has half-closed (`end`) or closed (`close`). */
   | { readonly kind: "end" | "close"; readonly dueAtMs: number };
@@ -155,7 +155,7 @@ class Pipe {
   readonly #source: Socket;
   readonly #sink: Socket;
   readonly #hooks: PipeHooks;
-  #queue: Piece[] = [];
+  #queue: QueuedChunk[] = [];
   #queuedBytes = 0;
   #timer: NodeJS.Timeout | undefined;
   #isEnded = false;
@@ -194,7 +194,7 @@ class Pipe {
     return realTimers.performance.now() + this.#hooks.delayMs();
   }
 
-  #enqueue(piece: Piece): void {
+  #enqueue(piece: QueuedChunk): void {
     if (this.#isEnded) return;
     this.#queue.push(piece);
     if (piece.kind === "bytes") this.#queuedBytes += piece.bytes.length;
@@ -219,7 +219,7 @@ class Pipe {
     else this.#source.resume();
   }
 
-  #deliver(piece: Piece): void {
+  #deliver(piece: QueuedChunk): void {
     if (piece.kind === "bytes") this.#queuedBytes -= piece.bytes.length;
     if (this.#hooks.swallows()) return this.#hooks.onLoss();
     if (piece.kind === "bytes") this.#sink.write(piece.bytes);

@@ -6,7 +6,7 @@ const opNames: ReadonlyMap<number, WireOp> = new Map(
 );
 
 /** The part of a reply chunk to forward to the client, and whether to close the connection after it. */
-export interface ReplyVerdict {
+export interface FilteredReply {
   readonly pass: Buffer;
   readonly cut: boolean;
 }
@@ -24,7 +24,7 @@ export class Traffic {
   #isOpaque = false;
   #sawConnectRequest = false;
   #sawConnectResponse = false;
-  #answeredSinceRequest = true;
+  #sawReplySinceRequest = true;
   /** Reply bytes buffered while waiting for a reply to drop. At most one incomplete frame. */
   #held: Buffer = Buffer.alloc(0);
   /** How many bytes of the current reply frame have already been forwarded. */
@@ -39,19 +39,19 @@ export class Traffic {
   request(chunk: Buffer): void {
     this.#counters.requestChunks++;
     this.#counters.requestBytes += chunk.length;
-    this.#follow(this.#requests, chunk, (frame) => {
+    this.#parse(this.#requests, chunk, (frame) => {
       if (this.#sawConnectRequest) this.#onRequest(frame);
       this.#sawConnectRequest = true;
     });
   }
 
   /** Filters bytes on their way to the client. */
-  reply(chunk: Buffer): ReplyVerdict {
+  reply(chunk: Buffer): FilteredReply {
     this.#counters.replyChunks++;
     this.#counters.replyBytes += chunk.length;
     let finishedBytes = 0;
     let cut = false;
-    this.#follow(this.#replies, chunk, (frame) => {
+    this.#parse(this.#replies, chunk, (frame) => {
       cut ||= this.#sawConnectResponse && this.#onReply(frame);
       this.#sawConnectResponse = true;
       if (!cut) finishedBytes += 4 + frame.length;
@@ -75,7 +75,7 @@ export class Traffic {
     this.#awaited.clear();
   }
 
-  #follow(decoder: FrameDecoder, chunk: Buffer, onFrame: (frame: Buffer) => void): void {
+  #parse(decoder: FrameDecoder, chunk: Buffer, onFrame: (frame: Buffer) => void): void {
     if (this.#isOpaque) return;
     try {
       decoder.push(chunk, onFrame);
@@ -92,8 +92,8 @@ export class Traffic {
     const op = opNames.get(type);
     this.#counters.countRequest(op);
     if (op !== "ping") {
-      if (this.#answeredSinceRequest) this.#counters.roundTrips++;
-      this.#answeredSinceRequest = false;
+      if (this.#sawReplySinceRequest) this.#counters.roundTrips++;
+      this.#sawReplySinceRequest = false;
     }
     let paths: readonly string[] | undefined;
     const request: SeenRequest = {
@@ -113,7 +113,7 @@ export class Traffic {
   /** Returns true if this reply must be dropped. */
   #onReply(frame: Buffer): boolean {
     const xid = new Reader(frame).int();
-    if (xid !== Xid.ping) this.#answeredSinceRequest = true;
+    if (xid !== Xid.ping) this.#sawReplySinceRequest = true;
     if (xid === Xid.notification) this.#counters.watchEvents++;
     const drop = this.#awaited.get(xid);
     this.#awaited.delete(xid);

@@ -1,7 +1,7 @@
 import type { ByteStream, StreamEvents, StreamTarget, Transport } from "@quorate/core";
 import type { ServerStream, ServerStreamEvents } from "../embedded/connection/server-stream.ts";
 import type { SeededRandom } from "./random.ts";
-import { type Host, reading, type Timeline } from "./time/host.ts";
+import { type Host, markAsRead, type Timeline } from "./time/host.ts";
 
 interface Listener {
   readonly host: Host;
@@ -114,8 +114,8 @@ class Connection {
   /** Bytes that arrived while the server was not reading. */
   #unread: Uint8Array[] | undefined;
   /** The messages in flight to the server, oldest first. */
-  readonly #underWay: (() => void)[] = [];
-  readonly #readNext = reading(() => this.#underWay.shift()?.());
+  readonly #inFlight: (() => void)[] = [];
+  readonly #readNext = markAsRead(() => this.#inFlight.shift()?.());
 
   constructor(ends: Ends) {
     this.#ends = ends;
@@ -125,7 +125,7 @@ class Connection {
       if (this.#server === undefined) this.#reset("connect ECONNREFUSED");
       else ends.toClient.send(() => this.#isOpen.client && ends.events.open());
     });
-    if (!ends.server.isAlive) ends.toClient.send(() => this.#tellClient("connect ECONNREFUSED"));
+    if (!ends.server.isAlive) ends.toClient.send(() => this.#closeClient("connect ECONNREFUSED"));
   }
 
   isOf(host: Host): boolean {
@@ -143,7 +143,7 @@ class Connection {
       destroy: () => {
         if (!this.#isOpen.client) return;
         this.#isOpen.client = false;
-        this.#toServer(() => this.#tellServer());
+        this.#toServer(() => this.#closeServer());
         this.#endIfOver();
       },
     };
@@ -173,12 +173,12 @@ class Connection {
 
   /** Resets the connection, as when one end dies or a middlebox drops its state. */
   break(): void {
-    this.#toServer(() => this.#tellServer());
-    this.#ends.toClient.send(() => this.#tellClient("read ECONNRESET"));
+    this.#toServer(() => this.#closeServer());
+    this.#ends.toClient.send(() => this.#closeClient("read ECONNRESET"));
   }
 
   #toServer(deliver: () => void): void {
-    this.#underWay.push(deliver);
+    this.#inFlight.push(deliver);
     this.#ends.toServer.send(this.#readNext);
   }
 
@@ -191,17 +191,17 @@ class Connection {
   #reset(cause: string): void {
     if (!this.#isOpen.server) return;
     this.#isOpen.server = false;
-    this.#ends.toClient.send(() => this.#tellClient(cause));
+    this.#ends.toClient.send(() => this.#closeClient(cause));
   }
 
-  #tellClient(cause: string): void {
+  #closeClient(cause: string): void {
     if (!this.#isOpen.client) return;
     this.#isOpen.client = false;
     this.#endIfOver();
     this.#ends.events.close(withoutTrace(() => new Error(cause)));
   }
 
-  #tellServer(): void {
+  #closeServer(): void {
     if (!this.#isOpen.server) return;
     this.#isOpen.server = false;
     this.#endIfOver();

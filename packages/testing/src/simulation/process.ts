@@ -1,20 +1,20 @@
 import { type Duration, millisecondsOf } from "./time/duration.ts";
 import { checkClockOffset, type Host } from "./time/host.ts";
-import type { Stage } from "./world-context.ts";
+import type { FaultContext } from "./world-context.ts";
 
 /** One of your programs, running on its own simulated machine. */
 export class SimulatedProcess {
   readonly name: string;
-  readonly #ground: Stage;
+  readonly #world: FaultContext;
   readonly #main: () => unknown;
   #host: Host;
   #clockOffsetMs = 0;
   /** Identifies the crash loop in progress. */
   #crashLoop: symbol | undefined;
 
-  constructor(ground: Stage, name: string, main: () => unknown) {
+  constructor(world: FaultContext, name: string, main: () => unknown) {
     this.name = name;
-    this.#ground = ground;
+    this.#world = world;
     this.#main = main;
     this.#host = this.#start();
   }
@@ -30,44 +30,44 @@ export class SimulatedProcess {
 
   /** Kills the program like SIGKILL: it stops immediately, and the servers see its connections close. */
   kill(): void {
-    this.#tell("is killed");
+    this.#logEvent("is killed");
     this.#host.kill();
   }
 
   /** Kills the program if it is alive, and calls `main` again. */
   restart(): void {
     if (this.isAlive) this.kill();
-    this.#tell("restarts");
+    this.#logEvent("restarts");
     this.#host = this.#start();
   }
 
   /** Pauses the program until `resume()` while its clocks keep running, like SIGSTOP or a long garbage collection. */
   pause(): void {
-    this.#tell("is paused");
+    this.#logEvent("is paused");
     this.#host.freeze();
   }
 
   /** Suspends the machine until `resume()`, like a sleeping laptop: its monotonic clock stops. */
   suspend(): void {
-    this.#tell("sleeps");
+    this.#logEvent("sleeps");
     this.#host.suspend();
   }
 
   resume(): void {
-    if (this.#host.isAlive && !this.#host.isRunning) this.#tell("resumes");
+    if (this.#host.isAlive && !this.#host.isRunning) this.#logEvent("resumes");
     this.#host.thaw();
   }
 
   /** Sets the speed of the machine's clocks: 1.001 gains a second in 1,000. */
   setClockRate(rate: number): void {
-    this.#tell(`has a clock that runs at ${rate}`);
+    this.#logEvent(`has a clock that runs at ${rate}`);
     this.#host.setClockRate(rate);
   }
 
   /** Steps the machine's wall clock to this far ahead of the true time; 0 corrects it. The offset survives restarts and changes no timer. */
   setClockOffset(offsetMs: number): void {
     checkClockOffset(offsetMs);
-    this.#tell(`has a wall clock that is off by ${offsetMs} ms`);
+    this.#logEvent(`has a wall clock that is off by ${offsetMs} ms`);
     this.#clockOffsetMs = offsetMs;
     this.#host.clockOffsetMs = offsetMs;
   }
@@ -85,7 +85,7 @@ export class SimulatedProcess {
     const crash = (): void => {
       if (this.#crashLoop !== loop) return;
       this.restart();
-      this.#ground.later(uptimeMs, crash);
+      this.#world.later(uptimeMs, crash);
     };
     crash();
   }
@@ -95,16 +95,16 @@ export class SimulatedProcess {
     this.#crashLoop = undefined;
   }
 
-  #tell(what: string): void {
-    this.#ground.story.add(() => `${this.name} ${what}`);
+  #logEvent(what: string): void {
+    this.#world.eventLog.add(() => `${this.name} ${what}`);
   }
 
   #start(): Host {
-    const host = this.#ground.host(this.name);
+    const host = this.#world.host(this.name);
     host.clockOffsetMs = this.#clockOffsetMs;
-    host.onDeath(() => this.#ground.network.breakConnections(host));
+    host.onDeath(() => this.#world.network.breakConnections(host));
     host.after(0, () => {
-      this.#ground.watch(this.name, this.#main, () => host.isAlive);
+      this.#world.supervise(this.name, this.#main, () => host.isAlive);
     });
     return host;
   }

@@ -3,8 +3,8 @@ import { types } from "node:util";
 import { InvalidArgumentError } from "@quorate/core";
 import { checkInteger, invalidArgument, isSimulationRunning } from "@quorate/core/internal";
 import { QuorateError } from "@quorate/protocol";
-import type { Course } from "./faults/draw-faults.ts";
-import { takeOver } from "./time/takeover.ts";
+import type { RunPlan } from "./faults/draw-faults.ts";
+import { patchGlobals } from "./time/patch-globals.ts";
 import { SimulatedWorld, type World } from "./world.ts";
 
 export interface SimulateOptions {
@@ -50,23 +50,23 @@ export async function simulate(
   // The async context distinguishes simulated code from real clients, servers and timers that run concurrently.
   const context = new AsyncLocalStorage<boolean>();
   // The globals are patched once for all runs.
-  const giveBack = takeOver({ isInside: () => context.getStore() === true, exit: (run) => context.run(false, run) });
+  const restore = patchGlobals({ isInside: () => context.getStore() === true, exit: (run) => context.run(false, run) });
   try {
     await context.run(true, () => runSeeds(first, runs, scenario));
   } finally {
-    giveBack();
+    restore();
     context.disable();
   }
 }
 
 async function runSeeds(first: number, runs: number, scenario: (world: World) => unknown): Promise<void> {
   for (let seed = first; seed < first + runs; seed++) {
-    const course: Course = { seed, spared: new Set() };
-    const failure = await withoutTraces(() => failureOf(course, scenario));
+    const plan: RunPlan = { seed, skipped: new Set() };
+    const failure = await withoutTraces(() => failureOf(plan, scenario));
     if (failure === undefined) continue;
     // Repeat the run with stack traces enabled.
-    const { world, error } = await shrunk((await failureOf(course, scenario)) ?? failure, scenario);
-    throw new SimulationError(seed, world.story.toString(), error);
+    const { world, error } = await shrink((await failureOf(plan, scenario)) ?? failure, scenario);
+    throw new SimulationError(seed, world.eventLog.toString(), error);
   }
 }
 
@@ -86,8 +86,8 @@ interface Failure {
   readonly error: unknown;
 }
 
-async function failureOf(course: Course, scenario: (world: World) => unknown): Promise<Failure | undefined> {
-  const world = new SimulatedWorld(course);
+async function failureOf(plan: RunPlan, scenario: (world: World) => unknown): Promise<Failure | undefined> {
+  const world = new SimulatedWorld(plan);
   try {
     await world.play(scenario);
     return undefined;
@@ -97,11 +97,11 @@ async function failureOf(course: Course, scenario: (world: World) => unknown): P
 }
 
 /** Shrinks a failure: removes faults one at a time, last first, keeping each removal if the run still fails. */
-async function shrunk(failure: Failure, scenario: (world: World) => unknown): Promise<Failure> {
+async function shrink(failure: Failure, scenario: (world: World) => unknown): Promise<Failure> {
   let least = failure;
-  for (const fault of [...failure.world.struck].toReversed()) {
-    const { seed, spared } = least.world.course;
-    const smaller = await failureOf({ seed, spared: new Set([...spared, fault]) }, scenario);
+  for (const fault of [...failure.world.injected].toReversed()) {
+    const { seed, skipped } = least.world.plan;
+    const smaller = await failureOf({ seed, skipped: new Set([...skipped, fault]) }, scenario);
     if (smaller !== undefined) least = smaller;
   }
   return least;

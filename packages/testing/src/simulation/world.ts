@@ -1,15 +1,15 @@
 import type { Transport } from "@quorate/core";
 import { type EnsembleSettings, SimulatedEnsemble } from "./ensemble/ensemble.ts";
-import { type Course, drawFaults, type FaultOptions, type FaultTargets } from "./faults/draw-faults.ts";
+import { drawFaults, type FaultOptions, type FaultTargets, type RunPlan } from "./faults/draw-faults.ts";
 import { Network } from "./network.ts";
 import { SimulatedProcess } from "./process.ts";
 import { SeededRandom } from "./random.ts";
 import { type Duration, millisecondsOf } from "./time/duration.ts";
-import { Host, type Timeline, type Use } from "./time/host.ts";
+import { Host, type HostKind, type Timeline } from "./time/host.ts";
+import { activate, type Environment, patchGlobals } from "./time/patch-globals.ts";
 import { Reactions } from "./time/reactions.ts";
 import { Schedule } from "./time/schedule.ts";
-import { type Surroundings, surroundWith, takeOver } from "./time/takeover.ts";
-import { Story } from "./world-context.ts";
+import { EventLog } from "./world-context.ts";
 
 /** An ensemble and its clients in one process, in virtual time. One seed determines everything that happens. */
 export interface World {
@@ -36,33 +36,33 @@ export interface World {
 }
 
 /** The maximum number of events to run before yielding to other work in this process. */
-const occurrencesInARow = 64;
+const eventsPerStep = 64;
 
 /** The time that healthy servers need to delete their empty containers, milliseconds. */
 const reapMs = 10;
 
-export class SimulatedWorld implements World, FaultTargets, Surroundings {
-  readonly course: Course;
+export class SimulatedWorld implements World, FaultTargets, Environment {
+  readonly plan: RunPlan;
   readonly random: SeededRandom;
   readonly network: Network;
-  readonly story: Story = new Story(() => this.now);
+  readonly eventLog: EventLog = new EventLog(() => this.now);
   readonly ensembles: SimulatedEnsemble[] = [];
   readonly processes: SimulatedProcess[] = [];
   /** The numbers of the faults that were injected. */
-  readonly struck: Set<number> = new Set();
+  readonly injected: Set<number> = new Set();
   readonly #timeline: Timeline;
   /** The host that runs the scenario itself. */
   readonly #outside: Host;
-  readonly #following: (() => void)[] = [];
-  readonly soon = (run: () => void): void => void this.#following.push(run);
+  readonly #deferred: (() => void)[] = [];
+  readonly soon = (run: () => void): void => void this.#deferred.push(run);
   readonly #quietPeriods = new QuietPeriods();
   #lastHostId = 0;
   #failure: { readonly error: unknown } | undefined;
   #isOver = false;
 
-  constructor(course: Course) {
-    this.course = course;
-    this.random = new SeededRandom(course.seed);
+  constructor(plan: RunPlan) {
+    this.plan = plan;
+    this.random = new SeededRandom(plan.seed);
     const salt = this.random.word();
     const timeline = {
       schedule: new Schedule(),
@@ -114,10 +114,10 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
   }
 
   beginQuietPeriod(): () => void {
-    this.story.add(() => "a quiet period begins");
+    this.eventLog.add(() => "a quiet period begins");
     const end = this.#quietPeriods.begin();
     return () => {
-      this.story.add(() => "a quiet period ends");
+      this.eventLog.add(() => "a quiet period ends");
       for (const ensemble of this.ensembles) ensemble.reapContainers();
       this.later(reapMs, end);
     };
@@ -125,7 +125,7 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
 
   at(time: Duration, action: () => unknown): void {
     const delayMs = Math.max(0, millisecondsOf(time) - this.now);
-    this.#outside.after(delayMs, () => this.watch(`the action scheduled at ${time}`, action));
+    this.#outside.after(delayMs, () => this.supervise(`the action scheduled at ${time}`, action));
   }
 
   run(duration: Duration): Promise<void> {
@@ -133,7 +133,7 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
   }
 
   /** Creates a host. */
-  host(name: string, use: Use = "program"): Host {
+  host(name: string, use: HostKind = "program"): Host {
     return new Host(name, ++this.#lastHostId, this.#timeline, use);
   }
 
@@ -143,10 +143,10 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
   }
 
   /** Runs an action, and fails the run if it throws or rejects. */
-  watch(name: string, action: () => unknown, isWanted: () => boolean = () => true): void {
+  supervise(name: string, action: () => unknown, isWanted: () => boolean = () => true): void {
     new Promise((resolve) => resolve(action())).catch((error: unknown) => {
       if (!isWanted()) return;
-      this.story.add(() => `${name} fails: ${String(error)}`);
+      this.eventLog.add(() => `${name} fails: ${String(error)}`);
       this.#failure ??= { error };
     });
   }
@@ -156,33 +156,33 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
    * scenario, or of the first process that fails.
    */
   async play(scenario: (world: World) => unknown): Promise<void> {
-    const giveBack = takeOver();
-    const leave = surroundWith(this);
+    const restore = patchGlobals();
+    const leave = activate(this);
     try {
       await this.#play(scenario);
     } finally {
       leave();
-      giveBack();
+      restore();
     }
   }
 
   #play(scenario: (world: World) => unknown): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#outside.after(0, () =>
-        this.watch("the simulation", async () => {
+        this.supervise("the simulation", async () => {
           await scenario(this);
           this.#isOver = true;
         }),
       );
       const reactions = new Reactions(() => {
         try {
-          if (this.#goOn()) resolve();
-          else reactions.follow();
+          if (this.#step()) resolve();
+          else reactions.wait();
         } catch (error) {
           reject(error);
         }
       });
-      reactions.follow();
+      reactions.wait();
     });
   }
 
@@ -192,23 +192,24 @@ export class SimulatedWorld implements World, FaultTargets, Surroundings {
    * @returns whether the run has finished
    * @throws the error that fails the run
    */
-  #goOn(): boolean {
+  #step(): boolean {
     if (this.#failure !== undefined) throw this.#failure.error;
-    this.#follow();
+    this.#runDeferred();
     if (this.#isOver) return true;
-    for (let left = occurrencesInARow; left > 0; left--) {
+    for (let left = eventsPerStep; left > 0; left--) {
       const next = this.#timeline.schedule.take();
-      if (next === undefined) throw new Error("the simulation is deadlocked: it is still waiting, but no events are scheduled");
+      if (next === undefined)
+        throw new Error("the simulation is deadlocked: it is still waiting, but no events are scheduled");
       this.#timeline.now = next.dueAt;
-      if (next.run !== undefined) next.place.enter(next.run);
-      if (!next.place.isPlain) break;
-      this.#follow();
+      if (next.run !== undefined) next.executor.enter(next.run);
+      if (!next.executor.isSynchronous) break;
+      this.#runDeferred();
     }
     return false;
   }
 
-  #follow(): void {
-    for (let run = this.#following.shift(); run !== undefined; run = this.#following.shift()) run();
+  #runDeferred(): void {
+    for (let run = this.#deferred.shift(); run !== undefined; run = this.#deferred.shift()) run();
   }
 }
 

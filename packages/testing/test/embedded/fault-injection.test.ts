@@ -114,7 +114,7 @@ describe("restart", () => {
 });
 
 describe("failNext", () => {
-  it("drops the request with when: \"before\", and the response with when: \"after\"", async () => {
+  it('drops the request with when: "before", and the response with when: "after"', async () => {
     await client.create("/n", "0");
     const before = server.failNext({ op: "setData", path: "/n", when: "before" });
     await expect(client.set("/n", "1")).rejects.toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });

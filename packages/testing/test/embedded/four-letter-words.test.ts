@@ -1,6 +1,6 @@
 import { connect } from "@quorate/core";
 import { expect, it } from "vitest";
-import { queryServer, parseSrvr } from "../../src/ensemble/ensemble-member.ts";
+import { parseSrvr, queryServer } from "../../src/ensemble/ensemble-member.ts";
 import { EmbeddedServer } from "../../src/index.ts";
 import { RawConnection } from "./support/raw-session.ts";
 
@@ -12,26 +12,26 @@ it("the server responds to each four-letter word on its port, then closes the co
   await client.create("/e", "", { mode: "ephemeral" });
   const watch = client.watch("/e");
   await watch.ready;
-  const answers = new Map<string, string>();
+  const responses = new Map<string, string>();
   for (const word of words) {
-    answers.set(word, await queryServer({ host: "127.0.0.1", port: server.port }, word, 5000));
+    responses.set(word, await queryServer({ host: "127.0.0.1", port: server.port }, word, 5000));
   }
   const session = `0x${client.session?.id.toString(16)}`;
-  expect(answers.get("ruok")).toBe("imok");
-  expect(answers.get("isro")).toBe("rw");
-  expect(parseSrvr(answers.get("srvr") ?? "")).toEqual({ mode: "standalone", zxid: server.stats.lastZxid });
-  expect(answers.get("srvr")).toMatch(/^Zookeeper version: 3\.9\.6-.*\n[^]*\nNode count: 6\n$/);
-  expect(answers.get("stat")).toContain("Clients:\n /127.0.0.1:");
-  expect(answers.get("mntr")).toMatch(/^zk_version\t3\.9\.6.*\nzk_server_state\tstandalone\n/);
-  expect(answers.get("mntr")).toContain("\nzk_ephemerals_count\t1\n");
-  expect(answers.get("conf")).toContain(`clientPort=${server.port}\n`);
-  expect(answers.get("conf")).toContain("\ntickTime=500\n");
-  expect(answers.get("envi")).toMatch(/^Environment:\nzookeeper\.version=3\.9\.6/);
-  expect(answers.get("cons")).toContain(`sid=${session},`);
-  expect(answers.get("wchs")).toBe("1 connections watching 1 paths\nTotal watches:1\n");
-  expect(answers.get("wchc")).toBe(`${session}\n\t/e\n\n`);
-  expect(answers.get("wchp")).toBe(`/e\n\t${session}\n\n`);
-  expect(answers.get("dump")).toContain(`${session}:\n\t/e\n`);
+  expect(responses.get("ruok")).toBe("imok");
+  expect(responses.get("isro")).toBe("rw");
+  expect(parseSrvr(responses.get("srvr") ?? "")).toEqual({ mode: "standalone", zxid: server.stats.lastZxid });
+  expect(responses.get("srvr")).toMatch(/^Zookeeper version: 3\.9\.6-.*\n[^]*\nNode count: 6\n$/);
+  expect(responses.get("stat")).toContain("Clients:\n /127.0.0.1:");
+  expect(responses.get("mntr")).toMatch(/^zk_version\t3\.9\.6.*\nzk_server_state\tstandalone\n/);
+  expect(responses.get("mntr")).toContain("\nzk_ephemerals_count\t1\n");
+  expect(responses.get("conf")).toContain(`clientPort=${server.port}\n`);
+  expect(responses.get("conf")).toContain("\ntickTime=500\n");
+  expect(responses.get("envi")).toMatch(/^Environment:\nzookeeper\.version=3\.9\.6/);
+  expect(responses.get("cons")).toContain(`sid=${session},`);
+  expect(responses.get("wchs")).toBe("1 connections watching 1 paths\nTotal watches:1\n");
+  expect(responses.get("wchc")).toBe(`${session}\n\t/e\n\n`);
+  expect(responses.get("wchp")).toBe(`/e\n\t${session}\n\n`);
+  expect(responses.get("dump")).toContain(`${session}:\n\t/e\n`);
   await watch.close();
   await client.close();
 });

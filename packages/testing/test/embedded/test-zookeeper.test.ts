@@ -38,37 +38,40 @@ it("close() closes the clients that are still open", async () => {
   expect(client.state).toBe("closed");
 });
 
-it.each(["own", "object", "string"] as const)("checkLeaks() reports only the new leaks within the chroot (server: %s)", async (kind) => {
-  await using server = await EmbeddedServer.start();
-  const shared = kind === "object" ? { shared: server } : kind === "string" ? { shared: server.connectString } : {};
-  await using zookeeper = await TestZooKeeper.open(shared);
-  const chroot = zookeeper.connectString.replace(/^[^/]*/, "");
-  const elsewhere = await connect(server.connectString);
-  const before = await zookeeper.connect();
-  const check = await zookeeper.checkLeaks();
-  const client = await zookeeper.connect();
-  await client.create("/e", "", { mode: "ephemeral" });
-  await client.watch("/w", { mode: "recursive" }).ready;
-  await before.create("/later", "", { mode: "ephemeral" });
-  await elsewhere.create("/elsewhere", "", { mode: "ephemeral" });
-  const error = await check.verify({ graceMs: 0 }).catch((thrown: unknown) => thrown as LeakError);
-  const sessionId = client.session?.id;
-  expect(error).toBeInstanceOf(LeakError);
-  expect(error).toMatchObject({
-    leaks: {
-      sessions: [sessionId],
-      watches: [{ path: `${chroot}/w`, sessionId }],
-      ephemerals: [
-        { path: `${chroot}/e`, sessionId },
-        { path: `${chroot}/later`, sessionId: before.session?.id },
-      ],
-    },
-  });
-  await client.close();
-  await before.delete("/later");
-  await check.verify();
-  await elsewhere.close();
-});
+it.each(["own", "object", "string"] as const)(
+  "checkLeaks() reports only the new leaks within the chroot (server: %s)",
+  async (kind) => {
+    await using server = await EmbeddedServer.start();
+    const shared = kind === "object" ? { shared: server } : kind === "string" ? { shared: server.connectString } : {};
+    await using zookeeper = await TestZooKeeper.open(shared);
+    const chroot = zookeeper.connectString.replace(/^[^/]*/, "");
+    const elsewhere = await connect(server.connectString);
+    const before = await zookeeper.connect();
+    const check = await zookeeper.checkLeaks();
+    const client = await zookeeper.connect();
+    await client.create("/e", "", { mode: "ephemeral" });
+    await client.watch("/w", { mode: "recursive" }).ready;
+    await before.create("/later", "", { mode: "ephemeral" });
+    await elsewhere.create("/elsewhere", "", { mode: "ephemeral" });
+    const error = await check.verify({ graceMs: 0 }).catch((thrown: unknown) => thrown as LeakError);
+    const sessionId = client.session?.id;
+    expect(error).toBeInstanceOf(LeakError);
+    expect(error).toMatchObject({
+      leaks: {
+        sessions: [sessionId],
+        watches: [{ path: `${chroot}/w`, sessionId }],
+        ephemerals: [
+          { path: `${chroot}/e`, sessionId },
+          { path: `${chroot}/later`, sessionId: before.session?.id },
+        ],
+      },
+    });
+    await client.close();
+    await before.delete("/later");
+    await check.verify();
+    await elsewhere.close();
+  },
+);
 
 it("verify() waits graceMs for pending cleanup, even under fake timers", async () => {
   vi.useFakeTimers();

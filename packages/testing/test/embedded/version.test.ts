@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { EmbeddedServer, EmbeddedServerError } from "../../src/index.ts";
 
 /** Returns the information that another client can observe about a znode that only its creator may read. */
-async function learnt(version: string | undefined): Promise<unknown> {
+async function observe(version: string | undefined): Promise<unknown> {
   await using server = await EmbeddedServer.start(version === undefined ? {} : { version });
   await using owner = await connect(server.connectString, {
     auth: { scheme: "digest", username: "ann", password: "secret" },
@@ -30,9 +30,12 @@ test.each([
   ["3.9.1", { exists: true, first: "deleted" }],
   ["3.9.2", { exists: "NO_AUTH", first: "created" }],
   [undefined, { exists: "NO_AUTH", first: "created" }],
-])("version %s determines the exists() result and watch events for a client without read permission", async (version, expected) => {
-  expect(await learnt(version)).toEqual(expected);
-});
+])(
+  "version %s determines the exists() result and watch events for a client without read permission",
+  async (version, expected) => {
+    expect(await observe(version)).toEqual(expected);
+  },
+);
 
 test("srvr reports the emulated version", async () => {
   await using server = await EmbeddedServer.start({ version: "3.8.4" });

@@ -21,11 +21,15 @@ async function begin(): Promise<RawSession> {
 }
 
 /** Returns the watch events that the session has received since the last call. */
-async function told(session: RawSession): Promise<string[]> {
+async function takeEvents(session: RawSession): Promise<string[]> {
   session.send(OpCode.ping, () => {}, -2);
   const events: string[] = [];
-  for (let said = await session.said(); said.kind === "event" || said.xid !== -2; said = await session.said()) {
-    if (said.kind === "event") events.push(`${said.event.type} ${said.event.path}`);
+  for (
+    let message = await session.message();
+    message.kind === "event" || message.xid !== -2;
+    message = await session.message()
+  ) {
+    if (message.kind === "event") events.push(`${message.event.type} ${message.event.path}`);
   }
   return events;
 }
@@ -43,14 +47,14 @@ describe("watches", () => {
       w.string("/order");
       w.boolean(false);
     });
-    expect([(await watcher.said()).kind, (await watcher.said()).kind]).toEqual(["event", "reply"]);
+    expect([(await watcher.message()).kind, (await watcher.message()).kind]).toEqual(["event", "reply"]);
     // The writer's own event also arrives before the response to its write.
     await writer.request("exists", { path: "/order", watch: true });
     writer.send(OpCode.delete, (w) => {
       w.string("/order");
       w.int(-1);
     });
-    expect([(await writer.said()).kind, (await writer.said()).kind]).toEqual(["event", "reply"]);
+    expect([(await writer.message()).kind, (await writer.message()).kind]).toEqual(["event", "reply"]);
   });
 
   it("a one-shot watch triggers once, and a persistent watch triggers on every change", async () => {
@@ -62,7 +66,7 @@ describe("watches", () => {
       await writer.request("setData", { path, data: null, version: -1 });
       await writer.request("delete", { path, version: -1 });
     }
-    expect(await told(watcher)).toEqual(["1 /once", "1 /stays", "3 /stays", "2 /stays"]);
+    expect(await takeEvents(watcher)).toEqual(["1 /once", "1 /stays", "3 /stays", "2 /stays"]);
   });
 
   it("a recursive watch reports the whole subtree, without childrenChanged events", async () => {
@@ -72,7 +76,7 @@ describe("watches", () => {
       await writer.request("create", { path, data: null, acl: open, flags: 0 });
     }
     await writer.request("delete", { path: "/tree/a/b", version: -1 });
-    expect(await told(watcher)).toEqual(["1 /tree", "1 /tree/a", "1 /tree/a/b", "2 /tree/a/b"]);
+    expect(await takeEvents(watcher)).toEqual(["1 /tree", "1 /tree/a", "1 /tree/a/b", "2 /tree/a/b"]);
   });
 
   it("a one-shot watch replaces a persistent watch on the same path (ZOOKEEPER-4466)", async () => {
@@ -82,7 +86,7 @@ describe("watches", () => {
     await watcher.request("getData", { path: "/mode", watch: true });
     await writer.request("setData", { path: "/mode", data: null, version: -1 });
     await writer.request("setData", { path: "/mode", data: null, version: -1 });
-    expect(await told(watcher)).toEqual(["3 /mode"]);
+    expect(await takeEvents(watcher)).toEqual(["3 /mode"]);
   });
 
   it("a client without read permission gets no events", async () => {
@@ -91,7 +95,7 @@ describe("watches", () => {
     await watcher.request("addWatch", { path: "/", mode: recursive });
     await writer.request("create", { path: "/hidden", data: null, acl: unreadable, flags: 0 });
     await writer.request("create", { path: "/shown", data: null, acl: open, flags: 0 });
-    expect(await told(watcher)).toEqual(["1 /shown"]);
+    expect(await takeEvents(watcher)).toEqual(["1 /shown"]);
   });
 
   it("a failed multi triggers no watches", async () => {
@@ -108,9 +112,9 @@ describe("watches", () => {
         { op: "error", err: -2 },
       ],
     });
-    expect(await told(watcher)).toEqual([]);
+    expect(await takeEvents(watcher)).toEqual([]);
     await writer.request("multi", { operations: [member] });
-    expect(await told(watcher)).toEqual(["1 /multi"]);
+    expect(await takeEvents(watcher)).toEqual(["1 /multi"]);
   });
 
   it("setWatches2 immediately triggers the watches whose znodes changed after relativeZxid, and restores the rest", async () => {
@@ -136,10 +140,10 @@ describe("watches", () => {
         }),
       -8,
     );
-    expect(await told(watcher)).toEqual(["3 /changed", "2 /gone", "1 /come", "4 /parent"]);
+    expect(await takeEvents(watcher)).toEqual(["3 /changed", "2 /gone", "1 /come", "4 /parent"]);
     await writer.request("create", { path: "/awaited", data: null, acl: open, flags: 0 });
     await writer.request("setData", { path: "/same", data: null, version: -1 });
-    expect(await told(watcher)).toEqual(["1 /awaited", "3 /same"]);
+    expect(await takeEvents(watcher)).toEqual(["1 /awaited", "3 /same"]);
   });
 
   it("a child watch reports the deletion of its znode exactly once", async () => {
@@ -147,11 +151,11 @@ describe("watches", () => {
     await writer.request("create", { path: "/list", data: null, acl: open, flags: 0 });
     await watcher.request("getChildren", { path: "/list", watch: true });
     await writer.request("delete", { path: "/list", version: -1 });
-    expect(await told(watcher)).toEqual(["2 /list"]);
+    expect(await takeEvents(watcher)).toEqual(["2 /list"]);
     await writer.request("create", { path: "/list", data: null, acl: open, flags: 0 });
     await watcher.request("addWatch", { path: "/list", mode: persistent });
     await writer.request("delete", { path: "/list", version: -1 });
-    expect(await told(watcher)).toEqual(["2 /list"]);
+    expect(await takeEvents(watcher)).toEqual(["2 /list"]);
   });
 
   it("closing a connection removes its watches", async () => {

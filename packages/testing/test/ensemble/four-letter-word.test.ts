@@ -1,18 +1,21 @@
 import { expect, test } from "vitest";
-import { queryServer, parseSrvr } from "../../src/ensemble/ensemble-member.ts";
+import { parseSrvr, queryServer } from "../../src/ensemble/ensemble-member.ts";
 import { leaderAmong } from "../../src/ensemble/readiness.ts";
 import { listen } from "../proxy/fake-server.ts";
 
-const answer = (mode: string): string =>
+const srvrResponse = (mode: string): string =>
   `Zookeeper version: 3.8.0\nOutstanding: 0\nZxid: 0x20000000a\nMode: ${mode}\nNode count: 5\n`;
 
-test.each(["leader", "follower", "observer", "standalone", "read-only"])("parseSrvr() returns the mode and zxid of a %s server", (mode) => {
-  expect(parseSrvr(answer(mode))).toEqual({ mode, zxid: 0x20000000an });
-});
+test.each(["leader", "follower", "observer", "standalone", "read-only"])(
+  "parseSrvr() returns the mode and zxid of a %s server",
+  (mode) => {
+    expect(parseSrvr(srvrResponse(mode))).toEqual({ mode, zxid: 0x20000000an });
+  },
+);
 
 test("parseSrvr() returns undefined if the server is not serving or its mode is unknown", () => {
   expect(parseSrvr("This ZooKeeper instance is not currently serving requests\n")).toBeUndefined();
-  expect(parseSrvr(answer("dreaming"))).toBeUndefined();
+  expect(parseSrvr(srvrResponse("dreaming"))).toBeUndefined();
   expect(parseSrvr("")).toBeUndefined();
 });
 

@@ -10,7 +10,10 @@ test.each([
   { nodes: 4, observers: 0, ids: [1, 2], loses: [1, 2] },
   { nodes: 3, observers: 2, ids: [1, 4, 5], loses: [1, 4, 5] },
   { nodes: 3, observers: 2, ids: [1, 2], loses: [3, 4, 5] },
-])("losingSide() is $loses when $ids are cut off from $nodes voters and $observers observers", ({ nodes, observers, ids, loses }) => {
-  const { members } = planEnsemble({ nodes, observers });
-  expect([...losingSide(members, new Set(ids))]).toEqual(loses);
-});
+])(
+  "losingSide() is $loses when $ids are cut off from $nodes voters and $observers observers",
+  ({ nodes, observers, ids, loses }) => {
+    const { members } = planEnsemble({ nodes, observers });
+    expect([...losingSide(members, new Set(ids))]).toEqual(loses);
+  },
+);

@@ -42,7 +42,7 @@ test.each([1, 2, 3, 4, 5, 9, 13, 20, 1000])(
     const drop = setup.proxy.dropReply({ op: "getData", path: "/b" });
     client.socket.write(session([exists(1, "/b"), get(2, "/a"), get(3, "/b"), get(4, "/c")]));
     await client.closed;
-    expect(client.answered).toEqual([1, 2]);
+    expect(client.replyXids).toEqual([1, 2]);
     expect(await drop.settled).toBe("dropped");
     expect(setup.server.received.map(({ xid }) => xid)).toContain(3);
   },
@@ -54,7 +54,7 @@ test("dropReply() matches a request that arrives byte by byte", async () => {
   setup.proxy.dropReply({ path: /^\/b/ });
   for (const byte of session([get(1, "/a"), get(2, "/bee")])) client.socket.write(Buffer.of(byte));
   await client.closed;
-  expect(client.answered).toEqual([1]);
+  expect(client.replyXids).toEqual([1]);
 });
 
 test("dropReply({ skip }) counts matching requests across connections", async () => {
@@ -62,11 +62,11 @@ test("dropReply({ skip }) counts matching requests across connections", async ()
   const drop = setup.proxy.dropReply({ op: "getData", skip: 2 });
   const client = setup.client();
   client.socket.write(session([get(1, "/a"), exists(2, "/a")]));
-  await expect.poll(() => client.answered).toEqual([1, 2]);
+  await expect.poll(() => client.replyXids).toEqual([1, 2]);
   const next = setup.client();
   next.socket.write(session([get(1, "/a"), get(2, "/a"), get(3, "/a")]));
   await next.closed;
-  expect(next.answered).toEqual([1]);
+  expect(next.replyXids).toEqual([1]);
   expect(drop.state).toBe("dropped");
 });
 
@@ -78,7 +78,7 @@ test("dropReply() drops only one reply, and the next connection is served", asyn
   await first.closed;
   const second = setup.client();
   second.socket.write(session([get(1, "/a")]));
-  await expect.poll(() => second.answered).toEqual([1]);
+  await expect.poll(() => second.replyXids).toEqual([1]);
 });
 
 test("dropReply() without conditions does not match pings", async () => {
@@ -86,7 +86,7 @@ test("dropReply() without conditions does not match pings", async () => {
   const drop = setup.proxy.dropReply();
   const client = setup.client();
   client.socket.write(session([ping]));
-  await expect.poll(() => client.answered).toEqual([-2]);
+  await expect.poll(() => client.replyXids).toEqual([-2]);
   client.socket.write(wireRequests([get(1, "/a")]));
   await client.closed;
   expect(drop.state).toBe("dropped");
@@ -114,7 +114,7 @@ test("a cancelled drop lets the reply through", async () => {
   drop.cancel();
   const client = setup.client();
   client.socket.write(session([get(1, "/a")]));
-  await expect.poll(() => client.answered).toEqual([1]);
+  await expect.poll(() => client.replyXids).toEqual([1]);
   expect(await drop.settled).toBe("cancelled");
 });
 
@@ -139,6 +139,6 @@ test("an armed drop that never matches does not affect traffic", async () => {
   setup.proxy.dropReply({ path: "/elsewhere" });
   const client = setup.client();
   client.socket.write(session([get(1, "/a"), get(2, "/b")]));
-  await expect.poll(() => client.answered).toEqual([1, 2]);
+  await expect.poll(() => client.replyXids).toEqual([1, 2]);
   expect(setup.proxy.stats().requests).toBe(2);
 });

@@ -50,9 +50,9 @@ describe("FaultProxy forwarding", () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a"), get(2, "/b"), ping]));
-    await eventually(() => expect(one.answered).toEqual([1, 2, Xid.ping]));
+    await eventually(() => expect(one.replyXids).toEqual([1, 2, Xid.ping]));
     one.socket.write(wireRequests([get(3, "/c")]));
-    await eventually(() => expect(one.answered).toEqual([1, 2, Xid.ping, 3]));
+    await eventually(() => expect(one.replyXids).toEqual([1, 2, Xid.ping, 3]));
     expect(server.received).toHaveLength(4);
     const stats = proxy.stats();
     expect(stats).toMatchObject({ connections: 1, liveConnections: 1, requests: 3, roundTrips: 2 });
@@ -62,14 +62,17 @@ describe("FaultProxy forwarding", () => {
     );
   });
 
-  test.each([1, 2, 3, 5, 7])("counts requests correctly when both sides send %i bytes at a time", async (chunkBytes) => {
-    const { proxy } = await proxiedServer(chunkBytes);
-    const one = client(proxy);
-    const bytes = session([get(1, "/a"), get(2, "/b")]);
-    for (let at = 0; at < bytes.length; at += chunkBytes) one.socket.write(bytes.subarray(at, at + chunkBytes));
-    await eventually(() => expect(one.answered).toEqual([1, 2]));
-    expect(proxy.stats().requests).toBe(2);
-  });
+  test.each([1, 2, 3, 5, 7])(
+    "counts requests correctly when both sides send %i bytes at a time",
+    async (chunkBytes) => {
+      const { proxy } = await proxiedServer(chunkBytes);
+      const one = client(proxy);
+      const bytes = session([get(1, "/a"), get(2, "/b")]);
+      for (let at = 0; at < bytes.length; at += chunkBytes) one.socket.write(bytes.subarray(at, at + chunkBytes));
+      await eventually(() => expect(one.replyXids).toEqual([1, 2]));
+      expect(proxy.stats().requests).toBe(2);
+    },
+  );
 
   test("calls a target function for each connection, and resets the client if it throws", async () => {
     const servers = [keep(await fakeServer()), keep(await fakeServer())];
@@ -83,7 +86,7 @@ describe("FaultProxy forwarding", () => {
     for (const server of servers) {
       const one = client(proxy);
       one.socket.write(session([get(1, "/a")]));
-      await eventually(() => expect(one.answered).toEqual([1]));
+      await eventually(() => expect(one.replyXids).toEqual([1]));
       expect(server.received).toHaveLength(1);
     }
     expect(await client(proxy).closed).toEqual({ hadError: true });
@@ -105,7 +108,7 @@ describe("FaultProxy forwarding", () => {
     await quiet();
     expect(one.socket.destroyed).toBe(false);
     port = keep(await fakeServer()).port;
-    await eventually(() => expect(one.answered).toEqual([1]));
+    await eventually(() => expect(one.replyXids).toEqual([1]));
   });
 
   test("propagates a half-close in both directions", async () => {
@@ -176,23 +179,23 @@ describe("FaultProxy forwarding", () => {
 });
 
 describe("FaultProxy faults", () => {
-  test("\"refuse\" mode resets new connections and keeps existing ones", async () => {
+  test('"refuse" mode resets new connections and keeps existing ones', async () => {
     const { proxy } = await proxiedServer();
     const live = client(proxy);
     live.socket.write(session([get(1, "/a")]));
-    await eventually(() => expect(live.answered).toEqual([1]));
+    await eventually(() => expect(live.replyXids).toEqual([1]));
     proxy.mode = "refuse";
     await client(proxy).closed;
     expect(proxy.stats().connections).toBe(1);
     live.socket.write(wireRequests([get(2, "/a")]));
-    await eventually(() => expect(live.answered).toEqual([1, 2]));
+    await eventually(() => expect(live.replyXids).toEqual([1, 2]));
   });
 
   test("cut() destroys both sides of every connection", async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a")]));
-    await eventually(() => expect(one.answered).toEqual([1]));
+    await eventually(() => expect(one.replyXids).toEqual([1]));
     expect(proxy.cut()).toBe(1);
     await one.closed;
     await eventually(() => expect(server.sockets.size).toBe(0));
@@ -200,12 +203,12 @@ describe("FaultProxy faults", () => {
     expect(proxy.cut()).toBe(0);
   });
 
-  test("\"blackhole\" mode discards traffic, and leaving it closes the connections that lost bytes", async () => {
+  test('"blackhole" mode discards traffic, and leaving it closes the connections that lost bytes', async () => {
     const { proxy, server } = await proxiedServer();
     const [busy, idle] = [client(proxy), client(proxy)];
     for (const one of [busy, idle]) {
       one.socket.write(session([get(1, "/a")]));
-      await eventually(() => expect(one.answered).toEqual([1]));
+      await eventually(() => expect(one.replyXids).toEqual([1]));
     }
     proxy.mode = "blackhole";
     busy.socket.write(wireRequests([get(2, "/a")]));
@@ -213,19 +216,19 @@ describe("FaultProxy faults", () => {
     late.socket.write(session([]));
     await quiet();
     expect(server.received).toHaveLength(2);
-    expect([busy.answered, late.frames]).toEqual([[1], []]);
+    expect([busy.replyXids, late.frames]).toEqual([[1], []]);
     expect([busy, idle, late].map((one) => one.socket.destroyed)).toEqual([false, false, false]);
     proxy.mode = "pass";
     await Promise.all([busy.closed, late.closed]);
     idle.socket.write(wireRequests([get(3, "/a")]));
-    await eventually(() => expect(idle.answered).toEqual([1, 3]));
+    await eventually(() => expect(idle.replyXids).toEqual([1, 3]));
   });
 
-  test("\"blackhole\" mode hides a client's disconnect from the server", async () => {
+  test('"blackhole" mode hides a client\'s disconnect from the server', async () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a")]));
-    await eventually(() => expect(one.answered).toEqual([1]));
+    await eventually(() => expect(one.replyXids).toEqual([1]));
     proxy.mode = "blackhole";
     one.socket.destroy();
     await quiet();
@@ -243,7 +246,7 @@ describe("FaultProxy faults", () => {
     await eventually(() => expect(proxy.stats().requests).toBe(1));
     proxy.delayMs = 0;
     one.socket.write(wireRequests([get(2, "/a")]));
-    await eventually(() => expect(one.answered).toEqual([1, 2]));
+    await eventually(() => expect(one.replyXids).toEqual([1, 2]));
     expect(server.received.map(({ xid }) => xid)).toEqual([1, 2]);
     // A lower bound: timers are never early by more than their granularity.
     expect(performance.now() - startMs).toBeGreaterThan(145);
@@ -253,7 +256,7 @@ describe("FaultProxy faults", () => {
     const { proxy, server } = await proxiedServer();
     const one = client(proxy);
     one.socket.write(session([get(1, "/a")]));
-    await eventually(() => expect(one.answered).toEqual([1]));
+    await eventually(() => expect(one.replyXids).toEqual([1]));
     const drop = proxy.dropReply();
     await Promise.all([proxy.close(), proxy.close()]);
     expect(await drop.settled).toBe("cancelled");

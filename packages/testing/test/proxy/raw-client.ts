@@ -22,7 +22,7 @@ export class RawClient {
   }
 
   /** The xids of the replies so far, excluding the connect response. */
-  get answered(): readonly number[] {
+  get replyXids(): readonly number[] {
     return this.frames.slice(1).map((frame) => new Reader(frame).int());
   }
 }

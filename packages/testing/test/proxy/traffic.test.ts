@@ -30,16 +30,16 @@ function reply(xid: number, bodyBytes: number): Buffer {
 
 /** Splits bytes at the given offsets, modulo their length. */
 function cutAt(bytes: Buffer, places: readonly number[]): Buffer[] {
-  const offsets = [0, ...places.map((place) => place % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
+  const offsets = [0, ...places.map((point) => point % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
   return offsets.slice(1).map((end, index) => bytes.subarray(offsets[index], end));
 }
 
-const places = fc.array(fc.nat(), { maxLength: 30 });
+const cutPoints = fc.array(fc.nat(), { maxLength: 30 });
 
 test("Traffic passes exactly the bytes before the dropped reply, for any chunk boundaries", () => {
   const bodies = fc.array(fc.nat({ max: 40 }), { minLength: 1, maxLength: 6 });
   fc.assert(
-    fc.property(bodies, fc.nat(), places, places, fc.boolean(), (sizes, pick, requestCuts, replyCuts, isLate) => {
+    fc.property(bodies, fc.nat(), cutPoints, cutPoints, fc.boolean(), (sizes, pick, requestCuts, replyCuts, isLate) => {
       const dropped = pick % sizes.length;
       const drops = new Set<ReplyDrop>();
       const counters = new ProxyCounters();
@@ -50,9 +50,9 @@ test("Traffic passes exactly the bytes before the dropped reply, for any chunk b
       const passed: Buffer[] = [];
       const feed = (bytes: Buffer): boolean =>
         cutAt(bytes, replyCuts).some((chunk) => {
-          const verdict = traffic.reply(chunk);
-          passed.push(Buffer.from(verdict.pass));
-          return verdict.cut;
+          const result = traffic.reply(chunk);
+          passed.push(Buffer.from(result.pass));
+          return result.cut;
         });
 
       // The connect response may be partly forwarded when the request arrives.
@@ -73,7 +73,7 @@ test("Traffic passes exactly the bytes before the dropped reply, for any chunk b
 test("Traffic passes every chunk unchanged if no drop is armed", () => {
   const stream = Buffer.concat([hello, reply(1, 30), reply(Xid.notification, 5), reply(2, 0)]);
   fc.assert(
-    fc.property(places, (cuts) => {
+    fc.property(cutPoints, (cuts) => {
       const traffic = new Traffic(new ProxyCounters(), new Set());
       for (const chunk of cutAt(stream, cuts)) expect(traffic.reply(chunk)).toEqual({ pass: chunk, cut: false });
     }),

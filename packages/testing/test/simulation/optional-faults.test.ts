@@ -4,7 +4,7 @@ import type { SimulatedWorld } from "../../src/simulation/world.ts";
 import { type Commit, type FaultKind, simulate, type World } from "../../src/simulation.ts";
 
 const once = (body: (world: World) => unknown): Promise<void> => simulate({ seed: 1 }, body);
-const storyOf = (world: World): string => String((world as SimulatedWorld).story);
+const eventLogOf = (world: World): string => String((world as SimulatedWorld).eventLog);
 const patient = { connectTimeoutMs: 120_000, operationTimeoutMs: 120_000 };
 const dayMs = 86_400_000;
 
@@ -125,9 +125,9 @@ describe("faults()", () => {
       world.process("spared", () => {});
       world.faults({ kinds: [kind], paths: ["/target"], processes: [struck], every: "2s", until: "8s" });
       await world.run("12s");
-      const story = storyOf(world);
-      expect(story).toMatch(event);
-      expect(story).not.toMatch(/spared (has|is|restarts)|deletes \/spared/);
+      const events = eventLogOf(world);
+      expect(events).toMatch(event);
+      expect(events).not.toMatch(/spared (has|is|restarts)|deletes \/spared/);
       await world.waitWhileQuiet();
       expect([ensemble.leader !== undefined, struck.host.clockOffsetMs]).toEqual([true, 0]);
     }),

@@ -127,9 +127,7 @@ test("real connections and DNS lookups fail with an error that names the target"
     await expect(fetch("http://api.example/")).rejects.toMatchObject({
       cause: { message: expect.stringContaining("would leave the simulation") },
     });
-    await expect(connect("zk9:2181", { connectTimeoutMs: 100 })).rejects.toThrow(
-      "no simulated server has this name",
-    );
+    await expect(connect("zk9:2181", { connectTimeoutMs: 100 })).rejects.toThrow("no simulated server has this name");
   }));
 
 test("simulated time does not advance during a file read", async () => {

@@ -1,5 +1,5 @@
 import { type Acl, type ClientInfo, ErrorCode, type Id, Permission } from "@quorate/protocol";
-import { refusal } from "../requests/outcome.ts";
+import { requestError } from "../requests/outcome.ts";
 import { type Scheme, schemes } from "./schemes.ts";
 
 /** Checks permissions according to the server's authentication schemes. */
@@ -19,7 +19,7 @@ export class AccessControl {
    * @throws RequestError NO_AUTH
    */
   check(acl: readonly Acl[], permission: number, identities: readonly Id[]): void {
-    if (!this.permits(acl, permission, identities)) throw refusal(ErrorCode.NO_AUTH);
+    if (!this.permits(acl, permission, identities)) throw requestError(ErrorCode.NO_AUTH);
   }
 
   permits(acl: readonly Acl[], permission: number, identities: readonly Id[]): boolean {
@@ -37,11 +37,11 @@ export class AccessControl {
    *
    * @throws RequestError INVALID_ACL for an empty list, an unknown scheme or a malformed id
    */
-  resolve(asked: readonly Acl[], identities: readonly Id[]): readonly Acl[] {
-    const [first] = asked;
-    if (first === undefined) throw refusal(ErrorCode.INVALID_ACL);
-    if (asked.length === 1) return this.#resolveEntry(first, identities);
-    const distinct = new Map(asked.map((entry) => [`${entry.perms} ${entry.id.scheme} ${entry.id.id}`, entry]));
+  resolve(requested: readonly Acl[], identities: readonly Id[]): readonly Acl[] {
+    const [first] = requested;
+    if (first === undefined) throw requestError(ErrorCode.INVALID_ACL);
+    if (requested.length === 1) return this.#resolveEntry(first, identities);
+    const distinct = new Map(requested.map((entry) => [`${entry.perms} ${entry.id.scheme} ${entry.id.id}`, entry]));
     return [...distinct.values()].flatMap((entry) => this.#resolveEntry(entry, identities));
   }
 
@@ -58,10 +58,10 @@ export class AccessControl {
     if (scheme === "world" && id === "anyone") return [entry];
     if (scheme === "auth") {
       const own = identities.filter((identity) => this.#schemes.get(identity.scheme)?.isAuthenticated === true);
-      if (own.length === 0) throw refusal(ErrorCode.INVALID_ACL);
+      if (own.length === 0) throw requestError(ErrorCode.INVALID_ACL);
       return own.map((identity) => ({ perms: entry.perms, id: identity }));
     }
-    if (this.#schemes.get(scheme)?.isValid(id) !== true) throw refusal(ErrorCode.INVALID_ACL);
+    if (this.#schemes.get(scheme)?.isValid(id) !== true) throw requestError(ErrorCode.INVALID_ACL);
     return [entry];
   }
 }
@@ -82,7 +82,7 @@ export const openAcl: readonly Acl[] = [{ perms: Permission.all, id: anyone }];
 export const configAcl: readonly Acl[] = [{ perms: Permission.read, id: anyone }];
 
 /** Interns the open ACL, which most znodes have. */
-export function shared(acl: readonly Acl[]): readonly Acl[] {
+export function internAcl(acl: readonly Acl[]): readonly Acl[] {
   const [entry] = acl;
   const isOpen = acl.length === 1 && entry?.perms === Permission.all && entry.id.scheme === "world";
   return isOpen ? openAcl : acl;

@@ -7,7 +7,7 @@ import { DigestMd5Conversation } from "./digest-md5.ts";
  * The response to credentials. A nonzero `err` closes the connection. A SASL response then still has a token, which is
  * null.
  */
-export interface AuthAnswer {
+export interface AuthResponse {
   readonly err: number;
   readonly token?: Uint8Array | null;
 }
@@ -38,7 +38,7 @@ export class Authentication {
   }
 
   /** Handles an `auth` packet. */
-  authenticate(reader: Reader): AuthAnswer {
+  authenticate(reader: Reader): AuthResponse {
     const { scheme, auth } = AuthPacket.read(reader);
     if (scheme === "ip") this.#add({ scheme, id: this.#address });
     else if (scheme === "digest" && auth !== null) this.#addDigest(Buffer.from(auth).toString("utf8"));
@@ -51,7 +51,7 @@ export class Authentication {
    *
    * @throws ProtocolError if the request has no token
    */
-  converse(reader: Reader): AuthAnswer {
+  saslStep(reader: Reader): AuthResponse {
     const { token } = GetSaslRequest.read(reader);
     if (token === null) throw new ProtocolError("the SASL request has no token");
     const { saslUsers, requireSasl } = this.#host.options;

@@ -11,16 +11,16 @@ import {
   type Writer,
   Xid,
 } from "@quorate/protocol";
-import type { Caller } from "../requests/request-context.ts";
+import type { RequestContext } from "../requests/request-context.ts";
 import type { Session, SessionConnection } from "../sessions/session-tracker.ts";
 import type { Watcher } from "../watches/watch-table.ts";
-import { type AuthAnswer, Authentication } from "./authentication.ts";
+import { Authentication, type AuthResponse } from "./authentication.ts";
 import type { ConnectionHost, ServedClient } from "./connection-host.ts";
-import { type Handshake, shakeHands, WordProbe } from "./handshake.ts";
+import { type Handshake, handleConnect, WordProbe } from "./handshake.ts";
 import { Outbox } from "./outbox.ts";
-import { type Answer, carryOut } from "./process-request.ts";
+import { processRequest, type RequestResult } from "./process-request.ts";
 import type { ServerStream, ServerStreamEvents } from "./server-stream.ts";
-import { ConnectionTraffic, type DropReason, lastOperation } from "./statistics.ts";
+import { ConnectionStats, type DropReason, lastOperation } from "./statistics.ts";
 
 /** The server stops reading requests while more than this many response bytes are unread. */
 const highWaterBytes = 1024 * 1024;
@@ -29,7 +29,7 @@ type Phase =
   | { readonly name: "silent"; readonly probe: WordProbe }
   /** The client has sent its connect request and is waiting for the session. */
   | { readonly name: "opening" }
-  | { readonly name: "serving"; readonly caller: Caller }
+  | { readonly name: "serving"; readonly caller: RequestContext }
   /** The connection is closing. Queued responses are still sent. */
   | { readonly name: "leaving" }
   | { readonly name: "over" };
@@ -44,18 +44,18 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   readonly #onFrame = (frame: Buffer): void => this.#frame(frame);
   /** Frames that arrived while request processing was blocked. */
   readonly #held: Buffer[] = [];
-  readonly #turns = new Turns();
-  readonly traffic: ConnectionTraffic = new ConnectionTraffic();
+  readonly #responses = new ResponseQueue();
+  readonly traffic: ConnectionStats = new ConnectionStats();
   #phase: Phase = { name: "silent", probe: new WordProbe() };
 
   constructor(host: ConnectionHost, stream: ServerStream) {
     this.#host = host;
     this.#stream = stream;
-    this.#outbox = new Outbox(stream, host, () => this.#goOn());
+    this.#outbox = new Outbox(stream, host, () => this.#processHeld());
     this.#decoder = new FrameDecoder({ maxFrameBytes: host.options.maxRequestBytes });
     this.#authentication = new Authentication(host, stream.remoteAddress);
-    host.silent.touch(this, host.options.handshakeTimeoutMs);
-    if (host.conditions.isFrozen) stream.pause();
+    host.connectionTimeouts.touch(this, host.options.handshakeTimeoutMs);
+    if (host.faults.isFrozen) stream.pause();
   }
 
   get remote(): string {
@@ -82,13 +82,13 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   }
 
   drain(): void {
-    this.#goOn();
+    this.#processHeld();
   }
 
   close(): void {
-    this.#left("closed");
+    this.#detach("closed");
     this.#outbox.close();
-    this.#host.gone(this);
+    this.#host.onClosed(this);
   }
 
   notify(type: WatchEventType, path: string, acl: readonly Acl[] = []): void {
@@ -109,16 +109,16 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   drop(reason: DropReason): void {
     const isStuck = this.#outbox.queuedBytes > highWaterBytes;
     this.#outbox.flush();
-    this.#left(reason === "expired" && isStuck ? "slow-reader" : reason);
+    this.#detach(reason === "expired" && isStuck ? "slow-reader" : reason);
     this.#outbox.close();
-    this.#host.gone(this);
+    this.#host.onClosed(this);
   }
 
   thaw(): void {
     if (this.#phase.name === "over") return;
     this.#outbox.flush();
     if (this.#held.length === 0) this.#stream.resume();
-    this.#goOn();
+    this.#processHeld();
   }
 
   freeze(): void {
@@ -133,7 +133,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
     this.traffic.received++;
     this.#host.traffic.received++;
     this.#stream.write(Buffer.from(word));
-    this.#leave("closed");
+    this.#closeGracefully("closed");
   }
 
   #frame(frame: Buffer): void {
@@ -147,10 +147,10 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
 
   get #isBlocked(): boolean {
     const isOpening = this.#phase.name === "opening";
-    return isOpening || this.#host.conditions.isFrozen || this.#outbox.queuedBytes > highWaterBytes;
+    return isOpening || this.#host.faults.isFrozen || this.#outbox.queuedBytes > highWaterBytes;
   }
 
-  #goOn(): void {
+  #processHeld(): void {
     while (!this.#isBlocked) {
       const frame = this.#held.shift();
       if (frame === undefined) return;
@@ -173,53 +173,53 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   }
 
   #open(frame: Buffer): void {
-    shakeHands(frame, this.#host, (handshake) => {
-      if (this.#phase.name === "silent" || this.#phase.name === "opening") this.#shaken(handshake);
+    handleConnect(frame, this.#host, (handshake) => {
+      if (this.#phase.name === "silent" || this.#phase.name === "opening") this.#onHandshake(handshake);
     });
     if (this.#phase.name === "silent") this.#phase = { name: "opening" };
   }
 
-  #shaken(handshake: Handshake): void {
+  #onHandshake(handshake: Handshake): void {
     if (handshake.kind === "refused") return this.drop("refused");
     this.#send((writer) => handshake.reply(writer));
-    if (handshake.kind === "expired") return this.#leave("expired");
+    if (handshake.kind === "expired") return this.#closeGracefully("expired");
     const { session } = handshake;
     // Another connection may have resumed the session just before.
     session.connection?.drop("moved");
     session.connection = this;
-    this.#host.silent.remove(this);
+    this.#host.connectionTimeouts.remove(this);
     const { identities } = this.#authentication;
     this.#phase = { name: "serving", caller: { session, identities, watcher: this } };
-    this.#goOn();
+    this.#processHeld();
   }
 
-  #request(caller: Caller, reader: Reader): void {
+  #request(caller: RequestContext, reader: Reader): void {
     const xid = reader.int();
     const type = reader.int();
-    if (type === OpCode.auth) return this.#authAnswered(xid, this.#authentication.authenticate(reader));
-    if (type === OpCode.sasl) return this.#authAnswered(xid, this.#authentication.converse(reader));
+    if (type === OpCode.auth) return this.#sendAuthResponse(xid, this.#authentication.authenticate(reader));
+    if (type === OpCode.sasl) return this.#sendAuthResponse(xid, this.#authentication.saslStep(reader));
     if (!this.#authentication.isSufficient) {
-      return this.#authAnswered(xid, { err: ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH });
+      return this.#sendAuthResponse(xid, { err: ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH });
     }
     this.#host.authority.touch(caller.session);
-    const ready = this.#turns.add();
-    carryOut(this.#host, caller, type, reader, (make) => ready(() => this.#answered(xid, make())));
+    const ready = this.#responses.add();
+    processRequest(this.#host, caller, type, reader, (make) => ready(() => this.#sendResult(xid, make())));
   }
 
-  #authAnswered(xid: number, { err, token }: AuthAnswer): void {
+  #sendAuthResponse(xid: number, { err, token }: AuthResponse): void {
     this.#send((writer) => {
       writer.int(xid);
       writer.long(0n);
       writer.int(err);
       if (token !== undefined) SetSaslResponse.write(writer, { token });
     });
-    if (err !== 0) this.#leave("auth");
+    if (err !== 0) this.#closeGracefully("auth");
   }
 
-  #answered(xid: number, answered: Answer): void {
-    if (answered.kind === "silence") return;
-    if (answered.kind === "lost") return this.#leave(answered.reason);
-    const { operation, zxid, err, write, drop } = answered;
+  #sendResult(xid: number, result: RequestResult): void {
+    if (result.kind === "silence") return;
+    if (result.kind === "lost") return this.#closeGracefully(result.reason);
+    const { operation, zxid, err, write, drop } = result;
     this.#send((writer) => {
       writer.int(xid);
       writer.long(zxid);
@@ -227,7 +227,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
       write(writer);
     });
     this.traffic.replied(lastOperation(operation, err), xid, zxid);
-    if (drop !== undefined) this.#leave(drop);
+    if (drop !== undefined) this.#closeGracefully(drop);
   }
 
   #send(write: (writer: Writer) => void): void {
@@ -237,26 +237,26 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   }
 
   /** Closes the connection after sending the queued responses. */
-  #leave(reason: DropReason): void {
-    this.#left(reason);
+  #closeGracefully(reason: DropReason): void {
+    this.#detach(reason);
     this.#phase = { name: "leaving" };
     // Times out if the client does not read them.
-    this.#host.silent.touch(this, this.#host.options.handshakeTimeoutMs);
+    this.#host.connectionTimeouts.touch(this, this.#host.options.handshakeTimeoutMs);
     this.#outbox.end();
   }
 
-  #left(reason: DropReason): void {
+  #detach(reason: DropReason): void {
     const phase = this.#phase;
     this.#phase = { name: "over" };
     this.#held.length = 0;
-    this.#turns.clear();
-    this.#host.silent.remove(this);
+    this.#responses.clear();
+    this.#host.connectionTimeouts.remove(this);
     if (phase.name === "serving") {
       const { session } = phase.caller;
       if (session.connection === this) session.connection = undefined;
       this.#host.state.watches.removeAllOf(this);
     }
-    if (phase.name !== "leaving" && phase.name !== "over") this.#host.left(reason);
+    if (phase.name !== "leaving" && phase.name !== "over") this.#host.onDropped(reason);
   }
 }
 
@@ -269,24 +269,24 @@ const eventTypes: Readonly<Record<WatchEventType, number>> = {
   childrenChanged: 4,
 };
 
-interface Turn {
+interface PendingResponse {
   /** Undefined until the response is ready. */
-  take: (() => void) | undefined;
+  send: (() => void) | undefined;
 }
 
 /**
  * The in-flight requests of one connection. Responses are sent in request order, and each request sees the writes
  * before it.
  */
-class Turns {
-  readonly #waiting: Turn[] = [];
+class ResponseQueue {
+  readonly #waiting: PendingResponse[] = [];
 
   /** Enqueues a request. @returns a function to call when the response is ready, with the function that sends it */
-  add(): (take: () => void) => void {
-    const turn: Turn = { take: undefined };
-    this.#waiting.push(turn);
-    return (take) => {
-      turn.take = take;
+  add(): (send: () => void) => void {
+    const pending: PendingResponse = { send: undefined };
+    this.#waiting.push(pending);
+    return (send) => {
+      pending.send = send;
       this.#advance();
     };
   }
@@ -297,9 +297,9 @@ class Turns {
   }
 
   #advance(): void {
-    for (let take = this.#waiting[0]?.take; take !== undefined; take = this.#waiting[0]?.take) {
+    for (let send = this.#waiting[0]?.send; send !== undefined; send = this.#waiting[0]?.send) {
       this.#waiting.shift();
-      take();
+      send();
     }
   }
 }

@@ -1,10 +1,10 @@
 import type { RandomSource } from "@quorate/core";
 import type { Authority } from "../authority.ts";
-import type { Conditions, Failures } from "../faults.ts";
+import type { Failures, FaultSettings } from "../faults.ts";
 import type { ServerState } from "../server-state.ts";
 import type { ExpiryQueue } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session-tracker.ts";
-import type { ConnectionTraffic, DropReason, Traffic } from "./statistics.ts";
+import type { ConnectionStats, DropReason, PacketCounts } from "./statistics.ts";
 
 export interface ConnectionOptions {
   readonly minSessionTimeoutMs: number;
@@ -23,20 +23,20 @@ export interface ConnectionHost {
   readonly state: ServerState;
   readonly authority: Authority;
   readonly options: ConnectionOptions;
-  readonly conditions: Conditions;
+  readonly faults: FaultSettings;
   readonly failures: Failures;
   readonly random: RandomSource;
-  readonly traffic: Traffic;
+  readonly traffic: PacketCounts;
   /** Connections that time out: those in their handshake, and those that are flushing their last responses. */
-  readonly silent: ExpiryQueue<ServedClient>;
+  readonly connectionTimeouts: ExpiryQueue<ServedClient>;
   /** Defers a callback until the current code has returned. */
   readonly soon: (run: () => void) => void;
   /** The response to a four-letter word; undefined for any other string. */
   fourLetterWord(word: string): string | undefined;
   /** Called once per connection, when it stops serving its client. */
-  left(reason: DropReason): void;
+  onDropped(reason: DropReason): void;
   /** Called when the connection's stream has closed too. */
-  gone(connection: ServedClient): void;
+  onClosed(connection: ServedClient): void;
 }
 
 /** A client's connection, as the server sees it. */
@@ -45,7 +45,7 @@ export interface ServedClient {
   readonly remote: string;
   /** Undefined before the handshake. */
   readonly session: Session | undefined;
-  readonly traffic: ConnectionTraffic;
+  readonly traffic: ConnectionStats;
   drop(reason: DropReason): void;
   /** Stops reading. */
   freeze(): void;

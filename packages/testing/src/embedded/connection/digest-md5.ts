@@ -31,7 +31,7 @@ export class DigestMd5Conversation {
     this.#state = state === "new" && token.length === 0 ? "challenged" : "over";
     if (this.#state === "challenged") return { kind: "challenge", token: Buffer.from(this.#challenge()) };
     return state === "challenged" && token.length < maxTokenBytes
-      ? this.#verdict(Buffer.from(token).toString("utf8"))
+      ? this.#verify(Buffer.from(token).toString("utf8"))
       : refused;
   }
 
@@ -39,24 +39,24 @@ export class DigestMd5Conversation {
     return `realm="${serverName}",nonce="${this.#nonce}",charset=utf-8,algorithm=md5-sess`;
   }
 
-  #verdict(answer: string): SaslStep {
-    const said = parseDirectives(answer);
-    const user = said?.get("username") ?? "";
-    const cnonce = said?.get("cnonce");
-    const uri = said?.get("digest-uri") ?? "";
+  #verify(response: string): SaslStep {
+    const directives = parseDirectives(response);
+    const user = directives?.get("username") ?? "";
+    const cnonce = directives?.get("cnonce");
+    const uri = directives?.get("digest-uri") ?? "";
     const password = Object.hasOwn(this.#users, user) ? this.#users[user] : undefined;
     const isForUs =
-      said?.get("nonce") === this.#nonce &&
-      said.get("nc") === nonceCount &&
-      said.get("realm") === serverName &&
-      (said.get("qop") ?? "auth") === "auth" &&
+      directives?.get("nonce") === this.#nonce &&
+      directives.get("nc") === nonceCount &&
+      directives.get("realm") === serverName &&
+      (directives.get("qop") ?? "auth") === "auth" &&
       uri.toLowerCase() === digestUri;
     if (password === undefined || cnonce === undefined || !isForUs) return refused;
-    const a1 = [this.#nonce, cnonce, ...(said.has("authzid") ? [said.get("authzid")] : [])].join(":");
-    const secret = md5(Buffer.concat([hashed(user), Buffer.from(`:${serverName}:`), hashed(password)]));
+    const a1 = [this.#nonce, cnonce, ...(directives.has("authzid") ? [directives.get("authzid")] : [])].join(":");
+    const secret = md5(Buffer.concat([encodeForHash(user), Buffer.from(`:${serverName}:`), encodeForHash(password)]));
     const key = hex(Buffer.concat([secret, Buffer.from(`:${a1}`)]));
     const proof = (a2: string): string => hex([key, this.#nonce, nonceCount, cnonce, "auth", hex(a2)].join(":"));
-    if (!isEqual(said.get("response") ?? "", proof(`AUTHENTICATE:${uri}`))) return refused;
+    if (!isEqual(directives.get("response") ?? "", proof(`AUTHENTICATE:${uri}`))) return refused;
     return { kind: "done", token: Buffer.from(`rspauth=${proof(`:${uri}`)}`), user };
   }
 }
@@ -75,7 +75,7 @@ function isEqual(a: string, b: string): boolean {
 }
 
 /** RFC 2831, 2.1.2.1: a string that can be encoded in ISO 8859-1 is hashed in that encoding. */
-function hashed(text: string): Buffer {
+function encodeForHash(text: string): Buffer {
   return Buffer.from(text, /^[\u0000-\u00ff]*$/.test(text) ? "latin1" : "utf8");
 }
 

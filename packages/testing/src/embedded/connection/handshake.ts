@@ -20,35 +20,35 @@ const requestBytes = 28;
  *
  * @throws ProtocolError if the frame is not a ConnectRequest
  */
-export function shakeHands(frame: Buffer, host: ConnectionHost, shaken: (handshake: Handshake) => void): void {
+export function handleConnect(frame: Buffer, host: ConnectionHost, done: (handshake: Handshake) => void): void {
   const request = ConnectRequest.read(new Reader(frame));
-  const { state, conditions, options, authority } = host;
+  const { state, faults, options, authority } = host;
   const isOldClient = frame.length <= requestBytes + (request.passwd?.length ?? 0);
   const session = state.sessions.all.get(request.sessionId);
   const isRefused =
     !authority.isServing ||
-    (conditions.isReadOnly && !request.readOnly) ||
+    (faults.isReadOnly && !request.readOnly) ||
     // The client has seen a later zxid than this server.
     (request.lastZxidSeen > state.lastZxid && request.lastZxidSeen > authority.initialZxid) ||
     // A read-only server accepts only its own local sessions.
-    (conditions.isReadOnly && session?.isLocal === false);
-  if (isRefused) return shaken({ kind: "refused" });
-  const answered = (granted: Session | undefined): void => {
+    (faults.isReadOnly && session?.isLocal === false);
+  if (isRefused) return done({ kind: "refused" });
+  const respond = (granted: Session | undefined): void => {
     const reply = (writer: Writer): void => {
       writer.int(0);
       writer.int(granted?.timeoutMs ?? 0);
       writer.long(granted?.id ?? 0n);
       writer.buffer(granted?.password ?? noPassword);
-      if (!isOldClient) writer.boolean(conditions.isReadOnly);
+      if (!isOldClient) writer.boolean(faults.isReadOnly);
     };
-    shaken(granted === undefined ? { kind: "expired", reply } : { kind: "open", session: granted, reply });
+    done(granted === undefined ? { kind: "expired", reply } : { kind: "open", session: granted, reply });
   };
   const timeoutMs = Math.min(Math.max(request.timeOut, options.minSessionTimeoutMs), options.maxSessionTimeoutMs);
-  if (request.sessionId === 0n) return authority.openSession(timeoutMs, answered);
+  if (request.sessionId === 0n) return authority.openSession(timeoutMs, respond);
   // As in 3.8, an attempt to resume a session closes that session's current connection, even if the password is wrong.
   session?.connection?.drop("moved");
   const { sessionId, passwd } = request;
-  authority.resumeSession({ sessionId, password: passwd ?? noPassword, timeoutMs }, answered);
+  authority.resumeSession({ sessionId, password: passwd ?? noPassword, timeoutMs }, respond);
 }
 
 const wordLength = 4;

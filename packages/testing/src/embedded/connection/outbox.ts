@@ -1,10 +1,10 @@
 import { timers } from "@quorate/core/internal";
 import { Writer } from "@quorate/protocol";
-import type { Conditions } from "../faults.ts";
+import type { FaultSettings } from "../faults.ts";
 import type { ConnectionHost } from "./connection-host.ts";
 import type { ServerStream } from "./server-stream.ts";
 
-interface Late {
+interface DelayedWrite {
   /** Undefined marks the end of the stream. */
   readonly bytes: Uint8Array | undefined;
   /** `performance.now()` */
@@ -17,10 +17,10 @@ interface Late {
  */
 export class Outbox {
   readonly #stream: ServerStream;
-  readonly #conditions: Conditions;
+  readonly #faults: FaultSettings;
   readonly #writer = new Writer();
-  readonly #late: Late[] = [];
-  #lateBytes = 0;
+  readonly #delayed: DelayedWrite[] = [];
+  #delayedBytes = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isScheduled = false;
   #isOver = false;
@@ -36,20 +36,16 @@ export class Outbox {
    * @param onSpace called after bytes were passed to the stream, which emits no drain event if it accepts them
    *   immediately
    */
-  constructor(
-    stream: ServerStream,
-    { conditions, soon }: Pick<ConnectionHost, "conditions" | "soon">,
-    onSpace: () => void,
-  ) {
+  constructor(stream: ServerStream, { faults, soon }: Pick<ConnectionHost, "faults" | "soon">, onSpace: () => void) {
     this.#stream = stream;
-    this.#conditions = conditions;
+    this.#faults = faults;
     this.#soon = soon;
     this.#onSpace = onSpace;
   }
 
   /** Bytes that the client has not read yet. */
   get queuedBytes(): number {
-    return this.#writer.length + this.#lateBytes + this.#stream.queuedBytes;
+    return this.#writer.length + this.#delayedBytes + this.#stream.queuedBytes;
   }
 
   add(write: (writer: Writer) => void): void {
@@ -81,27 +77,27 @@ export class Outbox {
   }
 
   #send(bytes: Uint8Array | undefined): void {
-    const dueAt = timers.performance.now() + this.#conditions.delayMs;
-    this.#late.push({ bytes, dueAt });
-    this.#lateBytes += bytes?.length ?? 0;
+    const dueAt = timers.performance.now() + this.#faults.delayMs;
+    this.#delayed.push({ bytes, dueAt });
+    this.#delayedBytes += bytes?.length ?? 0;
   }
 
-  #pumpLate(): void {
+  #pumpDelayed(): void {
     this.#pump();
     this.#onSpace();
   }
 
   #pump(): void {
-    if (this.#conditions.isFrozen) return;
+    if (this.#faults.isFrozen) return;
     timers.clearTimeout(this.#timer);
-    for (let next = this.#late[0]; next !== undefined; next = this.#late[0]) {
+    for (let next = this.#delayed[0]; next !== undefined; next = this.#delayed[0]) {
       const waitMs = next.dueAt - timers.performance.now();
       if (waitMs > 0) {
-        this.#timer = timers.setTimeout(() => this.#pumpLate(), Math.ceil(waitMs));
+        this.#timer = timers.setTimeout(() => this.#pumpDelayed(), Math.ceil(waitMs));
         return;
       }
-      this.#late.shift();
-      this.#lateBytes -= next.bytes?.length ?? 0;
+      this.#delayed.shift();
+      this.#delayedBytes -= next.bytes?.length ?? 0;
       if (next.bytes === undefined) this.#stream.end();
       else this.#stream.write(next.bytes);
     }

@@ -1,14 +1,14 @@
 import { ErrorCode, OpCode, ProtocolError, type Reader, type Writer } from "@quorate/protocol";
 import type { WireOp } from "../../proxy/reply-drop.ts";
 import { type Command, commands } from "../requests/commands.ts";
-import { Malformed, type Outcome, outcomeOf } from "../requests/outcome.ts";
-import type { Caller } from "../requests/request-context.ts";
+import { MalformedRequestError, type Outcome, outcomeOf } from "../requests/outcome.ts";
+import type { RequestContext } from "../requests/request-context.ts";
 import { pathsOf } from "../requests/request-context.ts";
 import type { ConnectionHost } from "./connection-host.ts";
 import type { DropReason } from "./statistics.ts";
 
 /** The possible results of one request. */
-export type Answer =
+export type RequestResult =
   | {
       readonly kind: "reply";
       readonly operation: WireOp | "unknown";
@@ -25,41 +25,47 @@ export type Answer =
   | { readonly kind: "lost"; readonly reason: DropReason };
 
 /** Takes a function that builds the response. That function runs once all earlier requests have their responses. */
-export type Ready = (make: () => Answer) => void;
+export type Respond = (make: () => RequestResult) => void;
 
-const lost: Answer = { kind: "lost", reason: "lever" };
+const lost: RequestResult = { kind: "lost", reason: "lever" };
 
 /** Processes one request of a session. */
-export function carryOut(host: ConnectionHost, caller: Caller, type: number, reader: Reader, ready: Ready): void {
+export function processRequest(
+  host: ConnectionHost,
+  caller: RequestContext,
+  type: number,
+  reader: Reader,
+  ready: Respond,
+): void {
   if (type === OpCode.closeSession) return close(host, caller, ready);
   const known = commands.get(type);
-  const { state, conditions, authority } = host;
+  const { state, faults, authority } = host;
   if (known === undefined || state.rules.unknown.has(known.name)) {
     return ready(() => ({ ...headerOf("unknown", -1n, ErrorCode.UNIMPLEMENTED), drop: "malformed-request" }));
   }
-  if (conditions.isReadOnly && !known.isForReadOnly) {
+  if (faults.isReadOnly && !known.isForReadOnly) {
     return ready(() => headerOf(known.name, state.lastZxid, ErrorCode.NOT_READ_ONLY));
   }
-  const { command, request } = decoded(known, reader);
-  const reply = failing(host, command.name, request, ready);
+  const { command, request } = decode(known, reader);
+  const reply = applyFailure(host, command.name, request, ready);
   if (reply === undefined) return;
   if (command.isWrite) {
-    return authority.change(command, caller, request, (outcome) => reply(() => answerOf(host, command, outcome)));
+    return authority.change(command, caller, request, (outcome) => reply(() => resultOf(host, command, outcome)));
   }
-  const look = (): Answer => {
+  const read = (): RequestResult => {
     if (!authority.serves(caller.session)) return { kind: "lost", reason: "moved" };
-    return answerOf(
+    return resultOf(
       host,
       command,
       outcomeOf(() => command.run(state, caller, request, state.latest)),
     );
   };
-  if (command.name === "sync") authority.sync(() => reply(look));
-  else reply(look);
+  if (command.name === "sync") authority.sync(() => reply(read));
+  else reply(read);
 }
 
 /** An undecodable request fails only when it is executed, because a malformed write still consumes a zxid. */
-function decoded(command: Command, reader: Reader): { readonly command: Command; readonly request: unknown } {
+function decode(command: Command, reader: Reader): { readonly command: Command; readonly request: unknown } {
   try {
     return { command, request: command.request.read(reader) };
   } catch (error) {
@@ -69,10 +75,10 @@ function decoded(command: Command, reader: Reader): { readonly command: Command;
 }
 
 function malformed(): never {
-  throw new Malformed();
+  throw new MalformedRequestError();
 }
 
-function answerOf({ state }: ConnectionHost, command: Command, { err, reply }: Outcome): Answer {
+function resultOf({ state }: ConnectionHost, command: Command, { err, reply }: Outcome): RequestResult {
   // The client has reconnected elsewhere, and a response on this connection would confuse it.
   if (err === ErrorCode.SESSION_MOVED) return { kind: "lost", reason: "moved" };
   if (err !== 0) return headerOf(command.name, state.lastZxid, err);
@@ -81,11 +87,11 @@ function answerOf({ state }: ConnectionHost, command: Command, { err, reply }: O
   return { kind: "reply", operation: command.name, zxid: state.lastZxid, err: 0, write };
 }
 
-function close(host: ConnectionHost, { session }: Caller, ready: Ready): void {
-  const { state, conditions, authority } = host;
-  const reply = failing(host, "closeSession", {}, ready);
+function close(host: ConnectionHost, { session }: RequestContext, ready: Respond): void {
+  const { state, faults, authority } = host;
+  const reply = applyFailure(host, "closeSession", {}, ready);
   if (reply === undefined) return;
-  if (conditions.isReadOnly && !session.isLocal) {
+  if (faults.isReadOnly && !session.isLocal) {
     return reply(() => headerOf("closeSession", state.lastZxid, ErrorCode.NOT_READ_ONLY));
   }
   authority.closeSession(session, () =>
@@ -97,8 +103,8 @@ function close(host: ConnectionHost, { session }: Caller, ready: Ready): void {
  * Applies a matching injected failure. Returns the responder to use, or undefined if the request fails before it is
  * processed.
  */
-function failing({ failures }: ConnectionHost, op: WireOp, request: unknown, ready: Ready): Ready | undefined {
-  const failure = failures.isEmpty ? undefined : failures.strike({ op, paths: () => pathsOf(request) });
+function applyFailure({ failures }: ConnectionHost, op: WireOp, request: unknown, ready: Respond): Respond | undefined {
+  const failure = failures.isEmpty ? undefined : failures.trigger({ op, paths: () => pathsOf(request) });
   if (failure === undefined) return ready;
   if (failure === "after") return () => ready(() => lost);
   ready(() => lost);
@@ -106,6 +112,6 @@ function failing({ failures }: ConnectionHost, op: WireOp, request: unknown, rea
 }
 
 /** A response without a body. */
-function headerOf(operation: WireOp | "unknown", zxid: bigint, err: number): Extract<Answer, { kind: "reply" }> {
+function headerOf(operation: WireOp | "unknown", zxid: bigint, err: number): Extract<RequestResult, { kind: "reply" }> {
   return { kind: "reply", operation, zxid, err, write: () => {} };
 }

@@ -1,8 +1,8 @@
 import type { WireOp } from "../../proxy/reply-drop.ts";
-import { wallClockMs } from "../clock.ts";
+import { serverTimeMs } from "../clock.ts";
 
 /** Counts packets for the four-letter words. */
-export class Traffic {
+export class PacketCounts {
   received = 0;
   sent = 0;
 
@@ -13,8 +13,8 @@ export class Traffic {
 }
 
 /** The counters of one connection, and its last request. */
-export class ConnectionTraffic extends Traffic {
-  readonly establishedAt: number = wallClockMs();
+export class ConnectionStats extends PacketCounts {
+  readonly establishedAt: number = serverTimeMs();
   lastOperation = "NA";
   lastXid = -1;
   lastZxid = 0n;
@@ -32,7 +32,7 @@ export class ConnectionTraffic extends Traffic {
     this.lastOperation = operation;
     this.lastXid = xid;
     this.lastZxid = zxid;
-    this.lastReplyAt = wallClockMs();
+    this.lastReplyAt = serverTimeMs();
   }
 }
 

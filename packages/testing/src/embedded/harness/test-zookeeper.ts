@@ -66,7 +66,7 @@ export class TestZooKeeper implements AsyncDisposable {
 
   /** Connects a client, within the chroot. The caller must close it: an open client counts as a leak. */
   async connect(options: ConnectOptions = {}): Promise<Client> {
-    const client = await connect(this.connectString, { ...this.#way, ...options });
+    const client = await connect(this.connectString, { ...this.#connectOptions, ...options });
     this.#clients.add(client);
     return client;
   }
@@ -78,8 +78,8 @@ export class TestZooKeeper implements AsyncDisposable {
   checkLeaks(): Promise<LeakCheck> {
     return LeakCheck.start(async () => {
       if (this.#own !== undefined) return this.#own.leaks();
-      const all = this.server === undefined ? await askForLeaks(serversOf(this.#servers)) : this.server.leaks();
-      return within(this.#chroot, all, this.#openSessions());
+      const all = this.server === undefined ? await queryLeaks(serversOf(this.#servers)) : this.server.leaks();
+      return leaksInChroot(this.#chroot, all, this.#openSessions());
     });
   }
 
@@ -93,9 +93,9 @@ export class TestZooKeeper implements AsyncDisposable {
     return this.close();
   }
 
-  get #way(): ConnectOptions {
-    const isSilent = this.server?.port === 0;
-    return isSilent ? { driver: wireDriver({ transport: this.server.transport }) } : {};
+  get #connectOptions(): ConnectOptions {
+    const isInMemory = this.server?.port === 0;
+    return isInMemory ? { driver: wireDriver({ transport: this.server.transport }) } : {};
   }
 
   #openSessions(): bigint[] {
@@ -110,7 +110,7 @@ export class TestZooKeeper implements AsyncDisposable {
   }
 
   async #administer(act: (admin: Client) => Promise<unknown>): Promise<void> {
-    const admin = await connect(this.#servers, this.#way);
+    const admin = await connect(this.#servers, this.#connectOptions);
     try {
       await act(admin);
     } finally {
@@ -127,11 +127,11 @@ function serversOf(connectString: string): { host: string; port: number }[] {
   });
 }
 
-type Left = Leaks["watches"][number];
+type Leak = Leaks["watches"][number];
 
 /** Keeps only the leaks within the chroot. `sessions` are those of the clients that this instance opened. */
-function within(chroot: string, { watches, ephemerals }: Leaks, sessions: readonly bigint[]): Leaks {
-  const isInside = ({ path }: Left): boolean => path === chroot || path.startsWith(`${chroot}/`);
+function leaksInChroot(chroot: string, { watches, ephemerals }: Leaks, sessions: readonly bigint[]): Leaks {
+  const isInside = ({ path }: Leak): boolean => path === chroot || path.startsWith(`${chroot}/`);
   return { sessions, watches: watches.filter(isInside), ephemerals: ephemerals.filter(isInside) };
 }
 
@@ -139,16 +139,14 @@ function within(chroot: string, { watches, ephemerals }: Leaks, sessions: readon
  * Finds leaks on out-of-process servers with `wchc` and `dump`, which a real server must allow in
  * `4lw.commands.whitelist`. These report data watches and persistent watches, but not one-shot child watches.
  */
-async function askForLeaks(
-  servers: readonly { readonly host: string; readonly port: number }[],
-): Promise<Leaks> {
-  const answers = await Promise.all(
+async function queryLeaks(servers: readonly { readonly host: string; readonly port: number }[]): Promise<Leaks> {
+  const responses = await Promise.all(
     servers.flatMap((server) => ["wchc", "dump"].map(async (word) => parse(await queryServer(server, word, 5000)))),
   );
-  const watches = answers.filter((_, index) => index % 2 === 0).flat();
+  const watches = responses.filter((_, index) => index % 2 === 0).flat();
   // Every member reports all ephemeral znodes.
   const ephemerals = new Map(
-    answers
+    responses
       .filter((_, index) => index % 2 === 1)
       .flat()
       .map((left) => [left.path, left]),
@@ -157,10 +155,10 @@ async function askForLeaks(
 }
 
 /** Parses a response that has one line per session, followed by its paths, each indented by a tab. */
-function parse(answer: string): Left[] {
-  const left: Left[] = [];
+function parse(response: string): Leak[] {
+  const left: Leak[] = [];
   let sessionId: bigint | undefined;
-  for (const line of answer.split("\n")) {
+  for (const line of response.split("\n")) {
     const session = /^0x([0-9a-f]+):?$/.exec(line)?.[1];
     if (session !== undefined) sessionId = BigInt(`0x${session}`);
     else if (line.startsWith("\t/") && sessionId !== undefined) left.push({ path: line.slice(1), sessionId });

@@ -3,11 +3,11 @@ import type { ServerState } from "../server-state.ts";
 import { isValidPath } from "../tree/paths.ts";
 import type { Usage } from "../tree/quotas.ts";
 import type { Znode } from "../tree/znode.ts";
-import { refusal } from "./outcome.ts";
+import { requestError } from "./outcome.ts";
 
 /** @throws RequestError BAD_ARGUMENTS */
 export function checkPath(path: string): void {
-  if (!isValidPath(path)) throw refusal(ErrorCode.BAD_ARGUMENTS);
+  if (!isValidPath(path)) throw requestError(ErrorCode.BAD_ARGUMENTS);
 }
 
 /**
@@ -16,18 +16,19 @@ export function checkPath(path: string): void {
  * @throws RequestError BAD_ARGUMENTS
  */
 export function checkHasParent(path: string): void {
-  if (!path.includes("/") || path.includes("\0")) throw refusal(ErrorCode.BAD_ARGUMENTS);
+  if (!path.includes("/") || path.includes("\0")) throw requestError(ErrorCode.BAD_ARGUMENTS);
 }
 
 /** @throws RequestError QUOTA_EXCEEDED */
 export function checkQuota(server: ServerState, path: string, change: Usage): void {
-  if (server.enforceQuota && server.tree.quotas.isExceededBy(path, change)) throw refusal(ErrorCode.QUOTA_EXCEEDED);
+  if (server.enforceQuota && server.tree.quotas.isExceededBy(path, change))
+    throw requestError(ErrorCode.QUOTA_EXCEEDED);
 }
 
 /** @throws RequestError NO_NODE */
 export function existing(server: ServerState, path: string): Znode {
   const node = server.tree.get(path);
-  if (node === undefined) throw refusal(ErrorCode.NO_NODE);
+  if (node === undefined) throw requestError(ErrorCode.NO_NODE);
   return node;
 }
 
@@ -36,5 +37,5 @@ export function existing(server: ServerState, path: string): Znode {
  * @throws RequestError BAD_VERSION
  */
 export function checkVersion(current: number, expected: number): void {
-  if (expected !== -1 && expected !== current) throw refusal(ErrorCode.BAD_VERSION);
+  if (expected !== -1 && expected !== current) throw requestError(ErrorCode.BAD_VERSION);
 }

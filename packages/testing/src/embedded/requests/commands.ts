@@ -13,7 +13,7 @@ import type { WireOp } from "../../proxy/reply-drop.ts";
 import type { ServerState } from "../server-state.ts";
 import type { Transaction } from "../tree/znode.ts";
 import { reads } from "./reads.ts";
-import type { Caller } from "./request-context.ts";
+import type { RequestContext } from "./request-context.ts";
 import { checkNode, writes } from "./writes.ts";
 
 /** The server's implementation of one operation. The request and reply types are erased here. */
@@ -26,14 +26,14 @@ export interface Command {
   /** Whether a read-only server executes it. */
   readonly isForReadOnly: boolean;
   /** Returns the reply, or undefined to send no response. */
-  run(server: ServerState, caller: Caller, request: unknown, transaction: Transaction): unknown;
+  run(server: ServerState, caller: RequestContext, request: unknown, transaction: Transaction): unknown;
 }
 
 const nothing: Codec<unknown> = { read: () => ({}), write: () => {} };
 
 type Handler<Request, Reply> = (
   server: ServerState,
-  caller: Caller,
+  caller: RequestContext,
   request: Request,
   transaction: Transaction,
 ) => Reply;
@@ -48,7 +48,7 @@ function command<Name extends OperationName>(
 }
 
 /** Defines a request that drivers send internally. Its response has no body. */
-function own<Request>(name: WireOp, request: Codec<Request>, run: Handler<Request, void>): Command {
+function internalCommand<Request>(name: WireOp, request: Codec<Request>, run: Handler<Request, void>): Command {
   const withoutBody: Command["run"] = (server, caller, value, transaction) => {
     run(server, caller, value as Request, transaction);
     return {};
@@ -63,7 +63,7 @@ function own<Request>(name: WireOp, request: Codec<Request>, run: Handler<Reques
   };
 }
 
-const noLastingWatches = { persistentWatches: [], persistentRecursiveWatches: [] };
+const noPersistentWatches = { persistentWatches: [], persistentRecursiveWatches: [] };
 
 /** A `check` outside a multi. Up to 3.8, the server sends no response if it succeeds. */
 const check: Command = {
@@ -79,11 +79,11 @@ const all: readonly Command[] = [
   ...Object.entries(writes).map(([name, run]) => command(name as OperationName, true, run as never)),
   ...Object.entries(reads).map(([name, run]) => command(name as OperationName, false, run as never)),
   check,
-  own("ping", nothing, () => {}),
-  own("setWatches", SetWatchesRequest, (server, { watcher }, request) =>
-    server.watches.restore({ ...request, ...noLastingWatches }, server.tree, watcher),
+  internalCommand("ping", nothing, () => {}),
+  internalCommand("setWatches", SetWatchesRequest, (server, { watcher }, request) =>
+    server.watches.restore({ ...request, ...noPersistentWatches }, server.tree, watcher),
   ),
-  own("setWatches2", SetWatches2Request, (server, { watcher }, request) =>
+  internalCommand("setWatches2", SetWatches2Request, (server, { watcher }, request) =>
     server.watches.restore(request, server.tree, watcher),
   ),
 ];

@@ -1,11 +1,11 @@
 import { CreateMode, type CreateRequest, type CreateTtlRequest, ErrorCode, Permission } from "@quorate/protocol";
-import { shared } from "../acl/access-control.ts";
+import { internAcl } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
 import { parentOf } from "../tree/paths.ts";
 import { container, type Lifetime, persistent, type Transaction, type Znode } from "../tree/znode.ts";
 import { checkHasParent, checkPath, checkQuota, existing } from "./checks.ts";
-import { refusal } from "./outcome.ts";
-import type { Caller } from "./request-context.ts";
+import { requestError } from "./outcome.ts";
+import type { RequestContext } from "./request-context.ts";
 
 /** The TTL is stored in 40 bits of the stat's `ephemeralOwner`. */
 const maxTtlMs = (1n << 40n) - 1n;
@@ -20,16 +20,21 @@ export interface Created {
 }
 
 /** Validates in the same order as ZooKeeper's PrepRequestProcessor, which determines the error if several apply. */
-export function create(server: ServerState, caller: Caller, creation: Creation, transaction: Transaction): Created {
+export function create(
+  server: ServerState,
+  caller: RequestContext,
+  creation: Creation,
+  transaction: Transaction,
+): Created {
   const { request } = creation;
   const flags = createFlags(request.flags);
   // A release without containers does not know their flags either.
   if ((flags.isContainer || flags.isTtl) && server.rules.unknown.has("createContainer")) {
-    throw refusal(ErrorCode.BAD_ARGUMENTS);
+    throw requestError(ErrorCode.BAD_ARGUMENTS);
   }
   const ttlMs = creation.op === "createTtl" ? creation.request.ttl : -1n;
   if (flags.isTtl ? ttlMs <= 0n || ttlMs > maxTtlMs : creation.op === "createTtl") {
-    throw refusal(ErrorCode.BAD_ARGUMENTS);
+    throw requestError(ErrorCode.BAD_ARGUMENTS);
   }
   checkHasParent(request.path);
   const acl = server.access.resolve(request.acl, caller.identities);
@@ -37,18 +42,18 @@ export function create(server: ServerState, caller: Caller, creation: Creation, 
   server.access.check(parent.acl, Permission.create, caller.identities);
   const path = flags.isSequential ? request.path + sequenceSuffix(parent.nextSequence(transaction)) : request.path;
   checkPath(path);
-  if (server.tree.get(path) !== undefined) throw refusal(ErrorCode.NODE_EXISTS);
-  if (parent.lifetime.kind === "ephemeral") throw refusal(ErrorCode.NO_CHILDREN_FOR_EPHEMERALS);
+  if (server.tree.get(path) !== undefined) throw requestError(ErrorCode.NODE_EXISTS);
+  if (parent.lifetime.kind === "ephemeral") throw requestError(ErrorCode.NO_CHILDREN_FOR_EPHEMERALS);
   checkQuota(server, path, { count: 1, bytes: request.data?.length ?? 0 });
   const lifetime = lifetimeOf(creation.op, flags, caller, ttlMs);
-  const node = server.tree.create(path, { data: request.data, acl: shared(acl), lifetime }, transaction);
+  const node = server.tree.create(path, { data: request.data, acl: internAcl(acl), lifetime }, transaction);
   return { path, node };
 }
 
 /**
  * The opcode determines the lifetime, not the flags: a plain create with the container flag creates an ordinary znode.
  */
-function lifetimeOf(op: Creation["op"], flags: CreateFlags, caller: Caller, ttlMs: bigint): Lifetime {
+function lifetimeOf(op: Creation["op"], flags: CreateFlags, caller: RequestContext, ttlMs: bigint): Lifetime {
   if (op === "createContainer") return container;
   if (op === "createTtl") return { kind: "ttl", ttlMs: Number(ttlMs) };
   return flags.isEphemeral ? { kind: "ephemeral", sessionId: caller.session.id } : persistent;
@@ -85,7 +90,7 @@ const modes: ReadonlyMap<number, CreateFlags> = new Map([
 /** @throws RequestError BAD_ARGUMENTS */
 function createFlags(value: number): CreateFlags {
   const known = modes.get(value);
-  if (known === undefined) throw refusal(ErrorCode.BAD_ARGUMENTS);
+  if (known === undefined) throw requestError(ErrorCode.BAD_ARGUMENTS);
   return known;
 }
 

@@ -11,14 +11,14 @@ export function outcomeOf(run: () => unknown): Outcome {
   try {
     return { err: 0, reply: run() };
   } catch (error) {
-    if (error instanceof Refusal) return { err: error.errorCode, reply: undefined };
-    if (error instanceof Malformed) return { err: ErrorCode.MARSHALLING_ERROR, reply: undefined };
+    if (error instanceof RequestError) return { err: error.errorCode, reply: undefined };
+    if (error instanceof MalformedRequestError) return { err: ErrorCode.MARSHALLING_ERROR, reply: undefined };
     throw error;
   }
 }
 
 /** Rejects a request with an `ErrorCode`. Get instances from `requestError()`. */
-export class Refusal extends Error {
+export class RequestError extends Error {
   readonly errorCode: number;
 
   constructor(errorCode: number) {
@@ -28,23 +28,23 @@ export class Refusal extends Error {
   }
 }
 
-const refusals = new Map<number, Refusal>();
+const cachedErrors = new Map<number, RequestError>();
 
 /**
  * Returns a cached instance per code, because constructing an Error takes longer than the request. The server catches
  * them all.
  */
-export function refusal(errorCode: number): Refusal {
-  let known = refusals.get(errorCode);
+export function requestError(errorCode: number): RequestError {
+  let known = cachedErrors.get(errorCode);
   if (known === undefined) {
-    known = new Refusal(errorCode);
-    refusals.set(errorCode, known);
+    known = new RequestError(errorCode);
+    cachedErrors.set(errorCode, known);
   }
   return known;
 }
 
 /** The whole request is invalid. The response is MARSHALLING_ERROR, regardless of its contents. */
-export class Malformed extends Error {
+export class MalformedRequestError extends Error {
   constructor() {
     super("the request is malformed");
     this.name = "MalformedRequestError";

@@ -3,7 +3,7 @@ import type { Session } from "../sessions/session-tracker.ts";
 import type { Watcher } from "../watches/watch-table.ts";
 
 /** The session and connection that a request came from. */
-export interface Caller {
+export interface RequestContext {
   readonly session: Session;
   /** The identities of the connection, its address included. */
   readonly identities: readonly Id[];

@@ -12,14 +12,14 @@ import {
   type StatReply,
   type VersionedRequest,
 } from "@quorate/protocol";
-import { shared } from "../acl/access-control.ts";
+import { internAcl } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
 import { parentOf } from "../tree/paths.ts";
 import type { Transaction } from "../tree/znode.ts";
 import { checkHasParent, checkPath, checkQuota, checkVersion, existing } from "./checks.ts";
 import { type Created, type Creation, create } from "./create.ts";
-import { Malformed, Refusal, refusal } from "./outcome.ts";
-import type { Caller } from "./request-context.ts";
+import { MalformedRequestError, RequestError, requestError } from "./outcome.ts";
+import type { RequestContext } from "./request-context.ts";
 
 type WriteName =
   | "create"
@@ -34,18 +34,18 @@ type WriteName =
 
 type WriteHandler<Name extends WriteName> = (
   server: ServerState,
-  caller: Caller,
+  caller: RequestContext,
   request: OperationTypes[Name]["request"],
   transaction: Transaction,
 ) => OperationTypes[Name]["reply"];
 
-function setAcl(server: ServerState, { identities }: Caller, { path, acl, version }: SetAclRequest): StatReply {
+function setAcl(server: ServerState, { identities }: RequestContext, { path, acl, version }: SetAclRequest): StatReply {
   checkPath(path);
   const resolved = server.access.resolve(acl, identities);
   const node = existing(server, path);
   server.access.check(node.acl, Permission.admin, identities);
   checkVersion(node.aversion, version);
-  return { stat: server.tree.setAcl(path, shared(resolved)).stat() };
+  return { stat: server.tree.setAcl(path, internAcl(resolved)).stat() };
 }
 
 function withStat({ path, node }: Created): Create2Reply {
@@ -72,14 +72,14 @@ export const writes: { readonly [Name in WriteName]: WriteHandler<Name> } = {
   multi,
   /** This is the response of a standalone server with the default configuration. */
   reconfig: () => {
-    throw refusal(ErrorCode.RECONFIG_DISABLED);
+    throw requestError(ErrorCode.RECONFIG_DISABLED);
   },
 };
 
 /** Applies the operations atomically. A failure is reported in the operation's result, not in the reply header. */
 function multi(
   server: ServerState,
-  caller: Caller,
+  caller: RequestContext,
   { operations }: { readonly operations: readonly MultiOperation[] },
   transaction: Transaction,
 ): MultiReply {
@@ -93,7 +93,7 @@ function multi(
     );
     return { results };
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof RequestError)) throw error;
     return { results: operations.map((_, index) => failed(index, at, error.errorCode)) };
   }
 }
@@ -104,7 +104,12 @@ function failed(index: number, at: number, errorCode: number): MultiResult {
   return { op: "error", err: index < at ? 0 : ErrorCode.RUNTIME_INCONSISTENCY };
 }
 
-function apply(server: ServerState, caller: Caller, operation: MultiOperation, transaction: Transaction): MultiResult {
+function apply(
+  server: ServerState,
+  caller: RequestContext,
+  operation: MultiOperation,
+  transaction: Transaction,
+): MultiResult {
   switch (operation.op) {
     case "create":
     case "create2":
@@ -128,7 +133,7 @@ function apply(server: ServerState, caller: Caller, operation: MultiOperation, t
  */
 function createMember(
   server: ServerState,
-  caller: Caller,
+  caller: RequestContext,
   operation: Extract<MultiOperation, { op: `create${string}` }>,
   transaction: Transaction,
 ): MultiResult {
@@ -138,10 +143,10 @@ function createMember(
 }
 
 function creationOf(server: ServerState, operation: Extract<MultiOperation, { op: `create${string}` }>): Creation {
-  if (server.rules.unknown.has(operation.op)) throw new Malformed();
+  if (server.rules.unknown.has(operation.op)) throw new MalformedRequestError();
   const { flags } = operation;
   if (flags === CreateMode.persistentWithTtl || flags === CreateMode.persistentSequentialWithTtl) {
-    if (operation.op !== "createTtl") throw new Malformed();
+    if (operation.op !== "createTtl") throw new MalformedRequestError();
     return { op: "createTtl", request: operation };
   }
   return { op: flags === CreateMode.container ? "createContainer" : "create", request: operation };
@@ -149,22 +154,22 @@ function creationOf(server: ServerState, operation: Extract<MultiOperation, { op
 
 function deleteNode(
   server: ServerState,
-  { identities }: Caller,
+  { identities }: RequestContext,
   { path, version }: VersionedRequest,
   transaction: Transaction,
 ): void {
   checkHasParent(path);
-  if (server.tree.isOwn(path)) throw refusal(ErrorCode.BAD_ARGUMENTS);
+  if (server.tree.isSystemPath(path)) throw requestError(ErrorCode.BAD_ARGUMENTS);
   server.access.check(existing(server, parentOf(path)).acl, Permission.delete, identities);
   const node = existing(server, path);
   checkVersion(node.version, version);
-  if (node.children.size > 0) throw refusal(ErrorCode.NOT_EMPTY);
+  if (node.children.size > 0) throw requestError(ErrorCode.NOT_EMPTY);
   server.tree.delete(path, transaction);
 }
 
 function setData(
   server: ServerState,
-  { identities }: Caller,
+  { identities }: RequestContext,
   { path, data, version }: SetDataRequest,
   transaction: Transaction,
 ): StatReply {
@@ -177,7 +182,11 @@ function setData(
 }
 
 /** Checks that a znode exists, is readable and has the given version. This makes a transaction conditional. */
-export function checkNode(server: ServerState, { identities }: Caller, { path, version }: VersionedRequest): void {
+export function checkNode(
+  server: ServerState,
+  { identities }: RequestContext,
+  { path, version }: VersionedRequest,
+): void {
   checkPath(path);
   const node = existing(server, path);
   server.access.check(node.acl, Permission.read, identities);

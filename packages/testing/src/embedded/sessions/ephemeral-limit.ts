@@ -1,6 +1,6 @@
 import { EmbeddedServerError } from "../../errors.ts";
 import type { DataTree } from "../tree/data-tree.ts";
-import type { Rules } from "../version.ts";
+import type { VersionTraits } from "../version.ts";
 
 /** The header of the transaction, its digest and the length of its list of paths. */
 const overheadBytes = 48;
@@ -16,7 +16,7 @@ export function ephemeralOverflow(
     rules,
     tree,
     maxRequestBytes,
-  }: { readonly rules: Rules; readonly tree: DataTree; readonly maxRequestBytes: number },
+  }: { readonly rules: VersionTraits; readonly tree: DataTree; readonly maxRequestBytes: number },
   sessionId: bigint,
 ): EmbeddedServerError | undefined {
   const bytes = overheadBytes + tree.lifetimes.pathBytesOf(sessionId);

@@ -26,7 +26,7 @@ export class ExpiryQueue<T> {
     const due = (Math.floor((timers.performance.now() + timeoutMs) / this.#intervalMs) + 1) * this.#intervalMs;
     const before = this.#dueOf.get(item);
     if (before === due) return;
-    if (before !== undefined) this.#leave(item, before);
+    if (before !== undefined) this.#removeFromBucket(item, before);
     this.#dueOf.set(item, due);
     const bucket = this.#buckets.get(due);
     if (bucket === undefined) this.#buckets.set(due, new Set([item]));
@@ -38,7 +38,7 @@ export class ExpiryQueue<T> {
     const due = this.#dueOf.get(item);
     if (due === undefined) return;
     this.#dueOf.delete(item);
-    this.#leave(item, due);
+    this.#removeFromBucket(item, due);
     if (this.#dueOf.size === 0) this.#sleep();
   }
 
@@ -60,7 +60,7 @@ export class ExpiryQueue<T> {
     this.#buckets.clear();
   }
 
-  #leave(item: T, due: number): void {
+  #removeFromBucket(item: T, due: number): void {
     const bucket = this.#buckets.get(due);
     bucket?.delete(item);
     if (bucket?.size === 0) this.#buckets.delete(due);

@@ -1,5 +1,5 @@
 import type { RandomSource } from "@quorate/core";
-import { wallClockMs } from "../clock.ts";
+import { serverTimeMs } from "../clock.ts";
 import { ExpiryQueue } from "./expiry-queue.ts";
 
 /** The connection that serves a session now. */
@@ -39,7 +39,7 @@ export class SessionTracker {
     this.#onExpired = onExpired;
     this.#queue = new ExpiryQueue(tickTimeMs, (session) => this.expire(session));
     // As on a standalone server: 1 in the first byte, then the time, so that ids do not repeat after a restart.
-    this.#nextId = (1n << 56n) | (BigInt.asUintN(40, BigInt(wallClockMs())) << 16n);
+    this.#nextId = (1n << 56n) | (BigInt.asUintN(40, BigInt(serverTimeMs())) << 16n);
   }
 
   get all(): ReadonlyMap<bigint, Session> {

@@ -1,6 +1,6 @@
 import type { Acl } from "@quorate/protocol";
 import { configAcl, openAcl } from "../acl/access-control.ts";
-import { Lifetimes } from "./lifetime-index.ts";
+import { LifetimeIndex } from "./lifetime-index.ts";
 import { nameOf, parentOf } from "./paths.ts";
 import { Quotas, type Usage } from "./quotas.ts";
 import { persistent, type Transaction, Znode, type ZnodeContent } from "./znode.ts";
@@ -31,18 +31,18 @@ interface TreeOptions {
 export class DataTree {
   readonly #nodes = new Map<string, Znode>();
   readonly #onChange: (change: TreeChange) => void;
-  readonly #ownPaths: ReadonlySet<string>;
-  readonly lifetimes: Lifetimes = new Lifetimes();
+  readonly #systemPaths: ReadonlySet<string>;
+  readonly lifetimes: LifetimeIndex = new LifetimeIndex();
   readonly quotas: Quotas = new Quotas(this.#nodes);
   readonly #sequenceSticks: boolean;
   /** The undo log of the current transaction; undefined outside a transaction. */
   #undo: (() => void)[] | undefined;
-  #unseen: (readonly [TreeChange, Usage])[] = [];
+  #uncommitted: (readonly [TreeChange, Usage])[] = [];
 
   constructor(onChange: (change: TreeChange) => void, { hasConfig = true, sequenceSticks = true }: TreeOptions = {}) {
     this.#sequenceSticks = sequenceSticks;
     this.#onChange = onChange;
-    this.#ownPaths = new Set(hasConfig ? [...commonPaths, configPath] : commonPaths);
+    this.#systemPaths = new Set(hasConfig ? [...commonPaths, configPath] : commonPaths);
     this.reset();
   }
 
@@ -55,8 +55,8 @@ export class DataTree {
     return this.#nodes.get(path === "" ? "/" : path);
   }
 
-  isOwn(path: string): boolean {
-    return this.#ownPaths.has(path);
+  isSystemPath(path: string): boolean {
+    return this.#systemPaths.has(path);
   }
 
   /** The parent has to exist, and the path must not. */
@@ -128,8 +128,8 @@ export class DataTree {
     try {
       const result = change();
       this.#undo = undefined;
-      const changes = this.#unseen;
-      this.#unseen = [];
+      const changes = this.#uncommitted;
+      this.#uncommitted = [];
       for (const [seen, usage] of changes) this.#changed(seen, usage);
       return result;
     } catch (error) {
@@ -137,7 +137,7 @@ export class DataTree {
       throw error;
     } finally {
       this.#undo = undefined;
-      this.#unseen = [];
+      this.#uncommitted = [];
     }
   }
 
@@ -150,7 +150,7 @@ export class DataTree {
       this.#nodes.set(path, node);
       if (path !== "/") this.#existing(parentOf(path)).addChild(nameOf(path));
     };
-    for (const path of this.#ownPaths) add(path, path === configPath ? configAcl : openAcl, new Uint8Array(0));
+    for (const path of this.#systemPaths) add(path, path === configPath ? configAcl : openAcl, new Uint8Array(0));
     const config = this.#nodes.get(configPath);
     if (config !== undefined) config.aversion = -1;
   }
@@ -163,7 +163,7 @@ export class DataTree {
       this.#nodes.set(path, node);
       this.lifetimes.add(path, node);
     }
-    for (const path of this.#ownPaths) if (path !== "/") this.#existing(parentOf(path)).addChild(nameOf(path));
+    for (const path of this.#systemPaths) if (path !== "/") this.#existing(parentOf(path)).addChild(nameOf(path));
     for (const change of differences(before, this.#nodes)) this.#onChange(change);
   }
 
@@ -186,7 +186,7 @@ export class DataTree {
   }
 
   #changed(change: TreeChange, usage: Usage): void {
-    if (this.#undo !== undefined) return void this.#unseen.push([change, usage]);
+    if (this.#undo !== undefined) return void this.#uncommitted.push([change, usage]);
     this.quotas.record(change.path, usage);
     this.#onChange(change);
   }

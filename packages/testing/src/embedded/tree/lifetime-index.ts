@@ -3,7 +3,7 @@ import type { Znode } from "./znode.ts";
 const none: ReadonlySet<string> = new Set();
 
 /** An index of the ephemeral znodes by session, and of the containers and TTL nodes. */
-export class Lifetimes {
+export class LifetimeIndex {
   readonly #ephemerals = new Map<bigint, Set<string>>();
   readonly #pathBytes = new Map<bigint, number>();
   /** Paths of containers and TTL nodes. */

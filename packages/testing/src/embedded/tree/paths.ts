@@ -4,7 +4,7 @@ import type { Znode } from "./znode.ts";
  * The characters that ZooKeeper's PathUtils rejects. They include surrogates, so paths are limited to the Basic
  * Multilingual Plane.
  */
-const refused = /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/;
+const forbiddenCharacters = /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/;
 
 /** An empty name, `.` or `..`. */
 const noName = /\/\.{0,2}(?:\/|$)/;
@@ -12,7 +12,7 @@ const noName = /\/\.{0,2}(?:\/|$)/;
 /** Whether a znode can have this path (org.apache.zookeeper.common.PathUtils). */
 export function isValidPath(path: string): boolean {
   if (path === "/") return true;
-  return path.startsWith("/") && !path.endsWith("/") && !refused.test(path) && !noName.test(path);
+  return path.startsWith("/") && !path.endsWith("/") && !forbiddenCharacters.test(path) && !noName.test(path);
 }
 
 /** The parent's path. The root is its own parent. */

@@ -1,18 +1,18 @@
 import { timers } from "@quorate/core/internal";
-import { wallClockMs } from "../clock.ts";
+import { serverTimeMs } from "../clock.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Znode } from "./znode.ts";
 
 /** Finds containers that have lost their last child, and expired TTL nodes (ZooKeeper's ContainerManager). */
-export function overdue(tree: DataTree): readonly string[] {
-  const now = wallClockMs();
+export function findReapable(tree: DataTree): readonly string[] {
+  const now = serverTimeMs();
   return [...tree.lifetimes.reapable].filter((path) => {
     const node = tree.get(path);
-    return node !== undefined && node.children.size === 0 && isOverdue(node, now);
+    return node !== undefined && node.children.size === 0 && isReapable(node, now);
   });
 }
 
-function isOverdue({ lifetime, creations, mtime }: Znode, now: number): boolean {
+function isReapable({ lifetime, creations, mtime }: Znode, now: number): boolean {
   // A container that never had a child is kept, because a client may be about to create one.
   if (lifetime.kind === "container") return creations !== 0;
   return lifetime.kind === "ttl" && now - Number(mtime) > lifetime.ttlMs;

@@ -85,30 +85,30 @@ export class WatchTable {
     acl: readonly Acl[] | undefined,
     skipped?: ReadonlySet<Watcher>,
   ): ReadonlySet<Watcher> {
-    const struck = this.#struck(path, type);
-    for (const watcher of struck) {
+    const triggered = this.#takeTriggered(path, type);
+    for (const watcher of triggered) {
       if (skipped?.has(watcher) !== true) watcher.notify(type, path, acl);
     }
-    return struck;
+    return triggered;
   }
 
-  #struck(path: string, type: WatchEventType): ReadonlySet<Watcher> {
+  #takeTriggered(path: string, type: WatchEventType): ReadonlySet<Watcher> {
     const own = this.#watchers.get(path);
-    if (own === undefined && this.#recursive === 0) return nobody;
-    const struck = new Set<Watcher>();
+    if (own === undefined && this.#recursive === 0) return noWatchers;
+    const triggered = new Set<Watcher>();
     for (const watcher of own ?? []) {
       const mode = this.#modes.get(watcher)?.get(path);
-      if (mode !== "recursive" || type !== "childrenChanged") struck.add(watcher);
+      if (mode !== "recursive" || type !== "childrenChanged") triggered.add(watcher);
       if (mode === "one-shot") this.remove(path, watcher);
     }
-    if (this.#recursive > 0 && type !== "childrenChanged" && path !== "/") this.#addRecursiveAbove(path, struck);
-    return struck;
+    if (this.#recursive > 0 && type !== "childrenChanged" && path !== "/") this.#addRecursiveAbove(path, triggered);
+    return triggered;
   }
 
-  #addRecursiveAbove(path: string, struck: Set<Watcher>): void {
+  #addRecursiveAbove(path: string, triggered: Set<Watcher>): void {
     for (let above = parentOf(path); ; above = parentOf(above)) {
       for (const watcher of this.#watchers.get(above) ?? []) {
-        if (this.#modes.get(watcher)?.get(above) === "recursive") struck.add(watcher);
+        if (this.#modes.get(watcher)?.get(above) === "recursive") triggered.add(watcher);
       }
       if (above === "/") return;
     }
@@ -120,4 +120,4 @@ export class WatchTable {
   }
 }
 
-const nobody: ReadonlySet<Watcher> = new Set();
+const noWatchers: ReadonlySet<Watcher> = new Set();

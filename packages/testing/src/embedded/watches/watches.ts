@@ -2,7 +2,7 @@ import { type Acl, type SetWatches2Request, WatcherType } from "@quorate/protoco
 import type { DataTree, TreeChange } from "../tree/data-tree.ts";
 import { parentOf } from "../tree/paths.ts";
 import type { Znode } from "../tree/znode.ts";
-import type { Rules } from "../version.ts";
+import type { VersionTraits } from "../version.ts";
 import type { Watcher, WatchMode } from "./watch-table.ts";
 import { WatchTable } from "./watch-table.ts";
 
@@ -13,9 +13,9 @@ const forAll: { readonly acl?: readonly Acl[]; readonly parentAcl?: readonly Acl
 export class Watches {
   readonly data: WatchTable = new WatchTable();
   readonly children: WatchTable = new WatchTable();
-  readonly #rules: Rules;
+  readonly #rules: VersionTraits;
 
-  constructor(rules: Rules) {
+  constructor(rules: VersionTraits) {
     this.#rules = rules;
   }
 
@@ -35,15 +35,15 @@ export class Watches {
         this.children.trigger(parentOf(path), "childrenChanged", parentAcl);
         return;
       case "deleted": {
-        const struck = this.data.trigger(path, type, acl);
-        this.children.trigger(path, type, acl, struck);
+        const triggered = this.data.trigger(path, type, acl);
+        this.children.trigger(path, type, acl, triggered);
         this.children.trigger(parentOf(path), "childrenChanged", parentAcl);
       }
     }
   }
 
   /** Adds a persistent or recursive watch. */
-  addLasting(path: string, watcher: Watcher, mode: Exclude<WatchMode, "one-shot">): void {
+  addPersistent(path: string, watcher: Watcher, mode: Exclude<WatchMode, "one-shot">): void {
     this.data.add(path, watcher, mode);
     this.children.add(path, watcher, mode);
   }
@@ -88,8 +88,8 @@ export class Watches {
       else if (node.pzxid > relativeZxid) watcher.notify("childrenChanged", path, aclOf(node));
       else this.children.add(path, watcher, "one-shot");
     }
-    for (const path of request.persistentWatches) this.addLasting(path, watcher, "persistent");
-    for (const path of request.persistentRecursiveWatches) this.addLasting(path, watcher, "recursive");
+    for (const path of request.persistentWatches) this.addPersistent(path, watcher, "persistent");
+    for (const path of request.persistentRecursiveWatches) this.addPersistent(path, watcher, "recursive");
   }
 
   #tables(type: number): readonly WatchTable[] {

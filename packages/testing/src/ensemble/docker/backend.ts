@@ -22,7 +22,7 @@ export const ensembleLabel = "org.quorate.ensemble";
 export const memberLabel = "org.quorate.member";
 
 /** Whether a Docker daemon is reachable. */
-export async function dockerAnswers(): Promise<boolean> {
+export async function isDockerReachable(): Promise<boolean> {
   try {
     await getContainerRuntimeClient();
     return true;
@@ -136,7 +136,7 @@ function withListenEverywhere(plan: EnsemblePlan): EnsemblePlan {
   return { ...plan, config: { quorumListenOnAllIPs: "true", ...plan.config } };
 }
 
-interface Surroundings {
+interface ContainerSettings {
   readonly network: string;
   /** The address where Docker publishes the ports; all addresses if undefined. */
   readonly address: string | undefined;
@@ -154,7 +154,7 @@ const noWait: WaitStrategy = {
 async function startContainer(
   plan: EnsemblePlan,
   member: MemberPlan,
-  { network, address, labels }: Surroundings,
+  { network, address, labels }: ContainerSettings,
 ): Promise<string> {
   const peers = plan.members.map(({ id, role }): PeerAddress => {
     const host = id === member.id ? ownHost(plan, hostOf(id)) : hostOf(id);

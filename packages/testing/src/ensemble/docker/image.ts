@@ -2,15 +2,16 @@ import { realTimers } from "@quorate/core/internal";
 import { type ContainerRuntimeClient, getContainerRuntimeClient, ImageName } from "testcontainers";
 
 /** Docker itself waits 30 s or more for an unresponsive registry. */
-const registryBoundMs = 10_000;
+const registryTimeoutMs = 10_000;
 
 /** Pulls the image if it is missing. @returns the reason if that fails */
-export async function whyNoImage(image: string): Promise<string | undefined> {
+export async function pullIfMissing(image: string): Promise<string | undefined> {
   try {
     const client = await getContainerRuntimeClient();
     const name = ImageName.fromString(image);
     if (await client.image.exists(name)) return undefined;
-    if (!(await registryAnswers(client, image))) return `the registry did not respond within ${registryBoundMs / 1000} s`;
+    if (!(await isRegistryReachable(client, image)))
+      return `the registry did not respond within ${registryTimeoutMs / 1000} s`;
     await client.image.pull(name);
     // A pull that fails halfway does not reject.
     return (await client.image.exists(name)) ? undefined : "the download was not completed";
@@ -22,9 +23,9 @@ export async function whyNoImage(image: string): Promise<string | undefined> {
 }
 
 /** An error response also counts as reachable: the pull has the credentials, and will report the reason. */
-async function registryAnswers(client: ContainerRuntimeClient, image: string): Promise<boolean> {
+async function isRegistryReachable(client: ContainerRuntimeClient, image: string): Promise<boolean> {
   const controller = new AbortController();
-  const timer = realTimers.setTimeout(() => controller.abort(), registryBoundMs);
+  const timer = realTimers.setTimeout(() => controller.abort(), registryTimeoutMs);
   const request = { path: `/distribution/${image}/json`, method: "GET", statusCodes: { 200: true } };
   // `getImage().distribution()` sends the same request, but cannot be aborted.
   const error = await new Promise<Error | null>((resolve) => {

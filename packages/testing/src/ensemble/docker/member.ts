@@ -6,8 +6,8 @@ import { waitFor } from "../wait.ts";
 
 type Container = ReturnType<ContainerRuntimeClient["container"]["getById"]>;
 
-const stopBoundS = 10;
-const pauseBoundMs = 30_000;
+const stopTimeoutS = 10;
+const pauseTimeoutMs = 30_000;
 const logLines = 40;
 
 /** A member in a container. It uses Docker's API directly, because Testcontainers cannot inject most faults. */
@@ -54,7 +54,7 @@ export class DockerMember implements BackendMember {
 
   async stop(): Promise<void> {
     this.forgetAddresses();
-    await this.#container.stop({ t: stopBoundS });
+    await this.#container.stop({ t: stopTimeoutS });
   }
 
   async kill(): Promise<void> {
@@ -68,18 +68,18 @@ export class DockerMember implements BackendMember {
    * out. runc then resumes the container and fails, so this method retries.
    */
   async pause(): Promise<void> {
-    let refusal: unknown;
+    let lastError: unknown;
     const tryToPause = async (): Promise<true | undefined> => {
       try {
         await this.#container.pause();
         return true;
       } catch (error) {
         if (!String(error).includes("unable to freeze")) throw error;
-        refusal = error;
+        lastError = error;
         return undefined;
       }
     };
-    await waitFor(tryToPause, () => `${String(refusal)}, despite retries,`, { timeoutMs: pauseBoundMs });
+    await waitFor(tryToPause, () => `${String(lastError)}, despite retries,`, { timeoutMs: pauseTimeoutMs });
   }
 
   async resume(): Promise<void> {

@@ -7,11 +7,11 @@ import type { ProxyTarget } from "../../proxy/proxied-connection.ts";
 import type { BackendMember } from "../backend.ts";
 import { isFree } from "../free-ports.ts";
 import type { ProcessCommand } from "../process/member.ts";
-import { untilStopped, waitFor } from "../wait.ts";
+import { waitFor, waitUntilStopped } from "../wait.ts";
 
-const stopBoundMs = 10_000;
-const killBoundMs = 5000;
-const portBoundMs = 2000;
+const stopTimeoutMs = 10_000;
+const killTimeoutMs = 5000;
+const portTimeoutMs = 2000;
 const logLines = 40;
 
 /** A member that runs as a detached process. Other processes find it through its pid file. */
@@ -60,17 +60,19 @@ export class DetachedMember implements BackendMember {
   }
 
   async stop(): Promise<void> {
-    if (!(await this.#end("SIGTERM", stopBoundMs))) await this.kill();
+    if (!(await this.#end("SIGTERM", stopTimeoutMs))) await this.kill();
   }
 
   async kill(): Promise<void> {
-    if (await this.#end("SIGKILL", killBoundMs)) return;
-    throw new EnsembleError(`member ${this.#id} is still running ${killBoundMs} ms after SIGKILL`, { memberId: this.#id });
+    if (await this.#end("SIGKILL", killTimeoutMs)) return;
+    throw new EnsembleError(`member ${this.#id} is still running ${killTimeoutMs} ms after SIGKILL`, {
+      memberId: this.#id,
+    });
   }
 
   async pause(): Promise<void> {
     const pid = await this.#signal("SIGSTOP");
-    if (pid !== undefined) await untilStopped(pid);
+    if (pid !== undefined) await waitUntilStopped(pid);
   }
 
   async resume(): Promise<void> {
@@ -86,14 +88,14 @@ export class DetachedMember implements BackendMember {
   async #untilPortIsFree(): Promise<void> {
     const check = async (): Promise<true | undefined> => ((await isFree(this.#clientPort)) ? true : undefined);
     const problem = `port ${this.#clientPort} is still taken by another process`;
-    await waitFor(check, () => problem, { timeoutMs: portBoundMs });
+    await waitFor(check, () => problem, { timeoutMs: portTimeoutMs });
   }
 
   /** Sends the signal. @returns whether the process exited within the timeout */
-  async #end(signal: NodeJS.Signals, boundMs: number): Promise<boolean> {
+  async #end(signal: NodeJS.Signals, timeoutMs: number): Promise<boolean> {
     await this.#signal(signal);
     const hasEnded = async (): Promise<true | undefined> => ((await this.isAlive()) ? undefined : true);
-    const isOver = await waitFor(hasEnded, () => "", { timeoutMs: boundMs }).catch(() => false);
+    const isOver = await waitFor(hasEnded, () => "", { timeoutMs: timeoutMs }).catch(() => false);
     if (isOver) await rm(this.#pidFile, { force: true });
     return isOver;
   }

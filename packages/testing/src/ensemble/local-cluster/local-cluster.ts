@@ -19,7 +19,7 @@ export interface LocalClusterOptions
   readonly firstPort?: number;
 }
 
-const standingOptions: OptionNames<LocalClusterOptions> = defineOptions({
+const clusterOptions: OptionNames<LocalClusterOptions> = defineOptions({
   nodes: true,
   observers: true,
   provider: true,
@@ -35,7 +35,7 @@ export interface LocalClusterMemberStatus extends MemberStatus {
   readonly address: string;
 }
 
-const readyBoundMs = 60_000;
+const readyTimeoutMs = 60_000;
 
 /**
  * An ensemble for local development that outlives the process that created it. Its members run on this machine on fixed
@@ -68,7 +68,7 @@ export class LocalCluster {
    *   install); InvalidArgumentError
    */
   static async create(path: string, options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    checkOptions(options, standingOptions, { op: "create" });
+    checkOptions(options, clusterOptions, { op: "create" });
     const directory = resolve(path);
     if ((await readDescription(directory)) !== undefined)
       throw new EnsembleError(`an ensemble already exists in ${directory}`);
@@ -178,7 +178,7 @@ export class LocalCluster {
    */
   async ready(options: ReadyOptions = {}): Promise<void> {
     checkOptions(options, callOptionNames, { op: "ready" });
-    const { timeoutMs = readyBoundMs, signal } = options;
+    const { timeoutMs = readyTimeoutMs, signal } = options;
     const alive = await Promise.all(
       this.members.map(async ({ id }) => ((await this.#member(id).isAlive()) ? [id] : [])),
     );

@@ -6,10 +6,10 @@ import { realTimers } from "@quorate/core/internal";
 import { EnsembleError } from "../../errors.ts";
 import type { ProxyTarget } from "../../proxy/proxied-connection.ts";
 import type { BackendMember, ClientPort } from "../backend.ts";
-import { untilStopped } from "../wait.ts";
+import { waitUntilStopped } from "../wait.ts";
 import { type JavaRuntime, javaRuntime } from "./java-runtime.ts";
 
-const stopBoundMs = 10_000;
+const stopTimeoutMs = 10_000;
 const logLines = 40;
 
 /** How to run a member: a program with its arguments, and the file for its output. */
@@ -89,7 +89,7 @@ export class ProcessMember implements BackendMember {
   async stop(): Promise<void> {
     const running = this.#running;
     if (running === undefined) return;
-    const timer = realTimers.setTimeout(() => running.child.kill("SIGKILL"), stopBoundMs);
+    const timer = realTimers.setTimeout(() => running.child.kill("SIGKILL"), stopTimeoutMs);
     running.child.kill("SIGTERM");
     await running.exited;
     realTimers.clearTimeout(timer);
@@ -102,7 +102,7 @@ export class ProcessMember implements BackendMember {
 
   async pause(): Promise<void> {
     const pid = this.#signal("SIGSTOP");
-    await untilStopped(pid);
+    await waitUntilStopped(pid);
   }
 
   async resume(): Promise<void> {

@@ -3,10 +3,10 @@ import { checkSequenceCounter, type EmbeddedServerOptions, resolveServerOptions 
 import { ephemeralOverflow } from "../../embedded/sessions/ephemeral-limit.ts";
 import { type Duration, millisecondsOf } from "../time/duration.ts";
 import { checkClockOffset, type Host } from "../time/host.ts";
-import type { Ground } from "../world-context.ts";
+import type { WorldContext } from "../world-context.ts";
 import { type Commit, type EnsembleSnapshot, History } from "./history.ts";
 import { Member, type Peers } from "./member.ts";
-import { checkDeletable, type Entry } from "./proposal.ts";
+import { checkDeletable, type LogEntry } from "./proposal.ts";
 import type { Leader } from "./roles.ts";
 import { majorityOf } from "./roles.ts";
 
@@ -42,26 +42,26 @@ export interface EnsembleSettings
 /** A simulated ensemble: ZooKeeper servers that replicate one tree. */
 export class SimulatedEnsemble {
   readonly members: readonly Member[];
-  readonly #ground: Ground;
+  readonly #world: WorldContext;
   /** Runs elections. The simulation does not model the election messages of real servers. */
-  readonly #referee: Host;
+  readonly #electionHost: Host;
   #epoch = 0;
   #isElecting = false;
-  readonly #history = new History(() => this.#ground.now);
+  readonly #history = new History(() => this.#world.now);
   #reapsEagerly = false;
   #isReapDue = false;
 
   /** @param name the prefix of its members' names */
-  constructor(ground: Ground, name: string, { members: size = 3, ...options }: EnsembleSettings) {
+  constructor(world: WorldContext, name: string, { members: size = 3, ...options }: EnsembleSettings) {
     checkInteger("members", size, { min: 1, max: Number.MAX_SAFE_INTEGER });
-    this.#ground = ground;
-    this.#referee = ground.host("election", "server");
+    this.#world = world;
+    this.#electionHost = world.host("election", "server");
     const peers: Peers = {
-      ground,
+      world,
       name,
       size,
-      options: resolveServerOptions({ tickTimeMs: 2_000, ...options, listen: false, random: ground.random }),
-      looks: () => this.#electSoon(),
+      options: resolveServerOptions({ tickTimeMs: 2_000, ...options, listen: false, random: world.random }),
+      startElection: () => this.#electSoon(),
       died: (member) => this.#died(member),
       applied: (member, entry) => this.#applied(member, entry),
     };
@@ -85,13 +85,13 @@ export class SimulatedEnsemble {
 
   /** Kills the member immediately. Its data on disk is kept. */
   kill(id: number): void {
-    this.#tell(id, "is killed");
+    this.#logEvent(id, "is killed");
     this.member(id).kill();
   }
 
   /** Starts a member that was killed. */
   start(id: number): void {
-    this.#tell(id, "starts");
+    this.#logEvent(id, "starts");
     this.member(id).start();
   }
 
@@ -102,25 +102,25 @@ export class SimulatedEnsemble {
 
   /** Pauses the process: its connections stay open and silent until `resume()`. */
   pause(id: number): void {
-    this.#tell(id, "is paused");
+    this.#logEvent(id, "is paused");
     this.member(id).host.freeze();
   }
 
   resume(id: number): void {
-    this.#tell(id, "resumes");
+    this.#logEvent(id, "resumes");
     this.member(id).host.thaw();
   }
 
   /** Partitions these members from all others. Clients still reach every member. */
   partition(ids: readonly number[]): void {
-    this.#ground.story.add(
+    this.#world.eventLog.add(
       () => `${ids.map((id) => this.member(id).name).join(" and ")} cannot reach the other servers`,
     );
     this.#silence((one, other) => ids.includes(one.id) !== ids.includes(other.id));
   }
 
   heal(): void {
-    this.#ground.story.add(() => "the partition heals");
+    this.#world.eventLog.add(() => "the partition heals");
     this.#silence(() => false);
   }
 
@@ -134,7 +134,7 @@ export class SimulatedEnsemble {
    * at any time.
    */
   setEagerReaping(isOn: boolean): void {
-    this.#ground.story.add(() => `eager reaping of containers is ${isOn ? "on" : "off"}`);
+    this.#world.eventLog.add(() => `eager reaping of containers is ${isOn ? "on" : "off"}`);
     this.#reapsEagerly = isOn;
     if (isOn) this.reapContainers();
   }
@@ -162,7 +162,7 @@ export class SimulatedEnsemble {
 
   /** Takes a backup of the committed data, as it is now or as it was `ago`. */
   snapshot({ ago = 0 }: { readonly ago?: Duration } = {}): EnsembleSnapshot {
-    return this.#history.snapshot(this.#ground.now - millisecondsOf(ago));
+    return this.#history.snapshot(this.#world.now - millisecondsOf(ago));
   }
 
   /**
@@ -174,7 +174,7 @@ export class SimulatedEnsemble {
    */
   restore(snapshot: EnsembleSnapshot): void {
     this.#history.restore(snapshot, (entries) => {
-      this.#ground.story.add(() => `an operator restores the backup of ${(snapshot.takenAt / 1000).toFixed(3)} s`);
+      this.#world.eventLog.add(() => `an operator restores the backup of ${(snapshot.takenAt / 1000).toFixed(3)} s`);
       for (const member of this.members) member.kill();
       for (const member of this.members) member.restore(entries);
       this.#epoch = this.member(1).log.epoch;
@@ -186,7 +186,7 @@ export class SimulatedEnsemble {
   /** Steps a member's wall clock to this far ahead of the true time; 0 corrects it. The leader's clock sets `ctime` and `mtime`. */
   setClockOffset(id: number, offsetMs: number): void {
     checkClockOffset(offsetMs);
-    this.#tell(id, `has a wall clock that is off by ${offsetMs} ms`);
+    this.#logEvent(id, `has a wall clock that is off by ${offsetMs} ms`);
     this.member(id).setClockOffset(offsetMs);
   }
 
@@ -202,34 +202,34 @@ export class SimulatedEnsemble {
 
   #atLeader(act: (leading: Leader) => void): void {
     const { leader } = this;
-    const retry = (): void => void this.#referee.after(operatorPollMs, () => this.#atLeader(act));
+    const retry = (): void => void this.#electionHost.after(operatorPollMs, () => this.#atLeader(act));
     if (leader?.host.isRunning !== true) return retry();
     leader.host.after(0, () => (leader.role.name === "leading" ? act(leader.role) : retry()));
   }
 
-  #applied({ state }: Member, entry: Entry): void {
+  #applied({ state }: Member, entry: LogEntry): void {
     if (!this.#history.add(entry, state)) return;
     const { proposal } = entry;
     if (this.#reapsEagerly) this.#reapSoon();
     const overflow = proposal.kind === "request" ? ephemeralOverflow(state, proposal.sessionId) : undefined;
-    if (overflow !== undefined) this.#ground.watch("the ensemble", () => Promise.reject(overflow));
+    if (overflow !== undefined) this.#world.supervise("the ensemble", () => Promise.reject(overflow));
   }
 
   #reapSoon(): void {
     if (this.#isReapDue) return;
     this.#isReapDue = true;
-    this.#referee.after(this.#ground.random.between(0, eagerReapMs), () => {
+    this.#electionHost.after(this.#world.random.between(0, eagerReapMs), () => {
       this.#isReapDue = false;
       this.reapContainers();
     });
   }
 
-  #tell(id: number, what: string): void {
-    this.#ground.story.add(() => `${this.member(id).name} ${what}`);
+  #logEvent(id: number, what: string): void {
+    this.#world.eventLog.add(() => `${this.member(id).name} ${what}`);
   }
 
   #silence(isSilent: (one: Member, other: Member) => boolean): void {
-    const { network } = this.#ground;
+    const { network } = this.#world;
     for (const one of this.members) {
       for (const other of this.members) {
         if (one !== other) network.link(one.host, other.host).setSilent(isSilent(one, other));
@@ -244,7 +244,7 @@ export class SimulatedEnsemble {
   #electSoon(): void {
     if (this.#isElecting) return;
     this.#isElecting = true;
-    this.#referee.after(this.#ground.random.between(...electionMs), () => {
+    this.#electionHost.after(this.#world.random.between(...electionMs), () => {
       this.#isElecting = false;
       this.#elect();
     });
@@ -259,7 +259,7 @@ export class SimulatedEnsemble {
       const { role } = leader;
       if (role.name !== "leading") continue;
       for (const member of looking) {
-        if (!this.#canTalk(leader, member)) continue;
+        if (!this.#canReach(leader, member)) continue;
         found.add(member);
         leader.host.after(0, () => leader.role === role && role.admit(member));
       }
@@ -268,7 +268,7 @@ export class SimulatedEnsemble {
     const best = this.#best(free);
     if (best !== undefined) {
       const epoch = ++this.#epoch;
-      const voters = free.filter((member) => member !== best && this.#canTalk(best, member));
+      const voters = free.filter((member) => member !== best && this.#canReach(best, member));
       // The promise takes effect immediately, so that an earlier leader cannot commit changes that the new one lacks.
       for (const member of [best, ...voters]) member.log.promised = epoch;
       best.host.after(0, () => {
@@ -287,7 +287,7 @@ export class SimulatedEnsemble {
    */
   #best(looking: readonly Member[]): Member | undefined {
     const votesFor = (one: Member): number =>
-      looking.filter((other) => this.#canTalk(one, other) && !other.log.isAheadOf(one.log)).length;
+      looking.filter((other) => this.#canReach(one, other) && !other.log.isAheadOf(one.log)).length;
     return looking
       .filter((one) => votesFor(one) >= majorityOf(this.members.length))
       .reduce<Member | undefined>(
@@ -296,8 +296,8 @@ export class SimulatedEnsemble {
       );
   }
 
-  #canTalk(one: Member, other: Member): boolean {
-    const { network } = this.#ground;
+  #canReach(one: Member, other: Member): boolean {
+    const { network } = this.#world;
     return (
       one === other || !(network.link(one.host, other.host).isSilent || network.link(other.host, one.host).isSilent)
     );

@@ -1,5 +1,5 @@
-import type { Entry } from "./proposal.ts";
-import type { Follower, Leader, Peer, Self, Tie } from "./roles.ts";
+import type { LogEntry } from "./proposal.ts";
+import type { Follower, FollowerConnection, Leader, Peer, Self } from "./roles.ts";
 import { syncLimitTicks } from "./roles.ts";
 
 /** The follower role: replicates the leader's log. */
@@ -7,7 +7,7 @@ export class Following implements Follower {
   readonly name = "following" as const;
   readonly leader: Peer;
   readonly #leading: Leader;
-  readonly #tie: Tie;
+  readonly #connection: FollowerConnection;
   readonly #self: Self;
   readonly #timer: ReturnType<typeof setInterval>;
   /** The sessions that were active since the last report to the leader, with their timeouts. */
@@ -16,15 +16,15 @@ export class Following implements Follower {
   /** True once the leader has a quorum and this member has all previously committed changes. */
   isActive = false;
 
-  constructor(self: Self, leader: Peer, leading: Leader, tie: Tie) {
+  constructor(self: Self, leader: Peer, leading: Leader, connection: FollowerConnection) {
     this.#self = self;
     this.leader = leader;
     this.#leading = leading;
-    this.#tie = tie;
+    this.#connection = connection;
     this.#heardAt = self.host.monotonicMs;
     this.#timer = setInterval(() => {
       // After a freeze, handle the queued messages first.
-      if (this.#isAlone) self.host.after(0, () => this.#isAlone && self.role === this && self.look());
+      if (this.#isAlone) self.host.after(0, () => this.#isAlone && self.role === this && self.startLooking());
     }, self.tickTimeMs / 2);
     this.#acknowledge();
   }
@@ -41,7 +41,7 @@ export class Following implements Follower {
     this.#touched.set(sessionId, timeoutMs);
   }
 
-  proposed(at: number, entry: Entry): void {
+  proposed(at: number, entry: LogEntry): void {
     const { log } = this.#self;
     if (at !== log.length) return;
     log.append(entry);
@@ -57,13 +57,13 @@ export class Following implements Follower {
     this.#heardAt = this.#self.host.monotonicMs;
     const touched = this.#touched;
     this.#touched = new Map();
-    this.ask((leading) => leading.heard(this.#self, touched));
+    this.sendToLeader((leading) => leading.onHeartbeat(this.#self, touched));
   }
 
   /** Sends a request to the leader. It is dropped if the leader has stepped down or disconnected this member. */
-  ask(question: (leading: Leader) => void): void {
-    this.#self.tell(this.leader, () => {
-      if (this.#tie.isOpen && this.leader.role === this.#leading) question(this.#leading);
+  sendToLeader(request: (leading: Leader) => void): void {
+    this.#self.send(this.leader, () => {
+      if (this.#connection.isOpen && this.leader.role === this.#leading) request(this.#leading);
     });
   }
 
@@ -73,6 +73,6 @@ export class Following implements Follower {
 
   #acknowledge(): void {
     const { length } = this.#self.log;
-    this.ask((leading) => leading.acknowledged(this.#self, length));
+    this.sendToLeader((leading) => leading.acknowledged(this.#self, length));
   }
 }

@@ -1,6 +1,6 @@
 import type { Stat } from "@quorate/protocol";
 import type { ServerState } from "../../embedded/server-state.ts";
-import type { Entry } from "./proposal.ts";
+import type { LogEntry } from "./proposal.ts";
 
 /** A znode after a commit. Later commits mutate this object, so copy any values that you keep. */
 export interface CommittedZnode {
@@ -34,7 +34,7 @@ export interface EnsembleSnapshot {
 }
 
 interface Dated {
-  readonly entry: Entry;
+  readonly entry: LogEntry;
   readonly at: number;
 }
 
@@ -56,7 +56,7 @@ export class History {
   }
 
   /** @returns false for a duplicate: every member applies each change, and applies it again when it replays its log */
-  add(entry: Entry, { tree }: ServerState): boolean {
+  add(entry: LogEntry, { tree }: ServerState): boolean {
     const { zxid, proposal } = entry;
     if (this.#isRestoring || zxid <= (this.#changes.at(-1)?.entry.zxid ?? 0n)) return false;
     this.#changes.push({ entry, at: this.#now() });
@@ -76,7 +76,7 @@ export class History {
    * @param load loads the entries into the members, and returns the state of one member
    * @throws RangeError if this ensemble did not take the snapshot
    */
-  restore(snapshot: EnsembleSnapshot, load: (entries: readonly Entry[]) => ServerState): void {
+  restore(snapshot: EnsembleSnapshot, load: (entries: readonly LogEntry[]) => ServerState): void {
     const changes = this.#snapshots.get(snapshot);
     if (changes === undefined) throw new RangeError("the snapshot must come from snapshot() of the same ensemble");
     // Stopping members replay their old logs, which must not count as new commits.

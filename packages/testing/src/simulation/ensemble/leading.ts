@@ -1,19 +1,19 @@
 import { ErrorCode } from "@quorate/protocol";
-import type { Claim } from "../../embedded/authority.ts";
+import type { ResumeRequest } from "../../embedded/authority.ts";
 import { ExpiryQueue } from "../../embedded/sessions/expiry-queue.ts";
-import { overdue } from "../../embedded/tree/reaper.ts";
-import type { Proposal, Ticket } from "./proposal.ts";
-import type { Leader, Peer, Role, Self, Tie } from "./roles.ts";
+import { findReapable } from "../../embedded/tree/reaper.ts";
+import type { Proposal, RequestOrigin } from "./proposal.ts";
+import type { FollowerConnection, Leader, Peer, Role, Self } from "./roles.ts";
 import { majorityOf, syncLimitTicks } from "./roles.ts";
 
-interface Voter extends Tie {
+interface Voter extends FollowerConnection {
   readonly peer: Peer;
   /** The member's role before it starts following. */
   readonly was: Role;
   /** Length of the leader's log that the member has on its disk. */
   acknowledged: number;
   /** The committed log length that was last sent to the member; undefined before the first message. */
-  toldCommitted: number | undefined;
+  sentCommitted: number | undefined;
   heardAt: number;
   /** Whether the member had timed out at the last heartbeat. */
   wasSilent: boolean;
@@ -40,7 +40,7 @@ export class Leading implements Leader {
     this.#size = size;
     self.log.promised = epoch;
     this.#expiry = new ExpiryQueue(self.tickTimeMs, (sessionId) => this.propose({ kind: "close", sessionId }));
-    this.#every(self.tickTimeMs / 2, () => this.#beat());
+    this.#every(self.tickTimeMs / 2, () => this.#heartbeat());
     this.#every(self.containerCheckIntervalMs, () => this.reap());
   }
 
@@ -54,7 +54,7 @@ export class Leading implements Leader {
   }
 
   reap(): void {
-    if (this.#isActive) for (const path of overdue(this.#self.state.tree)) this.propose({ kind: "reap", path });
+    if (this.#isActive) for (const path of findReapable(this.#self.state.tree)) this.propose({ kind: "reap", path });
   }
 
   admit(peer: Peer): void {
@@ -62,7 +62,7 @@ export class Leading implements Leader {
     const { role } = peer;
     if (role.name !== "looking") return;
     // The member has seen a later leader or a longer log, so a new election is needed.
-    if (peer.log.promised > this.epoch || peer.log.isAheadOf(log)) return this.#self.look();
+    if (peer.log.promised > this.epoch || peer.log.isAheadOf(log)) return this.#self.startLooking();
     // The member is already joining this leader. A new connection would close the one that it is about to use.
     if (this.#followers.get(peer.id)?.was === role) return;
     this.#forget(peer);
@@ -72,31 +72,31 @@ export class Leading implements Leader {
       was: role,
       isOpen: true,
       acknowledged: 0,
-      toldCommitted: undefined,
+      sentCommitted: undefined,
       heardAt: host.monotonicMs,
       wasSilent: false,
     };
     this.#followers.set(peer.id, voter);
     // If the member has followed another leader in the meantime, it needs different entries, so these are discarded.
-    this.#self.tell(peer, () => peer.role === role && peer.follow(this.#self, this, voter, from, entries));
+    this.#self.send(peer, () => peer.role === role && peer.follow(this.#self, this, voter, from, entries));
   }
 
   lost(peer: Peer): void {
-    if (this.#forget(peer)) this.#leave(peer);
-    if (this.#followers.size + 1 < majorityOf(this.#size)) this.#self.look();
+    if (this.#forget(peer)) this.#disconnect(peer);
+    if (this.#followers.size + 1 < majorityOf(this.#size)) this.#self.startLooking();
   }
 
-  propose(proposal: Proposal, ticket?: Ticket): void {
+  propose(proposal: Proposal, origin?: RequestOrigin): void {
     const { log, host } = this.#self;
     const zxid = (BigInt(this.epoch) << 32n) + BigInt(++this.#counter);
-    const err = this.#considered(proposal, ticket);
+    const err = this.#validate(proposal, origin);
     const committedZxid = this.#self.state.lastZxid;
-    const entry = { zxid, time: BigInt(Math.floor(host.wallMs)), committedZxid, proposal, err, ticket };
-    this.#self.tellStory(entry);
+    const entry = { zxid, time: BigInt(Math.floor(host.wallMs)), committedZxid, proposal, err, origin };
+    this.#self.logEntry(entry);
     const at = log.length;
     log.append(entry);
     for (const { peer } of this.#followers.values()) {
-      this.#self.tell(peer, () => peer.following(this.epoch)?.proposed(at, entry));
+      this.#self.send(peer, () => peer.following(this.epoch)?.proposed(at, entry));
     }
     this.#commit();
   }
@@ -106,10 +106,10 @@ export class Leading implements Leader {
     if (follower === undefined) return;
     follower.acknowledged = Math.max(follower.acknowledged, length);
     this.#commit();
-    if (this.#isActive) this.#tellCommitted(follower);
+    if (this.#isActive) this.#sendCommit(follower);
   }
 
-  heard(peer: Peer, sessions: ReadonlyMap<bigint, number>): void {
+  onHeartbeat(peer: Peer, sessions: ReadonlyMap<bigint, number>): void {
     const follower = this.#followers.get(peer.id);
     if (follower !== undefined) follower.heardAt = this.#self.host.monotonicMs;
     for (const [sessionId, timeoutMs] of sessions) this.touch(sessionId, timeoutMs);
@@ -119,7 +119,7 @@ export class Leading implements Leader {
     if (this.#servedBy.has(sessionId)) this.#expiry.touch(sessionId, timeoutMs);
   }
 
-  revalidate({ sessionId, password, timeoutMs }: Claim, memberId: number): boolean {
+  revalidate({ sessionId, password, timeoutMs }: ResumeRequest, memberId: number): boolean {
     const session = this.#self.state.sessions.all.get(sessionId);
     if (!this.#servedBy.has(sessionId) || session?.password.equals(password) !== true) return false;
     this.#servedBy.set(sessionId, memberId);
@@ -142,7 +142,7 @@ export class Leading implements Leader {
     this.#servedBy.clear();
     this.#expiry.clear();
     for (const stop of this.#timers) stop();
-    for (const { peer } of this.#followers.values()) this.#leave(peer);
+    for (const { peer } of this.#followers.values()) this.#disconnect(peer);
     this.#followers.clear();
   }
 
@@ -154,25 +154,25 @@ export class Leading implements Leader {
   }
 
   /** Closes the connection to a follower, which notices when the message arrives. */
-  #leave(peer: Peer): void {
-    this.#self.tell(peer, () => peer.following(this.epoch) !== undefined && peer.look());
+  #disconnect(peer: Peer): void {
+    this.#self.send(peer, () => peer.following(this.epoch) !== undefined && peer.startLooking());
   }
 
   /**
    * Validates a proposal and updates session ownership before the vote. @returns an error code if it is rejected;
    * otherwise 0
    */
-  #considered(proposal: Proposal, ticket: Ticket | undefined): number {
-    if (proposal.kind === "open") this.#track(proposal.sessionId, proposal.timeoutMs, ticket?.memberId);
+  #validate(proposal: Proposal, origin: RequestOrigin | undefined): number {
+    if (proposal.kind === "open") this.#track(proposal.sessionId, proposal.timeoutMs, origin?.memberId);
     if (proposal.kind === "close") {
       this.#servedBy.delete(proposal.sessionId);
       this.#expiry.remove(proposal.sessionId);
     }
-    if (proposal.kind !== "request" || ticket === undefined) return 0;
+    if (proposal.kind !== "request" || origin === undefined) return 0;
     const { sessionId } = proposal;
     if (!this.#servedBy.has(sessionId)) return ErrorCode.SESSION_EXPIRED;
-    if (!this.isServedBy(sessionId, ticket.memberId)) return ErrorCode.SESSION_MOVED;
-    this.#servedBy.set(sessionId, ticket.memberId);
+    if (!this.isServedBy(sessionId, origin.memberId)) return ErrorCode.SESSION_MOVED;
+    this.#servedBy.set(sessionId, origin.memberId);
     return 0;
   }
 
@@ -181,21 +181,21 @@ export class Leading implements Leader {
     this.touch(sessionId, timeoutMs);
   }
 
-  #beat(): void {
+  #heartbeat(): void {
     const { host, tickTimeMs } = this.#self;
     for (const follower of [...this.#followers.values()]) {
       const { peer, heardAt, wasSilent } = follower;
       follower.wasSilent = host.monotonicMs - heardAt > syncLimitTicks * tickTimeMs;
       // A leader that was frozen keeps serving its clients for one more heartbeat.
       if (follower.wasSilent && wasSilent) this.lost(peer);
-      else this.#self.tell(peer, () => peer.following(this.epoch)?.pinged());
+      else this.#self.send(peer, () => peer.following(this.epoch)?.pinged());
     }
   }
 
   /** Commits every change that a majority has on disk, including those that earlier leaders had proposed. */
   #commit(): void {
     const { log, state } = this.#self;
-    const committed = this.#onMostDisks();
+    const committed = this.#majorityLength();
     const isNew = !this.#isActive && committed === log.length;
     if (committed <= log.committed && !isNew) return;
     this.#self.commit(committed);
@@ -204,14 +204,14 @@ export class Leading implements Leader {
       log.epoch = this.epoch;
       for (const { id, timeoutMs } of state.sessions.all.values()) this.#track(id, timeoutMs);
     }
-    if (this.#isActive) for (const follower of this.#followers.values()) this.#tellCommitted(follower);
+    if (this.#isActive) for (const follower of this.#followers.values()) this.#sendCommit(follower);
     const due = this.#syncs.filter(({ upTo }) => upTo <= committed);
     this.#syncs = this.#syncs.filter(({ upTo }) => upTo > committed);
     for (const { done } of due) done();
   }
 
   /** Length of the log that a majority has on its disks. */
-  #onMostDisks(): number {
+  #majorityLength(): number {
     const others = majorityOf(this.#size) - 1;
     if (others === 0) return this.#self.log.length;
     let most = 0;
@@ -223,12 +223,12 @@ export class Leading implements Leader {
     return most;
   }
 
-  #tellCommitted(follower: Voter): void {
+  #sendCommit(follower: Voter): void {
     const { committed } = this.#self.log;
-    if (committed === follower.toldCommitted) return;
-    follower.toldCommitted = committed;
+    if (committed === follower.sentCommitted) return;
+    follower.sentCommitted = committed;
     const { peer } = follower;
-    this.#self.tell(peer, () => peer.following(this.epoch)?.committed(committed));
+    this.#self.send(peer, () => peer.following(this.epoch)?.committed(committed));
   }
 
   #every(intervalMs: number, run: () => void): void {

@@ -1,17 +1,17 @@
-import type { Authority, Claim } from "../../embedded/authority.ts";
+import type { Authority, ResumeRequest } from "../../embedded/authority.ts";
 import type { ResolvedServerOptions } from "../../embedded/options.ts";
 import { type Command, commands } from "../../embedded/requests/commands.ts";
 import type { Outcome } from "../../embedded/requests/outcome.ts";
-import type { Caller } from "../../embedded/requests/request-context.ts";
+import type { RequestContext } from "../../embedded/requests/request-context.ts";
 import { ServerCore } from "../../embedded/server-core.ts";
 import type { ServerState } from "../../embedded/server-state.ts";
 import type { Session } from "../../embedded/sessions/session-tracker.ts";
 import type { Host } from "../time/host.ts";
-import type { Ground } from "../world-context.ts";
+import type { WorldContext } from "../world-context.ts";
 import { Following } from "./following.ts";
 import { Leading } from "./leading.ts";
-import { apply, type Entry, inWords, Log, type Proposal, type Ticket } from "./proposal.ts";
-import type { Follower, Leader, Looking, Peer, Role, Self, Tie } from "./roles.ts";
+import { apply, describeEntry, Log, type LogEntry, type Proposal, type RequestOrigin } from "./proposal.ts";
+import type { Follower, FollowerConnection, Leader, Looking, Peer, Role, Self } from "./roles.ts";
 
 /** Returns a new object each time, so that an identity check shows whether a member has changed roles in between. */
 function looking(): Looking {
@@ -22,16 +22,16 @@ const changes = [...commands.values()].filter(({ isWrite }) => isWrite).map(({ n
 
 /** The services of the ensemble for its members. */
 export interface Peers {
-  readonly ground: Ground;
+  readonly world: WorldContext;
   readonly name: string;
   readonly size: number;
   readonly options: ResolvedServerOptions;
   /** Called when a member starts looking for a leader. */
-  looks(): void;
+  startElection(): void;
   /** Called when a member dies. The others notice, because its connections close. */
   died(member: Member): void;
   /** A member has applied a change. */
-  applied(member: Member, entry: Entry): void;
+  applied(member: Member, entry: LogEntry): void;
 }
 
 /** One simulated server. Every member applies the same changes in the same order to its own copy of the tree. */
@@ -46,7 +46,7 @@ export class Member implements Self, Authority {
   #host: Host;
   #role: Role = looking();
   readonly #waiting = new Map<number, (outcome: Outcome) => void>();
-  #tickets = 0;
+  #requestCount = 0;
   #sessions = 0;
   #clockOffsetMs = 0;
   /**
@@ -60,7 +60,7 @@ export class Member implements Self, Authority {
     this.id = id;
     this.name = `${peers.name}${id}`;
     this.#peers = peers;
-    this.#core = new ServerCore(peers.options, this, peers.ground.soon);
+    this.#core = new ServerCore(peers.options, this, peers.world.soon);
     this.#host = this.#boot();
   }
 
@@ -105,7 +105,7 @@ export class Member implements Self, Authority {
   }
 
   /** Replaces the data on the disk of a member that is down. */
-  restore(entries: readonly Entry[]): void {
+  restore(entries: readonly LogEntry[]): void {
     this.log.restore(entries);
     this.#replay();
   }
@@ -120,24 +120,30 @@ export class Member implements Self, Authority {
     this.#core.failures.add({ when: "after", op: changes });
   }
 
-  tell(peer: Peer, what: () => void): void {
-    this.#peers.ground.network.link(this.#host, peer.host).send(what);
+  send(peer: Peer, what: () => void): void {
+    this.#peers.world.network.link(this.#host, peer.host).send(what);
   }
 
   lead(epoch: number): Leading {
-    this.#peers.ground.story.add(() => `${this.name} leads`);
+    this.#peers.world.eventLog.add(() => `${this.name} leads`);
     const leading = new Leading(this, epoch, this.#peers.size);
     this.#take(leading);
     leading.start();
     return leading;
   }
 
-  follow(leader: Peer, leading: Leader, tie: Tie, from: number, entries: readonly Entry[]): void {
+  follow(
+    leader: Peer,
+    leading: Leader,
+    connection: FollowerConnection,
+    from: number,
+    entries: readonly LogEntry[],
+  ): void {
     if (leading.epoch < this.log.promised) return;
     this.log.replace(from, entries);
     this.log.epoch = leading.epoch;
     this.log.promised = leading.epoch;
-    this.#take(new Following(this, leader, leading, tie));
+    this.#take(new Following(this, leader, leading, connection));
   }
 
   following(epoch: number): Follower | undefined {
@@ -146,15 +152,15 @@ export class Member implements Self, Authority {
 
   lost(peer: Peer): void {
     if (this.#role.name === "leading") this.#role.lost(peer);
-    else if (this.#role.name === "following" && this.#role.leader === peer) this.look();
+    else if (this.#role.name === "following" && this.#role.leader === peer) this.startLooking();
   }
 
-  look(): void {
+  startLooking(): void {
     if (this.#role.name === "looking") return;
     this.#take(looking());
     this.#waiting.clear();
     this.#core.dropAll();
-    this.#peers.looks();
+    this.#peers.startElection();
   }
 
   commit(length: number): void {
@@ -162,8 +168,8 @@ export class Member implements Self, Authority {
     while (this.#applied < this.log.committed) this.#apply(this.log.at(this.#applied++));
   }
 
-  tellStory(entry: Entry): void {
-    this.#peers.ground.story.add(() => inWords(entry));
+  logEntry(entry: LogEntry): void {
+    this.#peers.world.eventLog.add(() => describeEntry(entry));
   }
 
   openSession(timeoutMs: number, opened: (session: Session) => void): void {
@@ -172,8 +178,8 @@ export class Member implements Self, Authority {
     this.#propose({ kind: "open", sessionId, password, timeoutMs }, ({ reply }) => opened(reply as Session));
   }
 
-  resumeSession(claim: Claim, resumed: (session: Session | undefined) => void): void {
-    this.#askLeader((leading) => {
+  resumeSession(claim: ResumeRequest, resumed: (session: Session | undefined) => void): void {
+    this.#sendToLeader((leading) => {
       const isAlive = leading.revalidate(claim, this.id);
       this.#fromLeader(leading, () => {
         if (!isAlive) return resumed(undefined);
@@ -201,7 +207,7 @@ export class Member implements Self, Authority {
 
   change(
     command: Command,
-    { session, identities }: Caller,
+    { session, identities }: RequestContext,
     request: unknown,
     changed: (outcome: Outcome) => void,
   ): void {
@@ -213,14 +219,14 @@ export class Member implements Self, Authority {
   /** The leader has nothing to catch up on, and does not verify that it is still the leader. */
   sync(done: () => void): void {
     if (this.#role.name === "leading") return done();
-    this.#askLeader((leading) => leading.sync(() => this.#fromLeader(leading, done)));
+    this.#sendToLeader((leading) => leading.sync(() => this.#fromLeader(leading, done)));
   }
 
   /** Calls back when this member applies the change, or never if it loses its leader first. */
-  #propose(proposal: Proposal, answered: (outcome: Outcome) => void): void {
-    const ticket: Ticket = { memberId: this.id, number: ++this.#tickets };
-    this.#waiting.set(ticket.number, answered);
-    this.#askLeader((leading) => leading.propose(proposal, ticket));
+  #propose(proposal: Proposal, respond: (outcome: Outcome) => void): void {
+    const origin: RequestOrigin = { memberId: this.id, number: ++this.#requestCount };
+    this.#waiting.set(origin.number, respond);
+    this.#sendToLeader((leading) => leading.propose(proposal, origin));
   }
 
   #take(role: Role): void {
@@ -228,9 +234,9 @@ export class Member implements Self, Authority {
     this.#role = role;
   }
 
-  #askLeader(question: (leading: Leader) => void): void {
-    if (this.#role.name === "leading") question(this.#role);
-    else if (this.#role.name === "following") this.#role.ask(question);
+  #sendToLeader(request: (leading: Leader) => void): void {
+    if (this.#role.name === "leading") request(this.#role);
+    else if (this.#role.name === "following") this.#role.sendToLeader(request);
   }
 
   /** Runs a callback when the leader's message reaches this member, or immediately if this member is the leader. */
@@ -238,17 +244,17 @@ export class Member implements Self, Authority {
     if (this.#role === leading) return then();
     const { epoch } = leading;
     const leader = this.following(epoch)?.leader as Member | undefined;
-    leader?.tell(this, () => this.following(epoch) !== undefined && then());
+    leader?.send(this, () => this.following(epoch) !== undefined && then());
   }
 
-  #apply(entry: Entry): void {
+  #apply(entry: LogEntry): void {
     const outcome = apply(this.state, entry);
     this.#peers.applied(this, entry);
-    const { proposal, ticket } = entry;
-    if (ticket?.memberId === this.id) {
-      const answered = this.#waiting.get(ticket.number);
-      this.#waiting.delete(ticket.number);
-      answered?.(outcome);
+    const { proposal, origin } = entry;
+    if (origin?.memberId === this.id) {
+      const respond = this.#waiting.get(origin.number);
+      this.#waiting.delete(origin.number);
+      respond?.(outcome);
     }
     // A client that closed its own session already has its response and has disconnected.
     if (proposal.kind === "close" && !this.keepsExpired)
@@ -257,24 +263,24 @@ export class Member implements Self, Authority {
 
   /** Rebuilds the state in memory from the log. */
   #replay(): void {
-    this.#core = new ServerCore(this.#peers.options, this, this.#peers.ground.soon);
+    this.#core = new ServerCore(this.#peers.options, this, this.#peers.world.soon);
     this.#applied = 0;
     this.commit(0);
   }
 
   #boot(): Host {
-    const { ground } = this.#peers;
-    const host = ground.host(this.name, "server");
+    const { world } = this.#peers;
+    const host = world.host(this.name, "server");
     host.clockOffsetMs = this.#clockOffsetMs;
     host.onDeath(() => {
       this.#take(looking());
       this.#waiting.clear();
-      ground.network.breakConnections(host);
+      world.network.breakConnections(host);
       this.#replay();
       this.#peers.died(this);
     });
-    ground.network.listen(this.name, host, (stream) => this.#core.accept(stream));
-    host.after(0, () => this.#peers.looks());
+    world.network.listen(this.name, host, (stream) => this.#core.accept(stream));
+    host.after(0, () => this.#peers.startElection());
     return host;
   }
 }

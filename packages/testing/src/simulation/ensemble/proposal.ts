@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "@quorate/core";
 import { ErrorCode, errorName, type Id } from "@quorate/protocol";
 import type { Command } from "../../embedded/requests/commands.ts";
-import { type Outcome, outcomeOf, refusal } from "../../embedded/requests/outcome.ts";
+import { type Outcome, outcomeOf, requestError } from "../../embedded/requests/outcome.ts";
 import { pathsOf } from "../../embedded/requests/request-context.ts";
 import type { ServerState } from "../../embedded/server-state.ts";
 import { isValidPath, walk } from "../../embedded/tree/paths.ts";
@@ -24,7 +24,7 @@ export type Proposal =
   | { readonly kind: "delete"; readonly path: string }
   | { readonly kind: "sequence"; readonly path: string; readonly next: number };
 
-export interface Entry extends Transaction {
+export interface LogEntry extends Transaction {
   readonly proposal: Proposal;
   /**
    * The error code if the leader rejected the change, otherwise 0; applying it can still fail. A rejected change also
@@ -32,10 +32,10 @@ export interface Entry extends Transaction {
    */
   readonly err: number;
   /** The member that is waiting for the result, and its number for the request. */
-  readonly ticket: Ticket | undefined;
+  readonly origin: RequestOrigin | undefined;
 }
 
-export interface Ticket {
+export interface RequestOrigin {
   readonly memberId: number;
   readonly number: number;
 }
@@ -47,19 +47,19 @@ export function checkDeletable(path: string): void {
 }
 
 /** Only reads set watches, so a write needs no watcher. */
-const nobody = { sessionId: 0n, notify: (): void => {} };
+const noWatcher = { sessionId: 0n, notify: (): void => {} };
 
 /** Applies a log entry to a member's state. */
-export function apply(state: ServerState, entry: Entry): Outcome {
+export function apply(state: ServerState, entry: LogEntry): Outcome {
   return state.apply(entry, (transaction) =>
     outcomeOf(() => {
-      if (entry.err !== 0) throw refusal(entry.err);
-      return made(state, entry.proposal, transaction);
+      if (entry.err !== 0) throw requestError(entry.err);
+      return applyProposal(state, entry.proposal, transaction);
     }),
   );
 }
 
-function made(state: ServerState, proposal: Proposal, transaction: Transaction): unknown {
+function applyProposal(state: ServerState, proposal: Proposal, transaction: Transaction): unknown {
   const { tree, sessions } = state;
   switch (proposal.kind) {
     case "open":
@@ -82,28 +82,28 @@ function made(state: ServerState, proposal: Proposal, transaction: Transaction):
       return tree.setSequenceCounter(proposal.path, proposal.next);
     case "request": {
       const session = sessions.all.get(proposal.sessionId);
-      if (session === undefined) throw refusal(ErrorCode.SESSION_EXPIRED);
-      const caller = { session, identities: proposal.identities, watcher: nobody };
+      if (session === undefined) throw requestError(ErrorCode.SESSION_EXPIRED);
+      const caller = { session, identities: proposal.identities, watcher: noWatcher };
       return proposal.command.run(state, caller, proposal.request, transaction);
     }
   }
 }
 
 /** Describes an entry for the event log. Omits the data, which may be secret. */
-export function inWords({ proposal, err }: Entry): string {
+export function describeEntry({ proposal, err }: LogEntry): string {
   if (proposal.kind === "reap") return `${proposal.path} is reaped`;
   if (proposal.kind === "delete") return `an operator deletes ${proposal.path}`;
   if (proposal.kind === "sequence") return `the sequence counter of ${proposal.path} is set to ${proposal.next}`;
   const session = `session 0x${proposal.sessionId.toString(16)}`;
   if (proposal.kind === "open") return `${session} begins`;
   if (proposal.kind === "close") return `${session} ends`;
-  const refused = err === 0 ? "" : `, rejected with ${errorName(err)}`;
-  return `${session}: ${proposal.command.name} ${[...pathsOf(proposal.request)].join(" ")}${refused}`;
+  const rejection = err === 0 ? "" : `, rejected with ${errorName(err)}`;
+  return `${session}: ${proposal.command.name} ${[...pathsOf(proposal.request)].join(" ")}${rejection}`;
 }
 
 /** A member's on-disk transaction log. */
 export class Log {
-  readonly #entries: Entry[] = [];
+  readonly #entries: LogEntry[] = [];
   /** The number of entries that a majority has. They survive leader changes. */
   committed = 0;
   /**
@@ -127,23 +127,23 @@ export class Log {
     return this.epoch === other.epoch ? this.lastZxid > other.lastZxid : this.epoch > other.epoch;
   }
 
-  at(index: number): Entry {
-    return this.#entries[index] as Entry;
+  at(index: number): LogEntry {
+    return this.#entries[index] as LogEntry;
   }
 
-  append(entry: Entry): void {
+  append(entry: LogEntry): void {
     this.#entries.push(entry);
   }
 
   /** The entries that `other` lacks, from the first difference on. */
-  difference(other: Log): { readonly from: number; readonly entries: readonly Entry[] } {
+  difference(other: Log): { readonly from: number; readonly entries: readonly LogEntry[] } {
     let from = Math.min(this.length, other.length);
     while (from > 0 && this.at(from - 1).zxid !== other.at(from - 1).zxid) from--;
     return { from, entries: this.#entries.slice(from) };
   }
 
   /** Replaces the whole log with that of a backup. */
-  restore(entries: readonly Entry[]): void {
+  restore(entries: readonly LogEntry[]): void {
     this.#entries.length = 0;
     for (const entry of entries) this.append(entry);
     this.committed = entries.length;
@@ -152,7 +152,7 @@ export class Log {
   }
 
   /** Truncates the uncommitted entries from `from` on, and appends the leader's. */
-  replace(from: number, entries: readonly Entry[]): void {
+  replace(from: number, entries: readonly LogEntry[]): void {
     if (from < this.committed) throw new Error("bug in the simulation: a committed change would be lost");
     this.#entries.splice(from, this.#entries.length - from, ...entries);
   }

@@ -4,13 +4,13 @@ import { checkDeletable } from "../ensemble/proposal.ts";
 import type { SimulatedProcess } from "../process.ts";
 import { SeededRandom } from "../random.ts";
 import { type Duration, millisecondsOf } from "../time/duration.ts";
-import type { Stage } from "../world-context.ts";
+import type { FaultContext } from "../world-context.ts";
 import {
   clockStep,
   crashLoop,
   deletion,
   eagerReaping,
-  type Kind,
+  type Fault,
   outages,
   quietPeriod,
   restore,
@@ -18,19 +18,19 @@ import {
 } from "./kinds.ts";
 
 /** The parts of a world that can fail. */
-export interface FaultTargets extends Stage {
-  readonly course: Course;
+export interface FaultTargets extends FaultContext {
+  readonly plan: RunPlan;
   readonly ensembles: readonly SimulatedEnsemble[];
   readonly processes: readonly SimulatedProcess[];
   /** The numbers of the faults that were injected. */
-  readonly struck: Set<number>;
+  readonly injected: Set<number>;
 }
 
 /** The inputs that determine a run. */
-export interface Course {
+export interface RunPlan {
   readonly seed: number;
   /** The numbers of the faults to skip. Faults are numbered in the order in which the seed generates them. */
-  readonly spared: ReadonlySet<number>;
+  readonly skipped: ReadonlySet<number>;
 }
 
 /** A class of faults for `world.faults()`. docs/testing/simulation.md describes each. */
@@ -44,7 +44,7 @@ export type FaultKind =
   | "server-clock-steps"
   | "crash-loops";
 
-const faultsByKind: Readonly<Record<FaultKind, readonly Kind[]>> = {
+const faultsByKind: Readonly<Record<FaultKind, readonly Fault[]>> = {
   outages,
   "quiet-periods": [quietPeriod],
   "eager-reaping": [eagerReaping],
@@ -84,10 +84,10 @@ function streamOf(kinds: readonly FaultKind[]): number {
 }
 
 /** Uses one random number: its integer part selects the class, and its fraction selects the fault. */
-function drawKind(kinds: readonly FaultKind[], random: SeededRandom): Kind {
+function drawKind(kinds: readonly FaultKind[], random: SeededRandom): Fault {
   const drawn = random.float() * kinds.length;
   const faults = faultsByKind[kinds[Math.floor(drawn)] as FaultKind];
-  return faults[Math.floor((drawn % 1) * faults.length)] as Kind;
+  return faults[Math.floor((drawn % 1) * faults.length)] as Fault;
 }
 
 /** Schedules a sequence of faults. They depend only on the seed, so skipping one does not change the others. */
@@ -96,7 +96,7 @@ export function drawFaults(world: FaultTargets, options: FaultOptions): void {
   const stream = streamOf(kinds);
   if (paths.length === 0) throw new InvalidArgumentError("paths must not be empty");
   for (const path of paths) if (path !== "/") checkDeletable(path);
-  const random = new SeededRandom(world.course.seed ^ 0x5eed ^ (stream << 24));
+  const random = new SeededRandom(world.plan.seed ^ 0x5eed ^ (stream << 24));
   const meanMs = millisecondsOf(every);
   const endsAt = until === undefined ? Number.POSITIVE_INFINITY : millisecondsOf(until);
   const endings = new Set<() => void>();
@@ -115,8 +115,8 @@ export function drawFaults(world: FaultTargets, options: FaultOptions): void {
     if (world.now + gapMs >= endsAt) return;
     world.later(gapMs, () => {
       next();
-      if (world.course.spared.has(own)) return;
-      world.struck.add(own);
+      if (world.plan.skipped.has(own)) return;
+      world.injected.add(own);
       const ensemble = world.ensembles[Math.floor(drawn.server * world.ensembles.length)];
       if (ensemble === undefined) return;
       const { members, leader } = ensemble;
@@ -125,7 +125,7 @@ export function drawFaults(world: FaultTargets, options: FaultOptions): void {
         drawn.chance < 0.3 && leader !== undefined ? leader : members[Math.floor(drawn.server * members.length)];
       if (member === undefined) return;
       const process = processes[Math.floor(drawn.process * processes.length)];
-      const end = drawn.kind({ ground: world, ensemble, member, process, paths, ms, chance: drawn.chance });
+      const end = drawn.kind({ world, ensemble, member, process, paths, ms, chance: drawn.chance });
       if (end === undefined) return;
       endings.add(end);
       world.later(ms, () => {
@@ -136,7 +136,7 @@ export function drawFaults(world: FaultTargets, options: FaultOptions): void {
   next();
   if (endsAt === Number.POSITIVE_INFINITY) return;
   world.later(endsAt - world.now, () => {
-    world.story.add(() => "all faults end");
+    world.eventLog.add(() => "all faults end");
     for (const end of endings) end();
     endings.clear();
   });

@@ -4,11 +4,11 @@ import type { Member } from "../ensemble/member.ts";
 import type { Link } from "../network.ts";
 import type { SimulatedProcess } from "../process.ts";
 import { SeededRandom } from "../random.ts";
-import type { Stage } from "../world-context.ts";
+import type { FaultContext } from "../world-context.ts";
 
 /** The target and parameters of one fault. */
-export interface Scene {
-  readonly ground: Stage;
+export interface FaultTarget {
+  readonly world: FaultContext;
   readonly ensemble: SimulatedEnsemble;
   readonly member: Member;
   /** Undefined if there are no processes. */
@@ -22,45 +22,47 @@ export interface Scene {
 }
 
 /** Injects a fault. @returns a function that ends it, or undefined if the fault is instantaneous or does not apply */
-export type Kind = (scene: Scene) => (() => void) | undefined;
+export type Fault = (target: FaultTarget) => (() => void) | undefined;
 
-function links({ ground, member, process }: Scene): readonly [toMember: Link, toProcess: Link] | undefined {
+function links({ world, member, process }: FaultTarget): readonly [toMember: Link, toProcess: Link] | undefined {
   if (process === undefined) return undefined;
-  return [ground.network.link(process.host, member.host), ground.network.link(member.host, process.host)];
+  return [world.network.link(process.host, member.host), world.network.link(member.host, process.host)];
 }
 
-const silence: Kind = (scene) => {
-  const both = links(scene);
+const silence: Fault = (target) => {
+  const both = links(target);
   if (both === undefined) return undefined;
-  const { process, member, chance, ground } = scene;
-  const struck = chance < 0.25 ? [both[0]] : chance < 0.5 ? [both[1]] : both;
+  const { process, member, chance, world } = target;
+  const affected = chance < 0.25 ? [both[0]] : chance < 0.5 ? [both[1]] : both;
   const direction = chance < 0.25 ? "to" : chance < 0.5 ? "from" : "to and from";
-  ground.story.add(() => `${process?.name} loses all packets ${direction} ${member.name}`);
-  for (const link of struck) link.setSilent(true);
+  world.eventLog.add(() => `${process?.name} loses all packets ${direction} ${member.name}`);
+  for (const link of affected) link.setSilent(true);
   return () => {
-    for (const link of struck) link.setSilent(false);
+    for (const link of affected) link.setSilent(false);
   };
 };
 
-const delay: Kind = (scene) => {
-  const both = links(scene);
+const delay: Fault = (target) => {
+  const both = links(target);
   if (both === undefined) return undefined;
-  const delayMs = Math.round(scene.chance * 2_000);
-  scene.ground.story.add(() => `the latency between ${scene.process?.name} and ${scene.member.name} rises by ${delayMs} ms`);
+  const delayMs = Math.round(target.chance * 2_000);
+  target.world.eventLog.add(
+    () => `the latency between ${target.process?.name} and ${target.member.name} rises by ${delayMs} ms`,
+  );
   for (const link of both) link.delayMs = delayMs;
   return () => {
     for (const link of both) link.delayMs = 0;
   };
 };
 
-const cut: Kind = ({ ground, process, member }) => {
+const cut: Fault = ({ world, process, member }) => {
   if (process === undefined) return undefined;
-  ground.story.add(() => `the connection between ${process.name} and ${member.name} breaks`);
-  ground.network.breakConnections(process.host, member.host);
+  world.eventLog.add(() => `the connection between ${process.name} and ${member.name} breaks`);
+  world.network.breakConnections(process.host, member.host);
   return undefined;
 };
 
-const ofMembers: readonly Kind[] = [
+const ofMembers: readonly Fault[] = [
   ({ ensemble, member }) => {
     ensemble.kill(member.id);
     return () => ensemble.start(member.id);
@@ -77,8 +79,8 @@ const ofMembers: readonly Kind[] = [
     member.loseReply();
     return undefined;
   },
-  ({ ground, member }) => {
-    ground.story.add(() => `${member.name} keeps the connections of expired sessions open`);
+  ({ world, member }) => {
+    world.eventLog.add(() => `${member.name} keeps the connections of expired sessions open`);
     member.keepsExpired = true;
     return () => {
       member.keepsExpired = false;
@@ -86,7 +88,7 @@ const ofMembers: readonly Kind[] = [
   },
 ];
 
-const ofProcesses: readonly Kind[] = [
+const ofProcesses: readonly Fault[] = [
   silence,
   delay,
   cut,
@@ -105,7 +107,7 @@ const ofProcesses: readonly Kind[] = [
   },
 ];
 
-export const outages: readonly Kind[] = [...ofMembers, ...ofMembers, ...ofProcesses];
+export const outages: readonly Fault[] = [...ofMembers, ...ofMembers, ...ofProcesses];
 
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
@@ -123,13 +125,13 @@ const failoverMs = 1_000;
 const roundTripMs = 3;
 
 /** Gives a fault its own generator, so that its draws do not affect later faults. */
-function randomOf({ chance }: Scene): SeededRandom {
+function randomOf({ chance }: FaultTarget): SeededRandom {
   return new SeededRandom(chance * 2 ** 32);
 }
 
-export const quietPeriod: Kind = ({ ground }) => ground.beginQuietPeriod();
+export const quietPeriod: Fault = ({ world }) => world.beginQuietPeriod();
 
-export const eagerReaping: Kind = ({ ensemble }) => {
+export const eagerReaping: Fault = ({ ensemble }) => {
   ensemble.setEagerReaping(true);
   return () => ensemble.setEagerReaping(false);
 };
@@ -138,38 +140,38 @@ export const eagerReaping: Kind = ({ ensemble }) => {
  * Half of the deletions closely follow a client's transaction: races last one round trip, so a random moment rarely
  * hits one.
  */
-export const deletion: Kind = (scene) => {
-  const random = randomOf(scene);
-  const strike = (): void => deleteSomething(scene, random);
+export const deletion: Fault = (target) => {
+  const random = randomOf(target);
+  const strike = (): void => deleteSomething(target, random);
   if (random.float() < 0.5) {
     strike();
     return undefined;
   }
   let commitsLeft = 1 + Math.floor(4 * random.float());
-  const stop = scene.ensemble.onCommit(() => {
+  const stop = target.ensemble.onCommit(() => {
     if (--commitsLeft > 0) return;
     stop();
-    scene.ground.later(roundTripMs * random.float(), strike);
+    target.world.later(roundTripMs * random.float(), strike);
   });
   return stop;
 };
 
 /** Walks down from one of `paths` and stops at random, so that a directory is hit about as often as all its descendants together. */
-function deleteSomething({ ensemble, member, paths }: Scene, random: SeededRandom): void {
+function deleteSomething({ ensemble, member, paths }: FaultTarget, random: SeededRandom): void {
   const { tree } = (ensemble.leader ?? member).state;
   let path = random.pick(paths);
   while (path === "/" || random.float() < 0.65) {
     const children = (tree.get(path)?.children.list() ?? []).map((name) => childOf(path, name));
-    const candidates = children.filter((child) => !tree.isOwn(child));
+    const candidates = children.filter((child) => !tree.isSystemPath(child));
     if (candidates.length === 0) break;
     path = random.pick(candidates);
   }
   if (path !== "/" && tree.get(path) !== undefined) ensemble.delete(path);
 }
 
-export const restore: Kind = (scene) => {
-  const { ground, ensemble, ms } = scene;
-  const random = randomOf(scene);
+export const restore: Fault = (target) => {
+  const { world, ensemble, ms } = target;
+  const random = randomOf(target);
   const snapshot = ensemble.snapshot({ ago: oldestBackupMs * random.float() ** 2 });
   let isOver = false;
   const load = (): void => {
@@ -180,7 +182,7 @@ export const restore: Kind = (scene) => {
   // Zxids go back only if the ensemble has had an election since the backup.
   if (ensemble.leader !== undefined && ms > failoverMs && random.float() < 0.5) {
     ensemble.restart(ensemble.leader.id);
-    ground.later(failoverMs, load);
+    world.later(failoverMs, load);
   } else load();
   return () => {
     isOver = true;
@@ -188,19 +190,19 @@ export const restore: Kind = (scene) => {
   };
 };
 
-export const clockStep: Kind = (scene) => {
-  const { process } = scene;
-  process?.setClockOffset(randomOf(scene).pick(clockOffsetsMs));
+export const clockStep: Fault = (target) => {
+  const { process } = target;
+  process?.setClockOffset(randomOf(target).pick(clockOffsetsMs));
   return () => process?.setClockOffset(0);
 };
 
-export const serverClockStep: Kind = (scene) => {
-  const { ensemble, member } = scene;
-  ensemble.setClockOffset(member.id, randomOf(scene).pick(clockOffsetsMs));
+export const serverClockStep: Fault = (target) => {
+  const { ensemble, member } = target;
+  ensemble.setClockOffset(member.id, randomOf(target).pick(clockOffsetsMs));
   return () => ensemble.setClockOffset(member.id, 0);
 };
 
-export const crashLoop: Kind = ({ process, chance }) => {
+export const crashLoop: Fault = ({ process, chance }) => {
   process?.startCrashLoop(200 + 1_300 * chance);
   return () => process?.stopCrashLoop();
 };

@@ -1,5 +1,5 @@
 import { type ClockMemory, swapClockMemory } from "@quorate/core/internal";
-import type { Occurrence, Place, Schedule } from "./schedule.ts";
+import type { Executor, Schedule, ScheduledEvent } from "./schedule.ts";
 
 /** The wall-clock time at which every world starts, in milliseconds since 1970. */
 export const beginningMs = 1_767_225_600_000;
@@ -16,7 +16,7 @@ export function checkClockOffset(offsetMs: number): void {
 }
 
 /** The purpose of a host. The servers of a simulation use neither promises nor ticks. */
-export type Use = "program" | "server";
+export type HostKind = "program" | "server";
 
 /** The state that all hosts share: the simulated time and the running host. */
 export interface Timeline {
@@ -33,15 +33,15 @@ export interface Timeline {
 /** A timer on a host's own clock. The host stores the deadline in this object. */
 export interface Alarm {
   dueAt: number;
-  occurrence: Occurrence | undefined;
-  ring(): void;
+  event: ScheduledEvent | undefined;
+  fire(): void;
 }
 
 /**
  * Marks a callback as a read from a connection. After a freeze, a host reads its connections in random order, as real
  * servers do.
  */
-export function reading(readNext: () => void): () => void {
+export function markAsRead(readNext: () => void): () => void {
   return Object.assign(readNext, { isReading: true });
 }
 
@@ -49,10 +49,10 @@ export function reading(readNext: () => void): () => void {
  * One process on its own machine, with its own timers and clocks. A frozen host runs nothing, and catches up when it
  * thaws. A dead host never runs again.
  */
-export class Host implements Place {
+export class Host implements Executor {
   readonly name: string;
   readonly id: number;
-  readonly isPlain: boolean;
+  readonly isSynchronous: boolean;
   /** How far the wall clock is ahead of the true time, milliseconds. */
   clockOffsetMs = 0;
   readonly #timeline: Timeline;
@@ -73,10 +73,10 @@ export class Host implements Place {
   /** Saves the clock readings that this process's clients have cached, while another process runs. */
   #clockMemory: ClockMemory | undefined;
 
-  constructor(name: string, id: number, timeline: Timeline, use: Use) {
+  constructor(name: string, id: number, timeline: Timeline, use: HostKind) {
     this.name = name;
     this.id = id;
-    this.isPlain = use === "server";
+    this.isSynchronous = use === "server";
     this.#timeline = timeline;
   }
 
@@ -105,25 +105,25 @@ export class Host implements Place {
   }
 
   /** Runs a callback on this host after a simulated delay. */
-  after(delayMs: number, run: () => void): Occurrence {
+  after(delayMs: number, run: () => void): ScheduledEvent {
     return this.at(this.#timeline.now + delayMs, run);
   }
 
   /** Runs a callback on this host at a simulated time. Callbacks for the same time keep their order. */
-  at(dueAt: number, run: () => void): Occurrence {
+  at(dueAt: number, run: () => void): ScheduledEvent {
     return this.#timeline.schedule.add(dueAt, this.#timeline.rankOf(this.id, dueAt), this, run);
   }
 
   /** Schedules or reschedules the alarm, with a delay on this host's monotonic clock. */
   set(alarm: Alarm, delayMs: number): void {
-    this.callOff(alarm);
+    this.cancel(alarm);
     alarm.dueAt = this.monotonicMs + delayMs;
     this.#alarms.add(alarm);
     this.#arm(alarm);
   }
 
-  callOff(alarm: Alarm): void {
-    if (this.#alarms.delete(alarm) && alarm.occurrence !== undefined) alarm.occurrence.run = undefined;
+  cancel(alarm: Alarm): void {
+    if (this.#alarms.delete(alarm) && alarm.event !== undefined) alarm.event.run = undefined;
   }
 
   /** Calls `listener` once when this process dies. @returns a function that removes the listener */
@@ -186,12 +186,12 @@ export class Host implements Place {
   }
 
   #arm(alarm: Alarm): void {
-    if (alarm.occurrence !== undefined) alarm.occurrence.run = undefined;
+    if (alarm.event !== undefined) alarm.event.run = undefined;
     const { now } = this.#timeline;
     const leftMs = Math.max(0, alarm.dueAt - this.monotonicMs) / this.#clock.rate;
-    alarm.occurrence = this.at(leftMs > 0 ? now + leftMs : Math.max(now, this.#turnEndsAt), () => {
+    alarm.event = this.at(leftMs > 0 ? now + leftMs : Math.max(now, this.#turnEndsAt), () => {
       // The alarm may have been rearmed after a suspension, or it may already have fired or been cancelled.
-      if (this.monotonicMs >= alarm.dueAt - roundingMs && this.#alarms.delete(alarm)) alarm.ring();
+      if (this.monotonicMs >= alarm.dueAt - roundingMs && this.#alarms.delete(alarm)) alarm.fire();
     });
   }
 
@@ -204,7 +204,7 @@ export class Host implements Place {
     }
     const timeline = this.#timeline;
     timeline.current = this;
-    if (!this.isPlain && timeline.lastProgram !== this) {
+    if (!this.isSynchronous && timeline.lastProgram !== this) {
       timeline.lastProgram.#clockMemory = swapClockMemory(this.#clockMemory);
       timeline.lastProgram = this;
     }

@@ -4,14 +4,14 @@ import { realTimers } from "@quorate/core/internal";
 const { setImmediate: nextTurn, nextTick } = realTimers;
 
 /** Yield to the real event loop after this many events, so that other work in this process can run. */
-const occurrencesPerTurn = 64;
+const eventsPerTurn = 64;
 
 const settled = Promise.resolve();
 
 /** Detects when all immediate consequences of an event have finished: promise reactions, ticks and file reads. */
 export class Reactions {
   readonly #then: () => void;
-  #occurrences = 0;
+  #events = 0;
   /** The async id of the last check, if no file was being read then. */
   #quietAt = 0;
 
@@ -21,25 +21,25 @@ export class Reactions {
   }
 
   /** Call this after each event. */
-  readonly follow = (): void => {
+  readonly wait = (): void => {
     void settled.then(this.#tickLater);
   };
 
   /** Node.js runs a tick once there is no promise reaction left. */
-  readonly #tickLater = (): void => nextTick(this.#look);
+  readonly #tickLater = (): void => nextTick(this.#check);
 
-  readonly #look = (): void => {
+  readonly #check = (): void => {
     // Node.js assigns consecutive async ids to ticks and all other callbacks.
     const own = executionAsyncId();
     const next = new AsyncResource("Simulation").asyncId();
     const isQuiet = own === this.#quietAt + 1;
     this.#quietAt = 0;
     // Another tick may be queued after this one.
-    if (next !== own + 1) return this.follow();
+    if (next !== own + 1) return this.wait();
     // If nothing has started since the last check that found no file reads, there are still none.
-    if (!isQuiet && isReading()) return void nextTurn(this.follow);
+    if (!isQuiet && isReading()) return void nextTurn(this.wait);
     this.#quietAt = next;
-    if (++this.#occurrences % occurrencesPerTurn === 0) nextTurn(this.#then);
+    if (++this.#events % eventsPerTurn === 0) nextTurn(this.#then);
     else this.#then();
   };
 }

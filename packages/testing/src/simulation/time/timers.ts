@@ -1,6 +1,6 @@
 import { realTimers } from "@quorate/core/internal";
 import type { Alarm, Host } from "./host.ts";
-import type { Occurrence } from "./schedule.ts";
+import type { ScheduledEvent } from "./schedule.ts";
 
 type Callback = (...args: unknown[]) => void;
 
@@ -13,7 +13,7 @@ class SimulatedTimer implements Alarm {
   readonly #args: readonly unknown[];
   #isReferenced = true;
   dueAt = 0;
-  occurrence: Occurrence | undefined;
+  event: ScheduledEvent | undefined;
 
   constructor(host: Host, delayMs: number, repeats: boolean, callback: Callback, args: readonly unknown[]) {
     this.#host = host;
@@ -24,7 +24,7 @@ class SimulatedTimer implements Alarm {
     this.refresh();
   }
 
-  ring(): void {
+  fire(): void {
     if (this.#repeats) this.refresh();
     this.#callback(...this.#args);
   }
@@ -49,7 +49,7 @@ class SimulatedTimer implements Alarm {
   }
 
   close(): this {
-    this.#host.callOff(this);
+    this.#host.cancel(this);
     return this;
   }
 

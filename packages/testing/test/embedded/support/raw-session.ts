@@ -15,14 +15,16 @@ import {
 import { vi } from "vitest";
 
 /** Generous, so that only a hung server times out. */
-const patient = { timeout: 45_000, interval: 1 };
+const waitOptions = { timeout: 45_000, interval: 1 };
 
 export interface RawReply extends ReplyHeader {
   /** The bytes after the header. */
   readonly body: Buffer;
 }
 
-export type Said = { readonly kind: "event"; readonly event: WatcherEvent } | ({ readonly kind: "reply" } & RawReply);
+export type ServerMessage =
+  | { readonly kind: "event"; readonly event: WatcherEvent }
+  | ({ readonly kind: "reply" } & RawReply);
 
 /** A TCP connection on which a test can send arbitrary frames. */
 export class RawConnection {
@@ -47,7 +49,7 @@ export class RawConnection {
 
   static async open(port: number, says: "frames" | "bytes" = "bytes"): Promise<RawConnection> {
     const connection = new RawConnection(port, says);
-    await vi.waitUntil(() => !connection.socket.connecting, patient);
+    await vi.waitUntil(() => !connection.socket.connecting, waitOptions);
     return connection;
   }
 
@@ -60,11 +62,11 @@ export class RawConnection {
   }
 
   async next(): Promise<Buffer> {
-    return this.frames.shift() ?? (await vi.waitUntil(() => this.frames.shift(), patient));
+    return this.frames.shift() ?? (await vi.waitUntil(() => this.frames.shift(), waitOptions));
   }
 
   async closed(): Promise<void> {
-    await vi.waitUntil(() => this.isClosed, patient);
+    await vi.waitUntil(() => this.isClosed, waitOptions);
   }
 }
 
@@ -92,7 +94,7 @@ export class RawSession extends RawConnection {
     });
   }
 
-  async said(): Promise<Said> {
+  async message(): Promise<ServerMessage> {
     const frame = await this.next();
     const reader = new Reader(frame);
     const header = ReplyHeader.read(reader);
@@ -102,7 +104,7 @@ export class RawSession extends RawConnection {
 
   async reply(): Promise<RawReply> {
     for (;;) {
-      const said = await this.said();
+      const said = await this.message();
       if (said.kind === "reply") return said;
     }
   }

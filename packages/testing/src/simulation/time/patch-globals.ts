@@ -12,7 +12,7 @@ import {
 import { beginningMs, type Host } from "./host.ts";
 import { abortedAfter, promisedTimers, timersOf } from "./timers.ts";
 
-export interface Surroundings {
+export interface Environment {
   /** The host whose code runs. */
   readonly current: Host;
   readonly random: RandomSource;
@@ -20,14 +20,14 @@ export interface Surroundings {
 }
 
 /** Kept after a world ends, because code that holds on to its timers still reads it. */
-let surroundings: Surroundings;
-const current = (): Host => surroundings.current;
+let environment: Environment;
+const current = (): Host => environment.current;
 const builtin = (name: string): object => process.getBuiltinModule(name) as object;
 const { Socket } = builtin("node:net") as typeof import("node:net");
 const { webcrypto } = builtin("node:crypto") as typeof import("node:crypto");
 const { scheduler } = builtin("node:timers/promises") as typeof import("node:timers/promises");
 const timers = timersOf(current);
-const randomUUID = (): string => surroundings.random.uuid();
+const randomUUID = (): string => environment.random.uuid();
 const simulatedPerformance = { now: () => current().monotonicMs, timeOrigin: beginningMs };
 
 type Replacements = readonly (readonly [owner: object, members: object])[];
@@ -48,15 +48,15 @@ const replacements: Replacements = [
   [AbortSignal, { timeout: abortedAfter }],
   [realTimers.performance, simulatedPerformance],
   [builtin("node:os"), { uptime: () => current().uptimeMs / 1000 }],
-  [Math, { random: () => surroundings.random.float() }],
+  [Math, { random: () => environment.random.float() }],
   [
     builtin("node:crypto"),
     { randomUUID, randomBytes: (size: number) => filled(Buffer.alloc(size)), randomFillSync: filled },
   ],
   [webcrypto, { randomUUID, getRandomValues: filled }],
-  [builtin("node:dns"), { lookup: refuseToAsk }],
-  [builtin("node:dns/promises"), { lookup: refuseToAsk }],
-  [Socket.prototype, { connect: refuseToLeave }],
+  [builtin("node:dns"), { lookup: rejectLookup }],
+  [builtin("node:dns/promises"), { lookup: rejectLookup }],
+  [Socket.prototype, { connect: rejectConnect }],
 ];
 
 /** For suites that run entirely inside a world. The test runner calls their hooks outside any async context. */
@@ -68,7 +68,7 @@ const wholeThread: SimulationScope = { isInside: () => true, exit: (run) => run(
  *
  * @returns a function that restores the originals; a nested call does nothing
  */
-export function takeOver(scope: SimulationScope = wholeThread): () => void {
+export function patchGlobals(scope: SimulationScope = wholeThread): () => void {
   if (isSimulationRunning()) return () => {};
   const undo: (() => void)[] = [];
   for (const [owner, members] of [...replacements, ...replacementsOfFakes()]) {
@@ -123,8 +123,8 @@ function scoped(simulated: unknown, original: unknown): PropertyDescriptor {
 }
 
 /** Makes this world the active one. @returns a function that deactivates it */
-export function surroundWith(world: Surroundings): () => void {
-  surroundings = world;
+export function activate(world: Environment): () => void {
+  environment = world;
   resetClock();
   return replaceDefaultTransport(world.transport);
 }
@@ -144,15 +144,15 @@ function simulatedDate(): DateConstructor {
 
 function filled<T extends ArrayBufferView>(view: T): T {
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = Math.floor(surroundings.random.float() * 256);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = Math.floor(environment.random.float() * 256);
   return view;
 }
 
-function refuseToAsk(name: string): never {
+function rejectLookup(name: string): never {
   throw new Error(`a DNS lookup of ${name} would leave the simulation`);
 }
 
-function refuseToLeave(...args: readonly unknown[]): never {
+function rejectConnect(...args: readonly unknown[]): never {
   const [target] = args.flat() as readonly { readonly host?: string; readonly port?: number; readonly path?: string }[];
   const where = target?.path ?? `${target?.host ?? "localhost"}:${target?.port ?? "?"}`;
   throw new Error(`a connection to ${where} would leave the simulation: only simulated servers can be reached`);

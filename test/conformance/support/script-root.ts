@@ -2,7 +2,7 @@ import type { Acl } from "@quorate/core";
 import type { Operation } from "@quorate/protocol";
 
 /** The server-specific values that a script's paths and ACLs are resolved against. */
-export interface Place {
+export interface ScriptRoot {
   /** Path of the znode that is the script's root. */
   readonly base: string;
   /** The client's address as the server sees it; `ADDRESS` in a script's ACLs. */
@@ -15,23 +15,23 @@ export function verbatim(path: string): string {
 }
 
 /** Resolves an operation's paths and ACLs for sending. */
-export function placed(operation: Operation, place: Place): Operation {
+export function resolveOperation(operation: Operation, root: ScriptRoot): Operation {
   const changed: Record<string, unknown> = { ...operation };
-  if ("path" in operation) changed["path"] = placedPath(operation.path, place);
-  if ("prefixPath" in operation) changed["prefixPath"] = placedPath(operation.prefixPath, place);
-  if ("acl" in operation) changed["acl"] = placedAcl(operation.acl, place);
+  if ("path" in operation) changed["path"] = resolvePath(operation.path, root);
+  if ("prefixPath" in operation) changed["prefixPath"] = resolvePath(operation.prefixPath, root);
+  if ("acl" in operation) changed["acl"] = resolveAcl(operation.acl, root);
   if ("operations" in operation) {
     const members: readonly object[] = operation.operations;
-    changed["operations"] = members.map((member) => placed(member as Operation, place));
+    changed["operations"] = members.map((member) => resolveOperation(member as Operation, root));
   }
   return changed as unknown as Operation;
 }
 
-function placedPath(path: string, { base }: Place): string {
+function resolvePath(path: string, { base }: ScriptRoot): string {
   if (path.startsWith("!")) return path.slice(1);
   return path === "/" ? base : `${base}${path}`;
 }
 
-function placedAcl(acl: readonly Acl[], { address }: Place): readonly Acl[] {
+function resolveAcl(acl: readonly Acl[], { address }: ScriptRoot): readonly Acl[] {
   return acl.map(({ perms, id }) => ({ perms, id: { ...id, id: id.id.replace("ADDRESS", address) } }));
 }

@@ -12,10 +12,10 @@ import { defaultTransport } from "../../../packages/core/src/transport/default-t
 import { addressOf } from "../../support/wire.ts";
 
 /** The network path from a session to its server. */
-export interface Way {
+export interface Route {
   readonly driver: Driver;
   /** The address that the driver connects to. */
-  readonly entrance: ServerAddress;
+  readonly address: ServerAddress;
   /** `host:port` of the server itself. */
   readonly server: string;
   /** Closes the connection and refuses new ones. */
@@ -24,14 +24,14 @@ export interface Way {
   close(): Promise<void>;
 }
 
-export type WayTo = (server: ServerAddress, driver: Driver) => Promise<Way>;
+export type RouteFactory = (server: ServerAddress, driver: Driver) => Promise<Route>;
 
 /** A route through a FaultProxy. Works with every driver. */
-export const byProxy: WayTo = async (server, driver) => {
+export const byProxy: RouteFactory = async (server, driver) => {
   const proxy = await FaultProxy.listen({ target: server });
   return {
     driver,
-    entrance: { host: proxy.host, port: proxy.port },
+    address: { host: proxy.host, port: proxy.port },
     server: `${server.host}:${server.port}`,
     block() {
       proxy.mode = "refuse";
@@ -53,7 +53,7 @@ function refused(events: StreamEvents): ByteStream {
 }
 
 /** A route that wraps the wire driver's transport. It also works in a simulation, which has no proxies. */
-export class Road implements Way {
+export class TransportRoute implements Route {
   /** The server for the next connection. */
   server: string;
   /** If true, drops the next response and closes the connection. */
@@ -73,7 +73,7 @@ export class Road implements Way {
     });
   }
 
-  get entrance(): ServerAddress {
+  get address(): ServerAddress {
     return addressOf(this.server);
   }
 
@@ -93,7 +93,7 @@ export class Road implements Way {
   async close(): Promise<void> {}
 
   #connect(transport: Transport, events: StreamEvents): ByteStream {
-    const { host, port } = this.entrance;
+    const { host, port } = this.address;
     const decoder = new FrameDecoder();
     let isGreeted = false;
     const stream = transport.connect(
@@ -144,4 +144,4 @@ function framed(frame: Uint8Array): Uint8Array {
   return bytes;
 }
 
-export const byTransport: WayTo = async ({ host, port }) => new Road(`${host}:${port}`);
+export const byTransport: RouteFactory = async ({ host, port }) => new TransportRoute(`${host}:${port}`);
