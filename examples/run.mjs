@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * Runs a module of an example, by its `main()` if it has one, against the ensemble QUORATE_CONNECT names; without it, against an embedded
- * server that lasts as long as the example.
+ * Runs an example module, and its `main()` if it has one, against the servers in QUORATE_CONNECT. If that is not set, starts an
+ * embedded server for the duration of the example.
  *
  *   node ../run.mjs dist/main.js
  */
@@ -13,7 +13,7 @@ const [module] = process.argv.slice(2);
 if (module === undefined) throw new Error("usage: node run.mjs <module>");
 const server = process.env["QUORATE_CONNECT"] ? undefined : await EmbeddedServer.start();
 if (server !== undefined) {
-  console.log("QUORATE_CONNECT is not set: this runs on an embedded server");
+  console.log("QUORATE_CONNECT is not set: using an embedded server");
   process.env["QUORATE_CONNECT"] = server.connectString;
 }
 try {

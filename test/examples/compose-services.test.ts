@@ -12,12 +12,12 @@ import { eventually } from "../support/eventually.ts";
 const canRun = provider === "docker" && isHere("docker-compose");
 
 /**
- * The example as it is, but for what a test cannot have: the services' image would be built on one from a registry, so they run this
- * machine's Node.js and this repository in the servers' image; and no port is published, as any may be taken by then.
+ * Adapts the example for testing. Building the service image needs a registry, so the services run this machine's
+ * Node.js and this repository inside the ZooKeeper image. No port is published, because it could be in use.
  */
 async function composeFile(): Promise<string> {
   const example = parse(await readFile("examples/compose/compose.yaml", "utf8"), { merge: true });
-  // The first generation of docker-compose knows no top-level name; -p stands for it.
+  // docker-compose v1 does not support a top-level name, so the test passes -p instead.
   delete example.name;
   for (const service of [example.services.greetings, example.services.frontend]) {
     delete service.build;
@@ -36,7 +36,7 @@ async function composeFile(): Promise<string> {
 const boundMs = 240_000;
 
 test.skipIf(!canRun)(
-  "the compose file: three members of one ensemble, and services that find each other",
+  "the compose file starts a three-member ensemble and services that discover each other",
   { timeout: boundMs },
   async () => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-compose-"));
@@ -47,7 +47,7 @@ test.skipIf(!canRun)(
     const compose = async (...more: string[]): Promise<string> =>
       (await promisify(execFile)("docker-compose", [...args, ...more])).stdout;
     try {
-      // Waits for the servers' health before the services, as the file asks.
+      // The compose file starts the services only after the servers are healthy.
       await compose("up", "-d");
       const modes = await Promise.all(
         ["zk1", "zk2", "zk3"].map((name) => compose("exec", "-T", name, "zkServer.sh", "status")),
@@ -59,7 +59,7 @@ test.skipIf(!canRun)(
       ]);
       expect((await compose("ps")).match(/\(healthy\)/g)).toHaveLength(3);
 
-      /** The status and the text of an answer; undefined if there is none. */
+      /** Returns the status and body of a response, or undefined if the request fails. */
       const hello = async (): Promise<readonly [status: number, text: string] | undefined> => {
         const program = `fetch("http://localhost:8080/hello/Ada").then(async (answer) => {
           console.log(JSON.stringify([answer.status, await answer.text()]));
@@ -71,7 +71,7 @@ test.skipIf(!canRun)(
       expect(JSON.parse((await hello())?.[1] ?? "")).toMatchObject({ text: "Hello Ada" });
 
       await compose("stop", "greetings");
-      expect(await compose("logs", "greetings")).toContain("going");
+      expect(await compose("logs", "greetings")).toContain("shutting down");
       await eventually(async () => !(await isServed()));
       await compose("start", "greetings");
       await eventually(isServed);

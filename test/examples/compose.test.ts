@@ -6,7 +6,7 @@ import { parse } from "yaml";
 const file = "examples/compose/compose.yaml";
 const { services, volumes } = parse(readFileSync(file, "utf8"), { merge: true });
 
-test("every member of the compose file's ensemble knows all of them, by the number it has itself", () => {
+test("the compose file gives each server its own id and the full member list", () => {
   const members = Object.keys(services).filter((name) => name.startsWith("zk"));
   expect(members).toHaveLength(3);
   for (const [index, name] of members.entries()) {
@@ -17,7 +17,7 @@ test("every member of the compose file's ensemble knows all of them, by the numb
   }
 });
 
-test("its services are built from what is there, and connect to all members", () => {
+test("the compose file's services use an existing Dockerfile and connect to all members", () => {
   for (const name of ["greetings", "frontend"]) {
     const { build, command, environment } = services[name];
     expect(existsSync(resolve(dirname(file), build.context, build.dockerfile))).toBe(true);

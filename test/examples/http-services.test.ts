@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { main } from "../../examples/http-services/src/main.ts";
 import { ownChroot, printed } from "./support.ts";
 
-test("a service finds its peer by name, shares calls out, and does without an instance that has gone", async () => {
+test("the http-services example balances requests across instances and survives the loss of one", async () => {
   const { servers, client } = await ownChroot();
   const lines = await printed(main, servers);
   const answers = lines.filter((line) => line.startsWith("{")).map((line) => JSON.parse(line));

@@ -7,22 +7,22 @@ import { main } from "../../examples/nightly-job/src/main.ts";
 import { makeReport } from "../../examples/nightly-job/src/nightly-report.ts";
 import { ownChroot, printed } from "./support.ts";
 
-test("of a fleet one makes the report", async () => {
+test("the nightly-job example builds the report in exactly one process", async () => {
   const { servers, client } = await ownChroot();
   const lines = await printed(main, servers);
-  expect(lines.filter((line) => line.endsWith(" computes"))).toHaveLength(1);
+  expect(lines.filter((line) => line.endsWith(" is computing the report"))).toHaveLength(1);
   expect(lines.filter((line) => line.endsWith(": done"))).toHaveLength(1);
   expect(lines.at(-1)).toBe('[{"name":"sales","total":4711}]');
   expect(await client.children("/schedules/nightly-report")).toEqual(["state"]);
 });
 
-test("the database refuses whoever lost the fire without noticing", async () => {
+test("the nightly-job database rejects a write from a process that lost its lease", async () => {
   await using server = await EmbeddedServer.start();
   await using stale = await connect(server.connectString);
   await using fresh = await connect(server.connectString);
   const database = await openDatabase(undefined);
   const stop = new AbortController();
-  /** The first fire of a process; its body goes on until the end of the test. */
+  /** Resolves with a process's first run, whose callback blocks until the test ends. */
   const fireOf = (client: typeof stale): Promise<ScheduledRun> =>
     new Promise((resolve, reject) => {
       const schedule = new Schedule(client, "/schedules/nightly-report", { every: "100ms" });
@@ -37,7 +37,7 @@ test("the database refuses whoever lost the fire without noticing", async () => 
   server.expireSession(stale.session.id);
   const held = await fireOf(fresh);
   expect(await makeReport(held, database, async () => 2)).toBe("done");
-  expect(await makeReport(lost, database, async () => 1)).toBe("refused");
+  expect(await makeReport(lost, database, async () => 1)).toBe("rejected");
   expect(await database.query("select total from reports")).toEqual([{ total: 2 }]);
   stop.abort();
   await database.close();

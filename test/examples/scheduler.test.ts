@@ -3,7 +3,7 @@ import { main } from "../../examples/scheduler/src/main.ts";
 import { allAt } from "../support/lock-line.ts";
 import { ownChroot, printed } from "./support.ts";
 
-test("one scheduler works at a time; when it shuts down the other goes on", async () => {
+test("the scheduler example runs one instance at a time and fails over on shutdown", async () => {
   const { servers, client } = await ownChroot();
   const lines = await printed(main, servers);
   const runs = lines.flatMap((line) => {

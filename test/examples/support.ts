@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { type Client, connect } from "@quorate/core";
 import { inject, onTestFinished, vi } from "vitest";
 
-/** The shared ensemble with a chroot of this test's own, and a client to look at it. */
+/** Creates a chroot for this test on the shared ensemble, and a client connected to it. */
 export async function ownChroot(): Promise<{ readonly servers: string; readonly client: Client }> {
   const { connectString } = inject("zookeeper");
   const chroot = `/example-${randomUUID()}`;
@@ -15,7 +15,7 @@ export async function ownChroot(): Promise<{ readonly servers: string; readonly 
   return { servers, client };
 }
 
-/** Runs an example and gives what it printed, a line each. */
+/** Runs an example and returns the lines that it printed. */
 export async function printed(main: (servers: string) => Promise<void>, servers: string): Promise<string[]> {
   const log = vi.spyOn(console, "log").mockImplementation(() => {});
   try {

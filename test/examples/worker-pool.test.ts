@@ -5,10 +5,10 @@ import { eventually } from "../support/eventually.ts";
 import { allAt } from "../support/lock-line.ts";
 import { ownChroot } from "./support.ts";
 
-test("all partitions are worked on, each by one of the workers that are there", async () => {
+test("the worker-pool example assigns every partition to one live worker", async () => {
   const { servers, client } = await ownChroot();
   const shared = partitionsOf(client, 20);
-  /** The worker that made the newest step on each partition. */
+  /** The worker that most recently processed each partition. */
   const newest = new Map<number, string>();
   const start = (id: string): { readonly stop: AbortController; readonly done: Promise<void> } => {
     const stop = new AbortController();

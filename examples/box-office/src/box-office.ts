@@ -4,16 +4,16 @@ import { Mutex } from "@quorate/lock";
 
 const plan = "/seats";
 
-/** Writes who has which seat, while the lock is ours. */
+/** Saves the seat assignments. The caller believes that it holds the lock. */
 export type Write = (client: Client, lease: Lease, path: string, data: string) => Promise<unknown>;
 
-/** The lock may be lost by now, and someone else may have sold seats meanwhile: this writes over it. */
+/** The bug: if the lock was lost in the meantime, this overwrites sales made by the next holder. */
 export const hopefully: Write = (client, _lease, path, data) => client.set(path, data);
 
-/** The servers refuse it unless the lock is still ours. */
+/** The fix: the server rejects this write unless the lock is still held. */
 export const fenced: Write = (_client, lease, path, data) => lease.transaction().set(path, data).commit();
 
-/** Sells the next free seat. One box office at a time does that. */
+/** Sells the next free seat, under a lock shared by all box offices. */
 export async function sell(client: Client, customer: string, write: Write, payMs = 10_000): Promise<number> {
   await using lease = await new Mutex(client, "/locks/seats").acquire();
   if (!(await client.exists(plan))) await client.create(plan, "[]");

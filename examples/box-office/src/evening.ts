@@ -12,7 +12,7 @@ export async function evening(world: World, write: Write): Promise<void> {
       const client = await connect(zookeeper.connectString, { sessionTimeoutMs: 4_000, connectTimeoutMs: 60_000 });
       for (let number = 1; ; number++) {
         const customer = `${name} ${Math.round(world.now)}`;
-        // Without an answer the customer has no seat: the sale may have failed, or nobody knows.
+        // On an error the customer gets no seat: the sale failed, or its outcome is unknown.
         const seat = await sell(client, customer, write).catch((error: unknown) => {
           if (!(error instanceof QuorateError)) throw error;
           return undefined;

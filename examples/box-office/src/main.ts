@@ -9,4 +9,4 @@ try {
   console.log(`Without fencing: ${error.message}\n`);
 }
 await simulate({ runs: 20 }, (world) => evening(world, fenced));
-console.log("With fencing no seat is sold twice in 20 evenings.");
+console.log("With fencing: no seat was sold twice in 20 runs.");

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { fenced, hopefully, sell } from "../src/box-office.ts";
 import { evening } from "../src/evening.ts";
 
-test.each([["hopefully", hopefully] as const, ["fenced", fenced] as const])(
-  "an ordinary test finds nothing wrong with selling %s",
+test.each([["unfenced", hopefully] as const, ["fenced", fenced] as const])(
+  "sell() with %s writes passes an ordinary concurrency test",
   async (_, write) => {
     await using server = await EmbeddedServer.start();
     await using client = await connect(server.connectString);
@@ -15,10 +15,10 @@ test.each([["hopefully", hopefully] as const, ["fenced", fenced] as const])(
   },
 );
 
-test("the simulation finds the seat that is sold twice", async () => {
+test("the simulation finds a seat that is sold twice without fencing", async () => {
   const found = simulate({ runs: 1_000 }, (world) => evening(world, hopefully));
   await expect(found).rejects.toThrow(SimulationError);
   await expect(found).rejects.toThrow(/seat \d+ was sold to/);
 }, 300_000);
 
-test("with fencing none is", () => simulate({ runs: 20 }, (world) => evening(world, fenced)), 300_000);
+test("the simulation finds no seat that is sold twice with fencing", () => simulate({ runs: 20 }, (world) => evening(world, fenced)), 300_000);

@@ -9,7 +9,7 @@ const limitsSchema: z.ZodObject<{ requestsPerSecond: z.ZodNumber; burst: z.ZodDe
 
 export type Limits = z.infer<typeof limitsSchema>;
 
-/** What every process of the service goes by; its type is the schema's. */
+/** Opens the limits that all processes of the service share. The value's type is inferred from the schema. */
 export function openLimits(client: Client): Promise<ConfigWatcher<Limits, z.input<typeof limitsSchema>>> {
   return ConfigWatcher.open(client, "/config/limits", {
     schema: limitsSchema,

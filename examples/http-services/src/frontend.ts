@@ -4,7 +4,7 @@ import fastify from "fastify";
 import { fetch } from "undici";
 import { RunningService, type ServiceOptions } from "./running-service.ts";
 
-/** The caller: knows its peer by name only. Which instance answers, and that a failing one is left out, is the dispatcher's business. */
+/** Calls the greetings service by name. The dispatcher picks an instance and avoids failing ones. */
 export function startFrontend(options: Omit<ServiceOptions, "name" | "routes">): Promise<RunningService> {
   return RunningService.start(fastify(), {
     ...options,

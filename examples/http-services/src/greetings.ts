@@ -1,7 +1,7 @@
 import fastify from "fastify";
 import { RunningService, type ServiceOptions } from "./running-service.ts";
 
-/** The callee: greets. */
+/** The service that the frontend calls. */
 export function startGreetings(options: Omit<ServiceOptions, "name" | "routes">): Promise<RunningService> {
   return RunningService.start(fastify(), {
     ...options,

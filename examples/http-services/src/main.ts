@@ -3,7 +3,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { startFrontend } from "./frontend.ts";
 import { startGreetings } from "./greetings.ts";
 
-/** Two instances of one service, another one that calls them, and a user who finds that one in the catalogue too. */
+/** Runs two instances of a service, a frontend that calls them, and a user that finds the frontend in the registry. */
 export async function main(servers: string): Promise<void> {
   await using first = await startGreetings({ servers });
   await using frontend = await startFrontend({ servers });
@@ -14,18 +14,18 @@ export async function main(servers: string): Promise<void> {
 
   const greet = async (): Promise<string> => {
     const response = await fetch(pages.resolve(undefined, { path: "hello/Ada" }));
-    const answer = (await response.json()) as { readonly from: string };
-    console.log(JSON.stringify(answer));
-    return answer.from;
+    const body = (await response.json()) as { readonly from: string };
+    console.log(JSON.stringify(body));
+    return body.from;
   };
   await greet();
   {
     await using second = await startGreetings({ servers });
     console.log(`greetings ${second.id} is up too`);
-    // The frontend hears of it in a moment, and shares its calls out from then on.
-    const answered = new Set<string>();
-    while (answered.size < 2) answered.add(await greet());
+    // The frontend soon discovers the new instance, and then balances requests across both.
+    const instances = new Set<string>();
+    while (instances.size < 2) instances.add(await greet());
   }
-  console.log("one of them has gone");
+  console.log("the second instance has stopped");
   await greet();
 }

@@ -5,16 +5,16 @@ import type { FastifyInstance } from "fastify";
 
 export interface ServiceOptions {
   readonly name: string;
-  /** Its ZooKeeper servers. */
+  /** The ZooKeeper connect string. */
   readonly servers: string;
-  /** Where it listens, and is called by others. Default: loopback, a free port. */
+  /** The address to listen on and to register. Default: loopback, on a free port. */
   readonly host?: string;
   readonly port?: number;
-  /** Given a client to make its routes with. */
+  /** Adds the service's routes. */
   readonly routes: (app: FastifyInstance, client: Client) => Promise<void> | void;
 }
 
-/** An HTTP service that listens and is registered. */
+/** An HTTP service that is listening and registered. */
 export class RunningService implements AsyncDisposable {
   readonly #app: FastifyInstance;
   readonly #client: Client;
@@ -26,7 +26,7 @@ export class RunningService implements AsyncDisposable {
     this.#registration = registration;
   }
 
-  /** Listens first and registers then, so that whoever discovers it can call it. */
+  /** Listens before it registers, so that clients can call it as soon as they discover it. */
   static async start(app: FastifyInstance, options: ServiceOptions): Promise<RunningService> {
     const { name, servers, host = "127.0.0.1", port = 0, routes } = options;
     const client = await connect(servers);
@@ -53,7 +53,7 @@ export class RunningService implements AsyncDisposable {
     return this.#registration.id;
   }
 
-  /** Takes itself out of the catalogue, lets the calls under way end, and only then goes. */
+  /** Unregisters, waits for in-flight requests, and then closes the client. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#registration.close();
     await this.#app.close();

@@ -1,5 +1,5 @@
 /**
- * One service as a process of its own, until SIGTERM or SIGINT:
+ * Runs one service in its own process, until SIGTERM or SIGINT:
  *
  *   QUORATE_CONNECT=zk1:2181 HOST=0.0.0.0 PORT=8080 node dist/serve.js greetings | frontend
  */
@@ -15,4 +15,4 @@ const { QUORATE_CONNECT: servers = "127.0.0.1:2181", HOST: host = "127.0.0.1", P
 await using service = await start({ servers, host, port: Number(port) });
 console.log(`${process.argv[2]} ${service.id} is up`);
 await Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")]);
-console.log("going");
+console.log("shutting down");

@@ -4,7 +4,7 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
-/** Withdraws 1 from an account, again and again, under Curator's lock: `java Withdrawals.java <servers> <times>`. */
+/** Repeatedly withdraws 1 from an account under Curator's lock: `java Withdrawals.java <servers> <times>`. */
 public final class Withdrawals {
     public static void main(String[] args) throws Exception {
         try (CuratorFramework client =

@@ -2,10 +2,13 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 
-/** Where Debian's package libcurator-recipes-java puts them. */
+/** The jars of the Debian package libcurator-recipes-java. */
 const debianJars = ["curator-recipes", "slf4j-simple"].map((name) => `/usr/share/java/${name}.jar`).join(":");
 
-/** Runs java/Withdrawals.java with the jars in CURATOR_CLASSPATH. `began` resolves with its first withdrawal, `done` with its end. */
+/**
+ * Runs java/Withdrawals.java with the jars in CURATOR_CLASSPATH. `began` resolves on its first withdrawal, and `done`
+ * when it exits.
+ */
 export function withdrawWithCurator(servers: string, times: number): { began: Promise<unknown>; done: Promise<void> } {
   const source = fileURLToPath(new URL("../java/Withdrawals.java", import.meta.url));
   const classPath = process.env["CURATOR_CLASSPATH"] ?? debianJars;
@@ -19,5 +22,5 @@ export function withdrawWithCurator(servers: string, times: number): { began: Pr
 }
 
 function checkStatus(code: unknown): void {
-  if (code !== 0) throw new Error(`java ended with ${String(code)}`);
+  if (code !== 0) throw new Error(`java exited with ${String(code)}`);
 }

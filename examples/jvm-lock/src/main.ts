@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { withdrawWithCurator } from "./curator.ts";
 import { withdraw } from "./withdrawals.ts";
 
-/** Both read, subtract and write, which loses withdrawals unless the lock keeps them apart. */
+/** Both processes read, subtract and write. Without the shared lock, some withdrawals would be lost. */
 export async function main(servers: string): Promise<void> {
   await using client = await connect(servers);
   if ((await client.exists("/account")) === undefined) await client.create("/account");

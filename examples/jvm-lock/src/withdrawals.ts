@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 
-/** Withdraws 1 from an account, again and again: the counterpart of java/Withdrawals.java, with the same lock. */
+/** Repeatedly withdraws 1 from an account, under the same lock as java/Withdrawals.java. */
 export async function withdraw(client: Client, times: number): Promise<void> {
   const mutex = new Mutex(client, "/locks/account");
   for (let i = 0; i < times; i += 1) {

@@ -12,7 +12,7 @@ let url: string;
 
 const count = (text: string): number => output.split(text).length - 1;
 
-/** Not `fetch()`: a server that is closing still serves the connections that are kept alive. */
+/** Opens a new connection. `fetch()` would reuse a keep-alive connection, which a closing server still serves. */
 async function connectOnce(): Promise<void> {
   const socket = connect(Number(new URL(url).port), "127.0.0.1");
   await once(socket, "connect");

@@ -62,7 +62,7 @@ export async function eventually(assertions: () => unknown): Promise<void> {
   }
 }
 
-/** The ephemeral znodes under a path, by the server's own state. */
+/** Returns the ephemeral znodes under a path, read directly from the server's state. */
 export function contenders(path: string) {
   return server.leaks().ephemerals.filter((node) => node.path.startsWith(`${path}/`));
 }

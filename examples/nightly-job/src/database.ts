@@ -4,7 +4,7 @@ export interface Database {
   close(): Promise<void>;
 }
 
-/** The server at DATABASE_URL; without it, PostgreSQL in this process, in memory. */
+/** Connects to DATABASE_URL. If it is not set, runs an in-memory PostgreSQL in this process. */
 export async function openDatabase(url: string | undefined = process.env["DATABASE_URL"]): Promise<Database> {
   const database = url === undefined ? await embedded() : await remote(url);
   await database.query(`

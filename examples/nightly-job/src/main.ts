@@ -4,10 +4,10 @@ import { Schedule } from "@quorate/schedule";
 import { openDatabase } from "./database.ts";
 import { makeReport } from "./nightly-report.ts";
 
-/** Every second, for this example not to take a night: yours says "0 3 * * *", and the `timeZone`. */
+/** Every second, to keep the example short. A real nightly job would use "0 3 * * *" and a `timeZone`. */
 const cron = "* * * * * *";
 
-/** Three members of a fleet share a schedule, each with a client of its own: one makes the report. */
+/** Three processes share a schedule, each with its own client. Only one of them builds the report. */
 export async function main(servers: string): Promise<void> {
   const database = await openDatabase();
   const morning = new AbortController();
@@ -17,7 +17,7 @@ export async function main(servers: string): Promise<void> {
     await schedule.run(
       async (fire) => {
         const outcome = await makeReport(fire, database, async (signal) => {
-          console.log(`${name} computes`);
+          console.log(`${name} is computing the report`);
           await sleep(200, undefined, { signal });
           return 4_711;
         });

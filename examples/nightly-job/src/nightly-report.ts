@@ -1,12 +1,12 @@
 import type { ScheduledRun } from "@quorate/schedule";
 import type { Database } from "./database.ts";
 
-/** What one night's run came to. */
-export type Outcome = "done" | "refused";
+/** The result of one run. */
+export type Outcome = "done" | "rejected";
 
 /**
- * Makes the report of the day that the fire belongs to. The schedule gives each night to one process; the token keeps one that lost its hold without
- * noticing from overwriting what its successor wrote.
+ * Builds the report for the day of a scheduled run. The schedule assigns each run to one process. The fencing token
+ * prevents a process that lost its lease without noticing from overwriting its successor's report.
  */
 export async function makeReport(
   fire: ScheduledRun,
@@ -14,10 +14,11 @@ export async function makeReport(
   computeTotal: (signal: AbortSignal) => Promise<number>,
 ): Promise<Outcome> {
   const total = await computeTotal(fire.signal);
-  // The database refuses a token that is not greater than the last one it has seen, whatever this process believes.
+  // The database rejects a token that is not greater than the last one it stored, even if this process believes it
+  // holds the lease.
   const written = await database.query(
     "update reports set token = $1, day = $2, total = $3 where name = 'sales' and token < $1 returning name",
     [fire.fencingToken.toString(), fire.at.toISOString().slice(0, 10), total],
   );
-  return written.length === 1 ? "done" : "refused";
+  return written.length === 1 ? "done" : "rejected";
 }

@@ -1,7 +1,7 @@
 import { connect } from "@quorate/core";
 import { schedule } from "./scheduler.ts";
 
-/** Two schedulers. Whichever leads shuts down after three runs, and the other goes on. */
+/** Runs two schedulers. The leader shuts down after three runs, and the other one takes over. */
 export async function main(servers: string): Promise<void> {
   const schedulers = ["scheduler-1", "scheduler-2"].map(async (id) => {
     await using client = await connect(servers);

@@ -6,13 +6,13 @@ export interface SchedulerOptions {
   readonly id: string;
   /** Milliseconds between two runs. */
   readonly everyMs: number;
-  /** Ends it: leadership is given up, and `schedule` resolves. */
+  /** On abort, the scheduler resigns and `schedule()` resolves. */
   readonly signal: AbortSignal;
-  /** Given the fencing token, for whatever it writes to. */
+  /** Receives the fencing token, to pass to any system that it writes to. */
   readonly task: (token: bigint, signal: AbortSignal) => Promise<void> | void;
 }
 
-/** Runs `task` again and again, in one process of the fleet at a time; when that one goes another takes over. */
+/** Runs `task` repeatedly, in one process at a time. If that process stops, another one takes over. */
 export async function schedule(client: Client, { id, everyMs, signal, task }: SchedulerOptions): Promise<void> {
   const latch = new LeaderLatch(client, "/leaders/scheduler", { id });
   for await (const term of latch.terms({ signal })) await lead(term, everyMs, task);
@@ -21,7 +21,7 @@ export async function schedule(client: Client, { id, everyMs, signal, task }: Sc
 async function lead(term: Lease, everyMs: number, task: SchedulerOptions["task"]): Promise<void> {
   while (!term.signal.aborted) {
     try {
-      term.assertHeld(); // by the clock: a process that was frozen may have been replaced
+      term.assertHeld(); // checks the lease deadline: a paused process may have been replaced
       await task(term.fencingToken, term.signal);
       await sleep(everyMs, undefined, { signal: term.signal });
     } catch (error) {

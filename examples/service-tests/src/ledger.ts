@@ -1,7 +1,7 @@
 import type { Client, Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 
-/** The service under test: books numbered entries, of which no two may have the same number. */
+/** The service under test. It records entries with unique, consecutive numbers. */
 export class Ledger {
   readonly #client: Client;
   readonly #mutex: Mutex;
@@ -27,7 +27,7 @@ export class Ledger {
     const number = (await this.entries()).length + 1;
     const path = `/ledger/${String(number).padStart(6, "0")}`;
     if (number === 1 && (await this.#client.exists("/ledger")) === undefined) await this.#client.create("/ledger");
-    // Fenced: a service that slept through the loss of its lock books nothing.
+    // A fenced write: it fails if this process lost the lock without noticing.
     await lease.transaction().create(path, text).commit();
     return number;
   }

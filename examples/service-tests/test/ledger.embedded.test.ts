@@ -3,10 +3,13 @@ import { zookeeperTest } from "@quorate/testing/vitest";
 import { expect } from "vitest";
 import { Ledger } from "../src/ledger.ts";
 
-/** A server for this file, in memory, in a millisecond. A test that leaves a session, a watch or an ephemeral znode behind fails. */
+/**
+ * Starts an in-memory server for this file, in about a millisecond. A test fails if it leaks a session, a watch or an
+ * ephemeral znode.
+ */
 const test = zookeeperTest();
 
-test("numbers entries without gaps, however many book at once", async ({ zookeeper }) => {
+test("book() numbers concurrent entries without gaps", async ({ zookeeper }) => {
   await using one = await zookeeper.connect();
   await using two = await zookeeper.connect();
   const booking = [new Ledger(one), new Ledger(two)].flatMap((ledger) =>
@@ -17,7 +20,7 @@ test("numbers entries without gaps, however many book at once", async ({ zookeep
 });
 
 test.for(["before", "after"] as const)(
-  "cannot tell whether it booked when the connection breaks %s the server has applied it",
+  "book() reports an unknown outcome if the connection is lost %s the server applies the write",
   async (when, { zookeeper }) => {
     await using client = await zookeeper.connect();
     const ledger = new Ledger(client);
@@ -28,7 +31,7 @@ test.for(["before", "after"] as const)(
   },
 );
 
-test("goes on in the next session when its own expires while it waits", async ({ zookeeper }) => {
+test("book() continues in a new session if its session expires while it waits for the lock", async ({ zookeeper }) => {
   await using other = await zookeeper.connect();
   await using client = await zookeeper.connect();
   const held = await new Mutex(other, "/locks/ledger").acquire();

@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => ensemble?.close());
 
-test("goes on while the ensemble's leader is killed", { timeout: 120_000 }, async () => {
+test("book() keeps working after the ensemble's leader is killed", { timeout: 120_000 }, async () => {
   await using client = await connect(ensemble.connectString, { sessionTimeoutMs: 30_000 });
   const ledger = new Ledger(client);
   const leader = await ensemble.leader();

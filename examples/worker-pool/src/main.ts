@@ -5,7 +5,7 @@ import { partitionsOf, work } from "./worker.ts";
 
 const partitions = 12;
 
-/** Three workers join one after the other and leave again: the partitions are shared out anew each time. */
+/** Three workers join one at a time and then leave. The partitions are rebalanced after each change. */
 export async function main(servers: string): Promise<void> {
   await using observer = await connect(servers);
   const shared = partitionsOf(observer, partitions);
@@ -32,7 +32,7 @@ export async function main(servers: string): Promise<void> {
   await Promise.all(running);
 }
 
-/** Waits until so many workers share the partitions evenly, and prints who has which. */
+/** Waits until the given number of workers share the partitions evenly, and prints the assignment. */
 async function tellShares(shared: Shards, workers: number): Promise<void> {
   for await (const owners of shared.watch()) {
     const shares = new Map<string, number[]>();

@@ -4,7 +4,7 @@ import { Shards } from "@quorate/shards";
 export interface WorkerOptions {
   readonly id: string;
   readonly partitions: number;
-  /** Ends it: the others take over its partitions. */
+  /** On abort, the worker stops and the others take over its partitions. */
   readonly signal: AbortSignal;
   /** One step of the work on a partition. */
   readonly step: (partition: number, signal: AbortSignal) => Promise<void>;
@@ -14,7 +14,7 @@ export function partitionsOf(client: Client, count: number, id?: string): Shards
   return new Shards(client, "/workers", { count, id });
 }
 
-/** Works on its share of the partitions, step by step. Nobody else works on them meanwhile. */
+/** Processes this worker's partitions step by step. Each partition has at most one owner at a time. */
 export async function work(client: Client, { id, partitions, signal, step }: WorkerOptions): Promise<void> {
   await partitionsOf(client, partitions, id).run(
     async (partition) => {

@@ -48,7 +48,7 @@ export const lines: Readonly<Record<string, Line>> = {
   "npm start --workspace examples/nightly-job": { inRepository: true, shows: /: done\n/ },
   "npm start --workspace examples/scheduler": { inRepository: true, shows: /scheduler-2 runs the task/ },
   "npm start --workspace examples/worker-pool": { inRepository: true, shows: /worker-3 has 0 1 2 3/ },
-  "npm start --workspace examples/hot-config": { inRepository: true, shows: /goes on with/ },
+  "npm start --workspace examples/hot-config": { inRepository: true, shows: /updated limits/ },
   "npm start --workspace examples/http-services": { inRepository: true, shows: /Hello Ada/ },
   "npm start --workspace examples/service-tests -- embedded": { inRepository: true, shows: /4 passed/ },
   "quorate get /config/app": { shows: /^\{"limit":10\}$/ },
