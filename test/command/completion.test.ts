@@ -46,12 +46,20 @@ function expectOffered(words: readonly string[], names: readonly string[], conne
 }
 
 test("completion offers existing znodes, except names that are unsafe in a shell", async () => {
-  await using nobody = await refusingPort();
+  await using closedPort = await refusingPort();
   await expectOffered(["get", "/"], ["/cold", "/config", "/zookeeper"]);
   await expectOffered(["get", ""], ["/cold", "/config", "/zookeeper"]);
   await expectOffered(["config", "get", "--format", "yaml", "/config/a"], ["/config/api", "/config/app"]);
-  await expectOffered(["get", "--connect", server.connectString, "/co"], ["/cold", "/config"], nobody.connectString);
-  await expectOffered(["--connect", server.connectString, "get", "/co"], ["/cold", "/config"], nobody.connectString);
+  await expectOffered(
+    ["get", "--connect", server.connectString, "/co"],
+    ["/cold", "/config"],
+    closedPort.connectString,
+  );
+  await expectOffered(
+    ["--connect", server.connectString, "get", "/co"],
+    ["/cold", "/config"],
+    closedPort.connectString,
+  );
   await expectOffered(["--json", "config", "-q", "get", "/config/a"], ["/config/api", "/config/app"]);
   await eventually(() => server.stats.sessions === 1);
 });
@@ -71,8 +79,8 @@ test("completion offers no znodes for files, other arguments or the child comman
 });
 
 test("completion quietly offers nothing if the server does not respond", async () => {
-  await using nobody = await refusingPort();
-  expect(await offered(["get", "/"], nobody.connectString)).toEqual([]);
+  await using closedPort = await refusingPort();
+  expect(await offered(["get", "/"], closedPort.connectString)).toEqual([]);
   server.freeze();
   expect(await offered(["get", "/"])).toEqual([]);
   server.thaw();

@@ -5,7 +5,7 @@ import { eventually } from "../support/eventually.ts";
 import type { Result } from "../support/running-process.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
-function expectStory({ status, stdout, stderr }: Result): void {
+function expectAllSteps({ status, stdout, stderr }: Result): void {
   expect({ status, stderr }).toMatchObject({ status: 0 });
   expect(stdout).not.toContain("\x1b");
   const tokens = [...stdout.matchAll(/holds the lock, fencing token (\d+)/g)].map(([, token]) => BigInt(token ?? 0));
@@ -24,12 +24,12 @@ function expectStory({ status, stdout, stderr }: Result): void {
 }
 
 test.concurrent("demo completes every step on the embedded server", async () => {
-  expectStory(await quorate(["demo"]));
+  expectAllSteps(await quorate(["demo"]));
 }, 120_000);
 
 test.concurrent("demo completes every step on a real ensemble and deletes its znodes", async () => {
   const { connectString } = inject("zookeeper");
-  expectStory(await quorate(["demo"], { connect: connectString }));
+  expectAllSteps(await quorate(["demo"], { connect: connectString }));
   await using client = await connect(connectString);
   expect((await client.children("/")).filter((name) => name.startsWith("quorate-demo"))).toEqual([]);
 }, 120_000);

@@ -132,8 +132,8 @@ test.skipIf(!(await providersHere()).includes("process"))(
 test.skipIf(provider === "process" || !(await providersHere()).includes("process"))(
   "ensemble up falls back to Java processes with a warning if Docker cannot pull the image",
   async () => {
-    await using nobody = await refusingPort();
-    const image = `${nobody.connectString}/zookeeper:1`;
+    await using closedPort = await refusingPort();
+    const image = `${closedPort.connectString}/zookeeper:1`;
     const one = ["ensemble", "up", "--dir", dir, "--port", "23190", "--nodes", "1", "--image", image];
     const { status, stdout, stderr } = await quorate(one);
     expect(stderr).toMatch(

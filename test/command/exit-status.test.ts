@@ -68,8 +68,8 @@ test.each(["lock", "lead", "register"])(
       status: 127,
       stderr: expect.stringContaining("command not found"),
     });
-    await using nobody = await refusingPort();
-    expect(await run(["--connect-timeout", "300ms", "--", "true"], nobody.connectString)).toMatchObject({
+    await using closedPort = await refusingPort();
+    expect(await run(["--connect-timeout", "300ms", "--", "true"], closedPort.connectString)).toMatchObject({
       status: 125,
     });
     expect(await run(["--auth-file", join(directory, "missing"), "--", "true"])).toMatchObject({ status: 125 });

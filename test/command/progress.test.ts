@@ -34,13 +34,13 @@ afterEach(() => server.delay(0));
 afterAll(() => client.close());
 
 /** The default progress line of commands that only read. */
-const answer = /^waiting for a response from 127\.0\.0\.1:\d+ \.\.\.$/m;
+const waitingForResponse = /^waiting for a response from 127\.0\.0\.1:\d+ \.\.\.$/m;
 
 const slow: readonly (readonly [line: string, told: RegExp])[] = [
-  ["ls /", answer],
-  ["services", answer],
-  ["config get /config/app", answer],
-  ["watch /", answer],
+  ["ls /", waitingForResponse],
+  ["services", waitingForResponse],
+  ["config get /config/app", waitingForResponse],
+  ["watch /", waitingForResponse],
   ["tree /", /^reading \/ \.\.\.$/m],
   ["export /config", /^reading \/config \.\.\.$/m],
   ["import tree.json", /^importing 1 znodes \.\.\.$/m],

@@ -16,11 +16,11 @@ useServer((scene) => {
 /** Runs on the embedded server, or on a real ensemble. */
 async function withQueue(
   where: string,
-  body: (queue: Queue<number>, options: { readonly connect: string }, client: Client) => Promise<void>,
+  callback: (queue: Queue<number>, options: { readonly connect: string }, client: Client) => Promise<void>,
 ): Promise<void> {
   const servers = where === "a real ensemble" ? inject("zookeeper").connectString : server.connectString;
   await using client = await connect(servers);
-  await body(new Queue<number>(client, await ownPath(client)), { connect: servers }, client);
+  await callback(new Queue<number>(client, await ownPath(client)), { connect: servers }, client);
 }
 
 async function expectStats(queue: Queue<number>, client: Client, stats: object): Promise<void> {

@@ -66,12 +66,12 @@ test("lock holds the lock while its command runs, and locks shows the holder and
   await using waiting = new QuorateProcess(["lock", "/held", "--id", "second", "--", "echo", "my turn"], options);
   await lined(client, "/held", 2);
 
-  const shown = await calledJson<{ holders: { id: string; host: string }[]; queue: { id: string }[] }>(
+  const listed = await calledJson<{ holders: { id: string; host: string }[]; queue: { id: string }[] }>(
     ["locks", "/held"],
     options,
   );
-  expect(shown.holders).toMatchObject([{ id: "first", host: hostname() }]);
-  expect(shown.queue).toMatchObject([{ id: "second" }]);
+  expect(listed.holders).toMatchObject([{ id: "first", host: hostname() }]);
+  expect(listed.queue).toMatchObject([{ id: "second" }]);
   const { stdout: table } = await called(["locks", "/held"], options);
   expect(table.split("\n").slice(1, 3)).toEqual([
     expect.stringMatching(/^holds +first /),
@@ -94,8 +94,8 @@ test("lock --shared admits several readers while a writer waits, and locks --sha
   await second.says("holding /read");
   const writing = new ReadWriteLock(client, "/read", { id: "writer" }).write.acquire();
   await lined(client, "/read", 3);
-  const shown = await calledJson(["locks", "/read", "--shared"], options);
-  expect(shown).toMatchObject({ holders: [{ id: "first" }, { id: "second" }], queue: [{ id: "writer" }] });
+  const listed = await calledJson(["locks", "/read", "--shared"], options);
+  expect(listed).toMatchObject({ holders: [{ id: "first" }, { id: "second" }], queue: [{ id: "writer" }] });
   for (const reader of [first, second]) reader.kill("SIGTERM");
   await using lease = await writing;
   lease.assertHeld();
@@ -113,8 +113,8 @@ test("lock -n limits the number of holders, and locks lists the holders and the 
   expect(await quorate(["lock", "/few", "-n", "2", "--try", "--", "true"], options)).toMatchObject({ status: 124 });
   await using third = lockAs("third");
   await eventually(async () => {
-    const shown = await calledJson(["locks", "/few"], options);
-    expect(shown).toMatchObject({
+    const listed = await calledJson(["locks", "/few"], options);
+    expect(listed).toMatchObject({
       kind: "semaphore",
       holders: [{ id: "first" }, { id: "second" }],
       queue: [{ id: "third" }],
@@ -216,8 +216,8 @@ test("lead --again rejoins the election after losing leadership", async () => {
   const [first = ""] = await lineAt(client, "/again");
   await client.delete(`/again/${first}`);
   await eventually(() => leading.stdout === "term\nterm\n");
-  const shown = await calledJson<{ leader: { id: string } }>(["leader", "/again"], options);
-  expect(shown.leader.id).toBe("me");
+  const listed = await calledJson<{ leader: { id: string } }>(["leader", "/again"], options);
+  expect(listed.leader.id).toBe("me");
   leading.kill("SIGTERM");
   expect(await leading.result).toMatchObject({ status: 143 });
 });

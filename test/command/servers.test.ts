@@ -29,31 +29,31 @@ interface Diagnosis {
   readonly findings: readonly { readonly check: string; readonly verdict: string; readonly found: string }[];
 }
 
-let nobody: RefusingPort;
+let closedPort: RefusingPort;
 
 beforeAll(async () => {
-  nobody = await refusingPort();
+  closedPort = await refusingPort();
 });
 
-afterAll(() => nobody[Symbol.asyncDispose]());
+afterAll(() => closedPort[Symbol.asyncDispose]());
 
 /** A long timeout, so that a busy machine is not mistaken for a dead server. */
-const patiently = ["--timeout", "30s"];
+const longTimeout = ["--timeout", "30s"];
 
 /** Sets the AdminServer port to one that the test owns. The default would be port 8080. */
-const doctor = (adminPort = nobody.port): string[] => ["doctor", "--admin-port", String(adminPort)];
+const doctor = (adminPort = closedPort.port): string[] => ["doctor", "--admin-port", String(adminPort)];
 
 test("status shows the mode of each member of a real ensemble", async () => {
   // On a busy machine, an election may be in progress.
   await eventually(async () => {
     const options = { connect: inject("zookeeper").connectString };
-    const { quorum, servers } = await calledJson<Status>(["status", ...patiently], options);
+    const { quorum, servers } = await calledJson<Status>(["status", ...longTimeout], options);
     expect(quorum).toBe(true);
     expect(servers.map(({ mode }) => mode).sort()).toEqual(["follower", "follower", "leader"]);
     for (const { version } of servers) expect(version).toMatch(/^3\./);
     // Only the leader reports the voter count, so it must be found in any position.
     const leaderLast = [...servers].sort((a, b) => Number(a.mode === "leader") - Number(b.mode === "leader"));
-    const { stdout } = await called(["status", ...patiently], {
+    const { stdout } = await called(["status", ...longTimeout], {
       connect: leaderLast.map(({ server }) => server).join(),
     });
     expect(stdout).toContain("quorum: yes, 3 of 3 voters");
@@ -62,8 +62,8 @@ test("status shows the mode of each member of a real ensemble", async () => {
 });
 
 test("status exits with status 1 and names unreachable servers if there is no quorum", async () => {
-  const { status, stdout, stderr } = await called(["status", ...patiently, "--connect-timeout", "300ms"], {
-    connect: nobody.connectString,
+  const { status, stdout, stderr } = await called(["status", ...longTimeout, "--connect-timeout", "300ms"], {
+    connect: closedPort.connectString,
   });
   expect(status).toBe(1);
   expect(stdout).toContain("unreachable");
@@ -72,9 +72,9 @@ test("status exits with status 1 and names unreachable servers if there is no qu
 });
 
 test("ls exits with status 6 and names the server if it is unreachable", async () => {
-  const { status, stderr } = await called(["ls", "--connect-timeout", "300ms"], { connect: nobody.connectString });
+  const { status, stderr } = await called(["ls", "--connect-timeout", "300ms"], { connect: closedPort.connectString });
   expect(status).toBe(6);
-  expect(stderr).toContain(nobody.connectString);
+  expect(stderr).toContain(closedPort.connectString);
 });
 
 test("doctor reports a real ensemble as healthy", async () => {
@@ -82,7 +82,7 @@ test("doctor reports a real ensemble as healthy", async () => {
   await using client = await connect(connectString);
   const root = await ownPath(client);
   await eventually(async () => {
-    const { healthy, findings } = await calledJson<Diagnosis>([...doctor(), "--path", root, ...patiently], {
+    const { healthy, findings } = await calledJson<Diagnosis>([...doctor(), "--path", root, ...longTimeout], {
       connect: connectString,
     });
     expect(findings.filter(({ verdict }) => verdict === "problem")).toEqual([]);
@@ -119,7 +119,7 @@ test("doctor compares the clocks of a real ensemble with the local clock", async
   const root = await ownPath(client);
   const clocksOf = async (env: Readonly<Record<string, string>>): Promise<string[]> => {
     const options = { connect: connectString, env };
-    const { stdout } = await quorate([...doctor(), "--json", "--path", root, ...patiently], options);
+    const { stdout } = await quorate([...doctor(), "--json", "--path", root, ...longTimeout], options);
     const { findings } = JSON.parse(stdout) as Diagnosis;
     return findings.filter(({ check }) => check === "clocks").map(({ verdict, found }) => `${verdict}: ${found}`);
   };
@@ -162,7 +162,7 @@ test.skipIf(!(await providersHere()).includes("process"))(
     const config = { "4lw.commands.whitelist": "srvr", "admin.enableServer": true, "admin.serverPort": adminPort };
     await using ensemble = await startEnsemble({ provider: "process", nodes: 1, config });
     const clocksOf = async (env: Readonly<Record<string, string>>, port = adminPort): Promise<string[]> => {
-      const args = [...doctor(port), "--json", ...patiently];
+      const args = [...doctor(port), "--json", ...longTimeout];
       const { stdout } = await quorate(args, { connect: ensemble.connectString, env });
       const { findings } = JSON.parse(stdout) as Diagnosis;
       return findings.filter(({ check }) => check === "clocks").map(({ verdict, found }) => `${verdict}: ${found}`);
@@ -203,11 +203,11 @@ test("doctor finds orphaned contenders, duplicate contenders and oversized znode
 });
 
 test("doctor reports an unreachable server and rejected credentials as problems", async () => {
-  const away = await called([...doctor(), ...patiently, "--connect-timeout", "300ms"], {
-    connect: nobody.connectString,
+  const away = await called([...doctor(), ...longTimeout, "--connect-timeout", "300ms"], {
+    connect: closedPort.connectString,
   });
   expect(away.status).toBe(1);
-  expect(away.stdout).toMatch(new RegExp(`problem\\s+server ${nobody.connectString}\\s+.*ECONNREFUSED`));
+  expect(away.stdout).toMatch(new RegExp(`problem\\s+server ${closedPort.connectString}\\s+.*ECONNREFUSED`));
   await using server = await EmbeddedServer.start({ saslUsers: { me: "right" } });
   const env = { QUORATE_AUTH: "sasl:me:wrong-secret" };
   const refused = await called(doctor(), { connect: server.connectString, env });

@@ -3,13 +3,13 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type RefusingPort, refusingPort } from "../support/refusing-port.ts";
 import { quorate } from "./support/quorate.ts";
 
-let nobody: RefusingPort;
+let closedPort: RefusingPort;
 
 beforeAll(async () => {
-  nobody = await refusingPort();
+  closedPort = await refusingPort();
 });
 
-afterAll(() => nobody[Symbol.asyncDispose]());
+afterAll(() => closedPort[Symbol.asyncDispose]());
 
 test("quorate without a command prints help and exits with status 2", async () => {
   const { status, stderr } = await quorate([]);
@@ -28,7 +28,7 @@ test.each([
   [["ls", "--connect", "a b"], "must be host[:port]"],
   [["ls", "--auth-file", "/no/such/file"], "cannot read"],
 ])("%j is a usage error", async (args, message) => {
-  const { status, stdout, stderr } = await quorate(args, { connect: nobody.connectString });
+  const { status, stdout, stderr } = await quorate(args, { connect: closedPort.connectString });
   expect(status).toBe(2);
   expect(stdout).toBe("");
   expect(stderr).toContain(message);
@@ -70,7 +70,7 @@ test("completion offers commands, options and choices", async () => {
 });
 
 test("output is coloured only on a terminal or with FORCE_COLOR, and never with NO_COLOR", async () => {
-  const args = ["status", "--connect", nobody.connectString, "--timeout", "500ms"];
+  const args = ["status", "--connect", closedPort.connectString, "--timeout", "500ms"];
   expect((await quorate(args)).stdout).not.toContain("\x1b[");
   expect((await quorate(args, { env: { FORCE_COLOR: "1" } })).stdout).toContain("\x1b[");
   expect((await quorate(args, { env: { FORCE_COLOR: "1", NO_COLOR: "1" } })).stdout).not.toContain("\x1b[");
@@ -78,6 +78,13 @@ test("output is coloured only on a terminal or with FORCE_COLOR, and never with 
 });
 
 test("errors include a code with --json", async () => {
-  const { stderr } = await quorate(["ls", "--json", "--connect-timeout", "200ms", "--connect", nobody.connectString]);
+  const { stderr } = await quorate([
+    "ls",
+    "--json",
+    "--connect-timeout",
+    "200ms",
+    "--connect",
+    closedPort.connectString,
+  ]);
   expect(JSON.parse(stderr)).toMatchObject({ error: { code: "CONNECT" } });
 });

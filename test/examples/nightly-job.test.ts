@@ -23,19 +23,19 @@ test("the nightly-job database rejects a write from a process that lost its leas
   const database = await openDatabase(undefined);
   const stop = new AbortController();
   /** Resolves with a process's first run, whose callback blocks until the test ends. */
-  const fireOf = (client: typeof stale): Promise<ScheduledRun> =>
+  const firstRunOf = (client: typeof stale): Promise<ScheduledRun> =>
     new Promise((resolve, reject) => {
       const schedule = new Schedule(client, "/schedules/nightly-report", { every: "100ms" });
-      const body = (fire: ScheduledRun): Promise<void> => {
-        resolve(fire);
+      const callback = (run: ScheduledRun): Promise<void> => {
+        resolve(run);
         return new Promise((end) => stop.signal.addEventListener("abort", () => end()));
       };
-      schedule.run(body, { signal: stop.signal }).catch(reject);
+      schedule.run(callback, { signal: stop.signal }).catch(reject);
     });
 
-  const lost = await fireOf(stale);
+  const lost = await firstRunOf(stale);
   server.expireSession(stale.session.id);
-  const held = await fireOf(fresh);
+  const held = await firstRunOf(fresh);
   expect(await makeReport(held, database, async () => 2)).toBe("done");
   expect(await makeReport(lost, database, async () => 1)).toBe("rejected");
   expect(await database.query("select total from reports")).toEqual([{ total: 2 }]);

@@ -8,7 +8,7 @@ const plan = "/seats";
 export type Write = (client: Client, lease: Lease, path: string, data: string) => Promise<unknown>;
 
 /** The bug: if the lock was lost in the meantime, this overwrites sales made by the next holder. */
-export const hopefully: Write = (client, _lease, path, data) => client.set(path, data);
+export const unfenced: Write = (client, _lease, path, data) => client.set(path, data);
 
 /** The fix: the server rejects this write unless the lock is still held. */
 export const fenced: Write = (_client, lease, path, data) => lease.transaction().set(path, data).commit();

@@ -1,9 +1,9 @@
 import { SimulationError, simulate } from "@quorate/testing/simulation";
-import { fenced, hopefully } from "./box-office.ts";
+import { fenced, unfenced } from "./box-office.ts";
 import { evening } from "./evening.ts";
 
 try {
-  await simulate({ runs: 1_000 }, (world) => evening(world, hopefully));
+  await simulate({ runs: 1_000 }, (world) => evening(world, unfenced));
 } catch (error) {
   if (!(error instanceof SimulationError)) throw error;
   console.log(`Without fencing: ${error.message}\n`);

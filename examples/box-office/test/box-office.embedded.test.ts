@@ -2,10 +2,10 @@ import { connect } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { SimulationError, simulate } from "@quorate/testing/simulation";
 import { expect, test } from "vitest";
-import { fenced, hopefully, sell } from "../src/box-office.ts";
+import { fenced, sell, unfenced } from "../src/box-office.ts";
 import { evening } from "../src/evening.ts";
 
-test.each([["unfenced", hopefully] as const, ["fenced", fenced] as const])(
+test.each([["unfenced", unfenced] as const, ["fenced", fenced] as const])(
   "sell() with %s writes passes an ordinary concurrency test",
   async (_, write) => {
     await using server = await EmbeddedServer.start();
@@ -16,9 +16,13 @@ test.each([["unfenced", hopefully] as const, ["fenced", fenced] as const])(
 );
 
 test("the simulation finds a seat that is sold twice without fencing", async () => {
-  const found = simulate({ runs: 1_000 }, (world) => evening(world, hopefully));
+  const found = simulate({ runs: 1_000 }, (world) => evening(world, unfenced));
   await expect(found).rejects.toThrow(SimulationError);
   await expect(found).rejects.toThrow(/seat \d+ was sold to/);
 }, 300_000);
 
-test("the simulation finds no seat that is sold twice with fencing", () => simulate({ runs: 20 }, (world) => evening(world, fenced)), 300_000);
+test(
+  "the simulation finds no seat that is sold twice with fencing",
+  () => simulate({ runs: 20 }, (world) => evening(world, fenced)),
+  300_000,
+);

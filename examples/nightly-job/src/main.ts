@@ -15,8 +15,8 @@ export async function main(servers: string): Promise<void> {
     await using client = await connect(servers);
     const schedule = new Schedule(client, "/schedules/nightly-report", { cron, id: name });
     await schedule.run(
-      async (fire) => {
-        const outcome = await makeReport(fire, database, async (signal) => {
+      async (run) => {
+        const outcome = await makeReport(run, database, async (signal) => {
           console.log(`${name} is computing the report`);
           await sleep(200, undefined, { signal });
           return 4_711;

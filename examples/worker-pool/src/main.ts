@@ -22,18 +22,18 @@ export async function main(servers: string): Promise<void> {
   for (const { id, run } of workers) {
     console.log(`${id} starts`);
     running.push(run());
-    await tellShares(shared, running.length);
+    await printShares(shared, running.length);
   }
   for (const [index, { id, shutdown }] of workers.entries()) {
     console.log(`${id} stops`);
     shutdown.abort();
-    await tellShares(shared, workers.length - index - 1);
+    await printShares(shared, workers.length - index - 1);
   }
   await Promise.all(running);
 }
 
 /** Waits until the given number of workers share the partitions evenly, and prints the assignment. */
-async function tellShares(shared: Shards, workers: number): Promise<void> {
+async function printShares(shared: Shards, workers: number): Promise<void> {
   for await (const owners of shared.watch()) {
     const shares = new Map<string, number[]>();
     for (const { id, shard } of owners) shares.set(id, [...(shares.get(id) ?? []), shard]);

@@ -1,9 +1,9 @@
-import { endWithoutReader, readerGone } from "./cli/broken-pipe.ts";
+import { handleOutputErrors, stdoutClosed } from "./cli/broken-pipe.ts";
 import { commandGroups } from "./cli/command-table.ts";
 import { ExitStatus } from "./cli/exit-status.ts";
 import { run } from "./cli/program.ts";
 
-endWithoutReader();
+handleOutputErrors();
 const status = await run(process.argv.slice(2), { groups: commandGroups });
 // If the output could not be written, the command has failed, whatever its result was.
-process.exitCode = readerGone.reason === ExitStatus.failed ? ExitStatus.failed : status;
+process.exitCode = stdoutClosed.reason === ExitStatus.failed ? ExitStatus.failed : status;

@@ -3,7 +3,7 @@ import { permissionLetters, permissionText } from "@quorate/inspector/parts";
 import { UsageError } from "./exit-status.ts";
 import { safeLine } from "./safe-text.ts";
 
-const named: Readonly<Record<string, readonly Acl[]>> = { open: openAcl, read: readAcl, creator: creatorAcl };
+const namedAcls: Readonly<Record<string, readonly Acl[]>> = { open: openAcl, read: readAcl, creator: creatorAcl };
 
 /** Formats an entry as `scheme:id:perms`, the syntax of zkCli.sh. */
 export function aclText({ perms, id }: Acl): string {
@@ -19,7 +19,7 @@ export function aclText({ perms, id }: Acl): string {
 export function parseAcl(text: string): readonly Acl[] {
   const list = text.trim();
   // An id may contain commas, as X.509 names do, so split only before a scheme.
-  return named[list] ?? list.split(/\s*,\s*(?=[a-z\d]+:)/).map(parseTypedEntry);
+  return namedAcls[list] ?? list.split(/\s*,\s*(?=[a-z\d]+:)/).map(parseUserEntry);
 }
 
 /** @throws UsageError */
@@ -32,12 +32,12 @@ export function parseAclEntry(text: string): Acl {
 }
 
 /** Rejects a password in place of its hash. The server would accept it, and then deny access to every client. */
-function parseTypedEntry(text: string): Acl {
+function parseUserEntry(text: string): Acl {
   const [, user, rest = ""] = /^digest:([^:]*):?(.*)$/s.exec(text) ?? [];
   if (user === undefined) return parseAclEntry(text);
   const [, hash = "", perms] = /^(.*):([cdrwa]+)$/s.exec(rest) ?? [];
   // The message omits the rest of the entry, which may be a password.
-  if (perms === undefined || !isHash(hash)) throw new UsageError(noHash(user));
+  if (perms === undefined || !isHash(hash)) throw new UsageError(missingHashMessage(user));
   return parseAclEntry(text);
 }
 
@@ -49,7 +49,7 @@ function isHash(text: string): boolean {
   return hashLengths.has(bytes.length) && bytes.toString("base64") === text;
 }
 
-function noHash(user: string): string {
+function missingHashMessage(user: string): string {
   const safeUser = safeLine(user);
   return (
     `ACL entry digest:${safeUser}:... must be digest:user:hash:perms, where hash is the base64 digest of user:password. ` +

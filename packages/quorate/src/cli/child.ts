@@ -16,13 +16,13 @@ export interface ChildOptions {
   /** Data for the child's stdin. By default the child inherits stdin. */
   readonly input?: Uint8Array;
   /** Aborts when the lease is lost, which stops the child. */
-  readonly right: AbortSignal;
+  readonly leaseSignal: AbortSignal;
   /** The delay between SIGTERM and SIGKILL, in milliseconds. */
   readonly killAfterMs: number;
   /** The source of signals, such as Ctrl-C, to forward to the child. */
   readonly interrupt: Interrupt;
   /** Runs before a signal is forwarded to the child. */
-  readonly beforePassingOn?: () => Promise<void>;
+  readonly beforeForwarding?: () => Promise<void>;
 }
 
 /**
@@ -31,21 +31,21 @@ export interface ChildOptions {
  *
  * @throws CommandError if the command cannot be started, or the abort reason if a signal arrived first
  */
-export async function runChild(line: readonly string[], options: ChildOptions): Promise<number> {
+export async function runChild(argv: readonly string[], options: ChildOptions): Promise<number> {
   options.interrupt.signal.throwIfAborted();
-  const [program = "", ...args] = line;
+  const [program = "", ...args] = argv;
   // On a terminal, the child must stay in the foreground process group. Otherwise it gets its own group, so that
   // signals also reach its descendants.
   const hasOwnGroup = !isatty(0);
   const child = spawn(program, args, {
-    stdio: [options.input === undefined ? ownInput(hasOwnGroup) : "pipe", "inherit", "inherit"],
+    stdio: [options.input === undefined ? inheritedStdin(hasOwnGroup) : "pipe", "inherit", "inherit"],
     env: { ...process.env, ...options.env },
     detached: hasOwnGroup,
   });
-  const ended = endOf(child, program);
+  const ended = exitStatusOf(child, program);
   // The child may exit without reading all of its input.
   child.stdin?.on("error", () => {}).end(options.input);
-  const send = (signal: NodeJS.Signals): void => signalTo(child, hasOwnGroup, signal);
+  const send = (signal: NodeJS.Signals): void => sendSignal(child, hasOwnGroup, signal);
   let timer: NodeJS.Timeout | undefined;
   const onLost = (): void => {
     send("SIGTERM");
@@ -62,11 +62,11 @@ export async function runChild(line: readonly string[], options: ChildOptions): 
     const { received = "SIGTERM" } = options.interrupt;
     // The terminal sends Ctrl-C to every process in its foreground group.
     const isSent = !hasOwnGroup && received === "SIGINT" && !isNew;
-    await options.beforePassingOn?.();
+    await options.beforeForwarding?.();
     if (!isSent) send(received);
   };
   const subscriptions = [
-    [options.right, onLost],
+    [options.leaseSignal, onLost],
     [options.interrupt.signal, () => void onInterrupt()],
   ] as const;
   for (const [signal, listener] of subscriptions) {
@@ -86,11 +86,11 @@ export async function runChild(line: readonly string[], options: ChildOptions): 
 }
 
 /** In a shell script, a child must not consume the remaining lines of the script. */
-function ownInput(isScript: boolean): "inherit" | "ignore" {
+function inheritedStdin(isScript: boolean): "inherit" | "ignore" {
   return isScript && enclosingShell.getStore() !== undefined ? "ignore" : "inherit";
 }
 
-function signalTo(child: ChildProcess, hasOwnGroup: boolean, signal: NodeJS.Signals): void {
+function sendSignal(child: ChildProcess, hasOwnGroup: boolean, signal: NodeJS.Signals): void {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
   try {
     process.kill(hasOwnGroup ? -child.pid : child.pid, signal);
@@ -99,7 +99,7 @@ function signalTo(child: ChildProcess, hasOwnGroup: boolean, signal: NodeJS.Sign
   }
 }
 
-function endOf(child: ChildProcess, program: string): Promise<number> {
+function exitStatusOf(child: ChildProcess, program: string): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once("error", (error: NodeJS.ErrnoException) => {
       const status = error.code === "ENOENT" ? ExitStatus.notFound : ExitStatus.notExecutable;
@@ -113,18 +113,18 @@ function endOf(child: ChildProcess, program: string): Promise<number> {
 }
 
 /** The options of commands that run a child process while they hold a lease. */
-export interface HoldingOptions {
+export interface LeaseOptions {
   readonly killAfter: number;
   readonly id?: string;
 }
 
-export const holdingDetails: string =
+export const leaseDetails: string =
   "The command runs with QUORATE_PATH and QUORATE_FENCING_TOKEN set. If the lease is lost, it receives SIGTERM, then SIGKILL after --kill-after. Exits with the command's status, or 123 if the lease was lost, 124 if it was not acquired in time, 125 on any other error before the command started, 126 if the command is not executable, 127 if it is not found.";
 
 /** Leaves a quarter of the default session timeout between the local detection of a loss and the next holder. */
 const defaultKillAfterMs = 2000;
 
-export function addHoldingOptions(command: Command): Command {
+export function addLeaseOptions(command: Command): Command {
   return command
     .option(
       "--kill-after <duration>",
@@ -140,15 +140,15 @@ export function addHoldingOptions(command: Command): Command {
  *
  * @throws CommandError if the lease was lost before the child started or exited
  */
-export async function runHolding(
+export async function runUnderLease(
   { out, interrupt }: Run,
   lease: Pick<Lease, "fencingToken" | "signal">,
   path: string,
-  line: readonly string[],
+  argv: readonly string[],
   killAfterMs: number,
-  more: Partial<Pick<ChildOptions, "env" | "input">> = {},
+  extra: Partial<Pick<ChildOptions, "env" | "input">> = {},
 ): Promise<number> {
-  const env = { ...more.env, QUORATE_PATH: path, QUORATE_FENCING_TOKEN: lease.fencingToken.toString() };
+  const env = { ...extra.env, QUORATE_PATH: path, QUORATE_FENCING_TOKEN: lease.fencingToken.toString() };
   const lost = (when: string): CommandError =>
     new CommandError(`${safeLine(path)} was lost ${when} the command ran`, ExitStatus.leaseLost, {
       cause: lease.signal.reason,
@@ -157,7 +157,7 @@ export async function runHolding(
   const onLost = (): void => out.warn(`${messageOf(lease.signal.reason)}; stopping the command`);
   lease.signal.addEventListener("abort", onLost, { once: true });
   try {
-    const status = await runChild(line, { ...more, env, right: lease.signal, killAfterMs, interrupt });
+    const status = await runChild(argv, { ...extra, env, leaseSignal: lease.signal, killAfterMs, interrupt });
     if (lease.signal.aborted) throw lost("while");
     return status;
   } finally {

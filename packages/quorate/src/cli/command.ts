@@ -4,7 +4,7 @@ import { addConnectionOptions, addOutputOptions } from "./common-options.ts";
 import { type ConnectionOptions, withClient } from "./connection.ts";
 import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
 import { Interrupt } from "./interrupt.ts";
-import { parseDuration, showTyped } from "./option-values.ts";
+import { formatDefault, parseDuration } from "./option-values.ts";
 import { messageOf, Output } from "./output.ts";
 
 /** The options of every command. */
@@ -24,7 +24,7 @@ export interface Run {
 }
 
 /** The exit status. `undefined` means success. */
-export type Ended = Promise<number | void>;
+export type ActionResult = Promise<number | void>;
 
 export interface CommandText {
   readonly name: string;
@@ -57,11 +57,11 @@ export function serverCommand(text: CommandText, configure: (command: Command) =
 
 /** Sets the action of a command. Call it after all options have been added. */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- commander leaves both untyped: each command names the types it declared
-export function doing<Args extends readonly unknown[], Options extends object = CommonOptions>(
+export function setAction<Args extends readonly unknown[], Options extends object = CommonOptions>(
   command: Command,
-  action: (run: Run, args: Args, options: Options & CommonOptions) => Ended,
+  action: (run: Run, args: Args, options: Options & CommonOptions) => ActionResult,
 ): Command {
-  for (const option of command.options) showTyped(option);
+  for (const option of command.options) formatDefault(option);
   return command.action(async () => {
     const options = command.opts<Options & CommonOptions>();
     const args = command.processedArgs as unknown as Args;
@@ -78,11 +78,11 @@ export function doing<Args extends readonly unknown[], Options extends object = 
  * the server. An action that waits for something else overrides this with `progress()` or `withoutProgress()`.
  */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- commander leaves both untyped: each command names the types it declared
-export function doingConnected<Args extends readonly unknown[], Options extends object = CommonOptions>(
+export function setConnectedAction<Args extends readonly unknown[], Options extends object = CommonOptions>(
   command: Command,
-  action: (run: Run & { readonly client: Client }, args: Args, options: Options & ConnectionOptions) => Ended,
+  action: (run: Run & { readonly client: Client }, args: Args, options: Options & ConnectionOptions) => ActionResult,
 ): Command {
-  return doing<Args, Options & ConnectionOptions>(command, (run, args, options) =>
+  return setAction<Args, Options & ConnectionOptions>(command, (run, args, options) =>
     withClient(run, options, (client) =>
       run.out.progress(`waiting for a response from ${options.connect}`, () =>
         action({ ...run, client }, args, options),
@@ -102,10 +102,10 @@ async function checkPaths({ registeredArguments, processedArgs }: Command): Prom
 }
 
 /** The first error that a new user sees when no server is running. */
-const refusedHere = /ECONNREFUSED (127\.|::1)/;
-const noServerHere = "no server is listening there; start one with 'quorate dev', or use --connect";
+const localRefusal = /ECONNREFUSED (127\.|::1)/;
+const noServerHint = "no server is listening there; start one with 'quorate dev', or use --connect";
 
-async function execute(options: CommonOptions, action: (run: Run) => Ended): Promise<number> {
+async function execute(options: CommonOptions, action: (run: Run) => ActionResult): Promise<number> {
   const out = new Output(options);
   const interrupt = new Interrupt();
   try {
@@ -115,7 +115,7 @@ async function execute(options: CommonOptions, action: (run: Run) => Ended): Pro
     const isUnknown = error instanceof CommandError && error.status === ExitStatus.unknown;
     if (interrupt.status === undefined || isUnknown) {
       out.failure(error);
-      if (!out.isJson && refusedHere.test(messageOf(error))) out.note(noServerHere);
+      if (!out.isJson && localRefusal.test(messageOf(error))) out.note(noServerHint);
     }
     if (interrupt.status !== undefined) return interrupt.status;
     return error instanceof CommandError ? error.status : statusOfError(error);
@@ -143,7 +143,7 @@ export function addExamples(command: Command, examples: readonly Example[]): Com
  * @param question completes the message, such as `whether it was added`
  * @throws CommandError
  */
-export async function written<T>(writing: Promise<T>, question: string): Promise<T> {
+export async function awaitWrite<T>(writing: Promise<T>, question: string): Promise<T> {
   try {
     return await writing;
   } catch (error) {

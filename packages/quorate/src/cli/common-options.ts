@@ -7,7 +7,7 @@ const defaultServers = "127.0.0.1:2181";
 export const commonOptions: readonly Option[] = addConnectionOptions(addOutputOptions(new Command())).options;
 
 /** Returns the index of the command name, or `words.length` if there is none. */
-export function placeOfName(words: readonly string[]): number {
+export function commandNameIndex(words: readonly string[]): number {
   let at = 0;
   while (at < words.length) {
     const width = widthOf(words[at] ?? "");
@@ -23,11 +23,11 @@ export function placeOfName(words: readonly string[]): number {
  *
  * @param command the parent of the subcommands that `words` can name
  */
-export function namesFirst(command: Command, words: readonly string[]): readonly string[] {
-  const at = placeOfName(words);
+export function moveOptionsAfterCommand(command: Command, words: readonly string[]): readonly string[] {
+  const at = commandNameIndex(words);
   const called = command.commands.find((one) => one.name() === words[at]);
   if (called === undefined) return words;
-  return [called.name(), ...namesFirst(called, [...words.slice(0, at), ...words.slice(at + 1)])];
+  return [called.name(), ...moveOptionsAfterCommand(called, [...words.slice(0, at), ...words.slice(at + 1)])];
 }
 
 /** Returns how many words an option occupies, including its value, or 0 if the word is not a common option. */

@@ -1,6 +1,6 @@
 import type { Auth, Client, ConnectOptions, ServerAddress } from "@quorate/core";
 import type { CommonOptions, Run } from "./command.ts";
-import { type Connecting, enclosingShell } from "./enclosing-shell.ts";
+import { type ConnectContext, enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
 import type { Output } from "./output.ts";
 import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
@@ -26,8 +26,8 @@ export async function connectOptionsOf(options: ConnectionOptions): Promise<Conn
 }
 
 /** Opens a connection. The caller must close the client. */
-export async function connected(
-  { out, signal }: Connecting,
+export async function openClient(
+  { out, signal }: ConnectContext,
   options: ConnectionOptions,
   extra: ConnectOptions = {},
 ): Promise<Client> {
@@ -50,9 +50,9 @@ export async function withClient<T>(
 ): Promise<T> {
   const { out } = run;
   const shell = extra === undefined ? enclosingShell.getStore() : undefined;
-  const client = await (shell === undefined ? connected(run, options, extra) : shell.connected(run));
-  const over = new AbortController();
-  void tellOutages(out, client, options.connect, over.signal);
+  const client = await (shell === undefined ? openClient(run, options, extra) : shell.connected(run));
+  const finished = new AbortController();
+  void reportOutages(out, client, options.connect, finished.signal);
   try {
     const result = await callback(client);
     // A watching command returns without an error when the session is lost, so check for that here.
@@ -68,12 +68,12 @@ export async function withClient<T>(
     throw new CommandError(text, ExitStatus.noNode, { cause: error });
   } finally {
     if (shell === undefined) await out.progress("closing the session", client.close());
-    over.abort();
+    finished.abort();
   }
 }
 
 /** Reports outages. Otherwise a long-running command would look the same whether it is idle or disconnected. */
-async function tellOutages(out: Output, client: Client, servers: string, signal: AbortSignal): Promise<void> {
+async function reportOutages(out: Output, client: Client, servers: string, signal: AbortSignal): Promise<void> {
   let end: (() => void) | undefined;
   for await (const state of client.states({ signal })) {
     if (state === "connected" || state === "closed") {
@@ -98,7 +98,7 @@ async function identitiesOf({ authFile }: ConnectionOptions): Promise<Auth[]> {
 }
 
 /** Resolves a connect string to its servers, for commands that query each one. */
-export async function namedServers(connectString: string): Promise<readonly ServerAddress[]> {
+export async function resolveServers(connectString: string): Promise<readonly ServerAddress[]> {
   const { parseConnectString, serversOfService } = await import("@quorate/core");
   const { servers, service } = parseConnectString(connectString);
   return service === undefined ? servers : serversOfService(service);

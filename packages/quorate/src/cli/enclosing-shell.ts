@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import type { Work } from "./progress.ts";
 
 /** The part of a `Run` that is needed to connect. */
-export interface Connecting {
+export interface ConnectContext {
   readonly out: { progress<T>(what: string, work: Work<T>): Promise<T> };
   readonly signal: AbortSignal;
 }
@@ -11,7 +11,7 @@ export interface Connecting {
 /** The state shared by the commands that run inside `quorate shell`. */
 export interface EnclosingShell {
   /** Returns the shell's client, or a new one if the session was lost. */
-  readonly connected: (by: Connecting) => Promise<Client>;
+  readonly connected: (by: ConnectContext) => Promise<Client>;
 }
 
 /** Has no store outside `quorate shell`. */

@@ -6,9 +6,9 @@ import { dataOf, type ExportedNode, type ExportedTree } from "./export-format.ts
 import { safeLine } from "./safe-text.ts";
 import { childPath, inBatches } from "./subtree.ts";
 
-export type Done = "created" | "updated" | "unchanged" | "skipped";
+export type ImportAction = "created" | "updated" | "unchanged" | "skipped";
 
-export interface PutOptions {
+export interface ImportOptions {
   /** Default: the path from which the tree was exported. */
   readonly root?: string | undefined;
   /** Overwrite znodes whose data differs. Such znodes are left alone with `skip`, and are an error otherwise. */
@@ -27,18 +27,18 @@ export interface PutOptions {
  * @throws InvalidArgumentError on an invalid path, before anything is written; CommandError if a znode has different
  *   data
  */
-export async function putTree(
+export async function importNodes(
   client: Client,
   { root: exportedFrom, nodes }: ExportedTree,
-  options: PutOptions,
-): Promise<readonly { readonly done: Done; readonly path: string }[]> {
+  options: ImportOptions,
+): Promise<readonly { readonly done: ImportAction; readonly path: string }[]> {
   const { root = exportedFrom } = options;
   const pathOf = (node: ExportedNode): string => (node.path === "" ? root : childPath(root, node.path));
   for (const node of nodes) validatePath(pathOf(node));
-  const changes: { readonly done: Done; readonly path: string }[] = [];
+  const changes: { readonly done: ImportAction; readonly path: string }[] = [];
   const put = async (node: ExportedNode): Promise<void> => {
     const path = pathOf(node);
-    changes.push({ done: path === "/" ? "unchanged" : await written(client, path, node, options), path });
+    changes.push({ done: path === "/" ? "unchanged" : await importNode(client, path, node, options), path });
   };
   for (const level of levelsOf(nodes)) await inBatches(level, put);
   const created = changes.filter(({ done }) => done === "created").map(({ path }) => path);
@@ -58,12 +58,12 @@ function levelsOf(nodes: readonly ExportedNode[]): ExportedNode[][] {
   return [...levels].sort(([a], [b]) => a - b).map(([, level]) => level);
 }
 
-async function written(
+async function importNode(
   client: Client,
   path: string,
   node: ExportedNode,
-  { overwrite, skip, dryRun, signal }: PutOptions,
-): Promise<Done> {
+  { overwrite, skip, dryRun, signal }: ImportOptions,
+): Promise<ImportAction> {
   const data = dataOf(node);
   const before = await client.exists(path, { signal });
   if (before === undefined) {
@@ -93,7 +93,7 @@ function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a === null || b === null ? a === b : Buffer.from(a).equals(b);
 }
 
-type Options = Pick<PutOptions, "dryRun" | "signal" | "warn">;
+type Options = Pick<ImportOptions, "dryRun" | "signal" | "warn">;
 
 /** ZooKeeper cannot set a sequence counter; it only counts creates. Each step costs one create and one delete. */
 const maxSteps = 100_000;

@@ -9,7 +9,7 @@ import { type InputLimit, readNamedFile } from "./input.ts";
  * @param what names the input in error messages
  * @throws UsageError on any other encoding, because text that is written back must be decoded losslessly
  */
-export function givenText(bytes: Uint8Array, what: string): string {
+export function decodeText(bytes: Uint8Array, what: string): string {
   try {
     const data = decompress(bytes);
     // Such bytes are valid UTF-8, but the NUL between every two letters is never intended.
@@ -23,7 +23,7 @@ export function givenText(bytes: Uint8Array, what: string): string {
 
 /** @throws UsageError if the file cannot be read or is not text */
 export async function readNamedText(path: string, what: string, limit?: InputLimit): Promise<string> {
-  return givenText(await readNamedFile(path, what, limit), `${what} ${path}`);
+  return decodeText(await readNamedFile(path, what, limit), `${what} ${path}`);
 }
 
 function isUnmarkedUtf16(data: Uint8Array): boolean {

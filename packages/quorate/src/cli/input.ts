@@ -77,5 +77,5 @@ export async function readStdin(out: Output, limit?: InputLimit): Promise<Buffer
   if (enclosingShell.getStore() !== undefined) throw new UsageError("stdin is in use by the shell; specify a file");
   const reading = readUpTo(process.stdin, "stdin", limit);
   // Progress output would erase the line that the user is typing.
-  return process.stdin.isTTY ? out.endless(reading) : out.progress("reading stdin", reading);
+  return process.stdin.isTTY ? out.withoutProgress(reading) : out.progress("reading stdin", reading);
 }

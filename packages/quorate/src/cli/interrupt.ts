@@ -1,5 +1,5 @@
 import { constants } from "node:os";
-import { readerGone } from "./broken-pipe.ts";
+import { stdoutClosed } from "./broken-pipe.ts";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { statusOfSignal } from "./exit-status.ts";
 
@@ -13,8 +13,8 @@ const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export class Interrupt {
   readonly #controller = new AbortController();
   readonly #handlers: ReadonlyMap<NodeJS.Signals, () => void>;
-  readonly #onReaderGone = (): void => this.#abort(readerGone.reason as number, "stdout was closed");
-  readonly #spared = new Set<NodeJS.Signals>();
+  readonly #onStdoutClosed = (): void => this.#abort(stdoutClosed.reason as number, "stdout was closed");
+  readonly #ignored = new Set<NodeJS.Signals>();
   readonly #isInShell = enclosingShell.getStore() !== undefined;
   #status: number | undefined;
   /** The signal that was received. */
@@ -23,8 +23,8 @@ export class Interrupt {
   constructor() {
     this.#handlers = new Map(signals.map((name) => [name, () => this.#onSignal(name)]));
     for (const [name, handler] of this.#handlers) process.on(name, handler);
-    readerGone.addEventListener("abort", this.#onReaderGone, { once: true });
-    if (readerGone.aborted) this.#onReaderGone();
+    stdoutClosed.addEventListener("abort", this.#onStdoutClosed, { once: true });
+    if (stdoutClosed.aborted) this.#onStdoutClosed();
   }
 
   get signal(): AbortSignal {
@@ -40,22 +40,22 @@ export class Interrupt {
    * Ignores a signal while `work` runs. Terminals send Ctrl-C to the whole foreground group, even if it is meant for a
    * child.
    */
-  async sparing<T>(name: NodeJS.Signals, work: Promise<T>): Promise<T> {
-    this.#spared.add(name);
+  async ignoring<T>(name: NodeJS.Signals, work: Promise<T>): Promise<T> {
+    this.#ignored.add(name);
     try {
       return await work;
     } finally {
-      this.#spared.delete(name);
+      this.#ignored.delete(name);
     }
   }
 
   close(): void {
     for (const [name, handler] of this.#handlers) process.off(name, handler);
-    readerGone.removeEventListener("abort", this.#onReaderGone);
+    stdoutClosed.removeEventListener("abort", this.#onStdoutClosed);
   }
 
   #onSignal(name: NodeJS.Signals): void {
-    if (this.#spared.has(name)) return;
+    if (this.#ignored.has(name)) return;
     const status = statusOfSignal(constants.signals[name]);
     if (this.#status !== undefined) {
       if (this.#isInShell) return;

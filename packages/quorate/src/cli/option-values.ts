@@ -17,7 +17,7 @@ export function parseDuration(text: string): number {
 }
 
 /** Formats a duration in option syntax, using the largest unit that needs no fraction. */
-export function typedDuration(durationMs: number): string {
+export function formatDurationOption(durationMs: number): string {
   const [unit, unitMs] = units.findLast(([, ms]) => durationMs % ms === 0) ?? ["ms", 1];
   return `${durationMs / unitMs}${unit}`;
 }
@@ -52,9 +52,9 @@ export function parseVersion(text: string): number {
 /**
  * Makes help show a default as the user would type it: durations with a unit, and quotes only where a shell needs them.
  */
-export function showTyped(option: Option): void {
+export function formatDefault(option: Option): void {
   const value = option.defaultValue as number | string | undefined;
   if (value === undefined || option.defaultValueDescription !== undefined) return;
-  const text = option.parseArg === parseDuration ? typedDuration(Number(value)) : String(value);
+  const text = option.parseArg === parseDuration ? formatDurationOption(Number(value)) : String(value);
   option.default(value, /^[\w./:@%+,=-]+$/.test(text) ? text : JSON.stringify(text));
 }

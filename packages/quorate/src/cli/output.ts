@@ -1,9 +1,9 @@
 import { isatty } from "node:tty";
 import { createColors } from "picocolors";
-import { readerGone } from "./broken-pipe.ts";
+import { stdoutClosed } from "./broken-pipe.ts";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf } from "./exit-status.ts";
-import { begun, Progress, type Work } from "./progress.ts";
+import { Progress, startWork, type Work } from "./progress.ts";
 import { safeLine } from "./safe-text.ts";
 
 const lineFeed = 0x0a;
@@ -23,14 +23,14 @@ export class Output {
     this.isJson = json;
     this.#isQuiet = quiet;
     // With --json, programs parse stderr for errors, so show progress only on a terminal.
-    const isTold = !quiet && (!json || isatty(process.stderr.fd));
-    this.#progress = isTold ? new Progress(process.stderr) : undefined;
+    const showsProgress = !quiet && (!json || isatty(process.stderr.fd));
+    this.#progress = showsProgress ? new Progress(process.stderr) : undefined;
     this.colors = createColors(!json && wantsColors(this.isTerminal));
   }
 
   /** Prints one line. The caller must escape untrusted text. */
   line(text = ""): void {
-    this.#progress?.wipe();
+    this.#progress?.clear();
     process.stdout.write(`${text}\n`);
   }
 
@@ -42,7 +42,7 @@ export class Output {
 
   /** Prints raw bytes. In `quorate shell`, adds a missing final newline, because more output follows. */
   bytes(bytes: Uint8Array): void {
-    this.#progress?.wipe();
+    this.#progress?.clear();
     process.stdout.write(bytes);
     if (enclosingShell.getStore() !== undefined && bytes.at(-1) !== lineFeed) process.stdout.write("\n");
   }
@@ -51,7 +51,7 @@ export class Output {
   isDelivered(): Promise<boolean> {
     // EPIPE is reported one event loop iteration after the write.
     return new Promise((resolve) => {
-      process.stdout.write("", () => setImmediate(() => resolve(!readerGone.aborted)));
+      process.stdout.write("", () => setImmediate(() => resolve(!stdoutClosed.aborted)));
     });
   }
 
@@ -74,26 +74,26 @@ export class Output {
 
   /** Prints an informational message to stderr, unless `--quiet` is set. */
   note(text: string): void {
-    if (!this.#isQuiet) this.#tell(`${text}\n`);
+    if (!this.#isQuiet) this.#writeStderr(`${text}\n`);
   }
 
   /** Prints a warning to stderr, even with `--quiet`. */
   warn(text: string): void {
-    this.#tell(`warning: ${text}\n`);
+    this.#writeStderr(`warning: ${text}\n`);
   }
 
   failure(error: unknown): void {
-    this.#tell(`${this.isJson ? failureJson(error) : `quorate: ${safeLine(messageOf(error))}`}\n`);
+    this.#writeStderr(`${this.isJson ? failureJson(error) : `quorate: ${safeLine(messageOf(error))}`}\n`);
   }
 
   /** Shows a progress message on stderr if `work` takes longer than a second. */
   async progress<T>(what: string, work: Work<T>): Promise<T> {
-    return this.#progress === undefined ? begun(work) : this.#progress.during(what, work);
+    return this.#progress === undefined ? startWork(work) : this.#progress.during(what, work);
   }
 
   /** Suppresses progress messages while `work` runs, for work that lasts until Ctrl-C or waits for the user. */
-  async endless<T>(work: Work<T>): Promise<T> {
-    return this.#progress === undefined ? begun(work) : this.#progress.during(undefined, work);
+  async withoutProgress<T>(work: Work<T>): Promise<T> {
+    return this.#progress === undefined ? startWork(work) : this.#progress.during(undefined, work);
   }
 
   /** Escapes can make a string six times as long, so long strings are written in parts. */
@@ -110,7 +110,7 @@ export class Output {
   }
 
   #writeEscaped(text: string, escape: (part: string) => string): void {
-    this.#progress?.wipe();
+    this.#progress?.clear();
     for (let start = 0, end = 0; start < text.length; start = end) {
       end = start + partLength;
       // Do not split a surrogate pair.
@@ -120,8 +120,8 @@ export class Output {
     }
   }
 
-  #tell(text: string): void {
-    this.#progress?.wipe();
+  #writeStderr(text: string): void {
+    this.#progress?.clear();
     process.stderr.write(text);
   }
 }

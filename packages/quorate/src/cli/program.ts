@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { Command, CommanderError, type OutputConfiguration } from "commander";
-import { commonOptions, namesFirst, placeOfName } from "./common-options.ts";
+import { commandNameIndex, commonOptions, moveOptionsAfterCommand } from "./common-options.ts";
 import { ExitStatus, UsageError } from "./exit-status.ts";
 import { failureJson } from "./output.ts";
 
@@ -32,7 +32,7 @@ export async function run(args: readonly string[], spec: ProgramSpec): Promise<n
   process.exitCode = ExitStatus.ok;
   try {
     const program = await programFor(args, spec);
-    await program.parseAsync(namesFirst(program, args), { from: "user" });
+    await program.parseAsync(moveOptionsAfterCommand(program, args), { from: "user" });
     return process.exitCode;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
@@ -51,9 +51,9 @@ export async function programFor(args: readonly string[], { groups, shell }: Pro
     .showSuggestionAfterError()
     .enablePositionalOptions()
     .commandsGroup("Completion:")
-    .configureOutput({ outputError: toldAsFailure(args, program) })
+    .configureOutput({ outputError: usageErrorWriter(args, program) })
     .exitOverride();
-  const called = args[placeOfName(args)];
+  const called = args[commandNameIndex(args)];
   const isCompleting = called === "complete" && shell === undefined;
   // Each command's help lists these options. In the top-level help they would push the commands off the screen.
   for (const option of commonOptions) program.addOption(option.hideHelp(!isCompleting));
@@ -61,8 +61,8 @@ export async function programFor(args: readonly string[], { groups, shell }: Pro
     for (const entry of commands) {
       const isWanted = entry.name === called || ((isCompleting || called === "help") && args.includes(entry.name));
       const command = isWanted ? await entry.load() : new Command(entry.name).summary(entry.summary);
-      if (isCompleting) summarised(command);
-      program.addCommand(settled(command, args).helpGroup(title));
+      if (isCompleting) useSummaries(command);
+      program.addCommand(configureCommand(command, args).helpGroup(title));
     }
   }
   if (shell !== undefined) {
@@ -80,15 +80,15 @@ export async function programFor(args: readonly string[], { groups, shell }: Pro
 }
 
 /** Shells show only one line of description next to a completion. */
-function summarised(command: Command): void {
+function useSummaries(command: Command): void {
   command.description(command.summary());
-  for (const sub of command.commands) summarised(sub);
+  for (const sub of command.commands) useSummaries(sub);
 }
 
 /** Applies the same usage error handling and help options to a command and its subcommands. */
-function settled(command: Command, args: readonly string[]): Command {
+function configureCommand(command: Command, args: readonly string[]): Command {
   command
-    .configureOutput({ outputError: toldAsFailure(args, command) })
+    .configureOutput({ outputError: usageErrorWriter(args, command) })
     .exitOverride()
     .helpOption("-h, --help", "show help");
   command.showSuggestionAfterError();
@@ -96,16 +96,16 @@ function settled(command: Command, args: readonly string[]): Command {
     command.enablePositionalOptions();
     for (const option of commonOptions) command.addOption(option);
   }
-  for (const sub of command.commands) settled(sub, args);
+  for (const sub of command.commands) configureCommand(sub, args);
   return command;
 }
 
 type OutputError = NonNullable<OutputConfiguration["outputError"]>;
 
 /** Formats commander's errors like all other failures, including JSON output. */
-function toldAsFailure(args: readonly string[], { registeredArguments }: Command): OutputError {
+function usageErrorWriter(args: readonly string[], { registeredArguments }: Command): OutputError {
   const isJson = args.slice(0, args.indexOf("--") >>> 0).includes("--json");
-  const isBefore = args[placeOfName(args)]?.startsWith("-") === true;
+  const isBefore = args[commandNameIndex(args)]?.startsWith("-") === true;
   const adviceFor = (text: string): string => {
     if (isBefore && /unknown option/.test(text)) return ": put command options after the command name";
     const runsAnother = registeredArguments.some((argument) => argument.variadic && argument.name() === "command");

@@ -9,7 +9,7 @@ const unknownRows = 24;
 
 export type Work<T> = PromiseLike<T> | (() => PromiseLike<T>);
 
-export function begun<T>(work: Work<T>): PromiseLike<T> {
+export function startWork<T>(work: Work<T>): PromiseLike<T> {
   return typeof work === "function" ? work() : work;
 }
 
@@ -48,7 +48,7 @@ export class Progress {
     this.#waits.push(wait);
     this.#begin();
     try {
-      return await begun(work);
+      return await startWork(work);
     } finally {
       this.#waits.splice(this.#waits.indexOf(wait), 1);
       this.#begin();
@@ -56,14 +56,14 @@ export class Progress {
   }
 
   /** Erases the progress line before other output. It is redrawn if the wait continues. */
-  wipe(): void {
+  clear(): void {
     if (!this.#isOnScreen) return;
     this.#isOnScreen = false;
     this.#screen.write("\r\x1b[2K");
   }
 
   #begin(): void {
-    this.wipe();
+    this.clear();
     clearInterval(this.#timer);
     const what = this.#waits.at(-1)?.what;
     if (what === undefined) return;
@@ -78,9 +78,9 @@ export class Progress {
 
   #draw(text: string, count: string): void {
     // Truncate, because only the last row of a wrapped line could be erased.
-    const room = (this.#screen.columns || unknownColumns) - 1 - count.length;
+    const remaining = (this.#screen.columns || unknownColumns) - 1 - count.length;
     this.#isOnScreen = true;
-    this.#screen.write(`\r\x1b[2K${text.slice(0, Math.max(0, room))}${count}`);
+    this.#screen.write(`\r\x1b[2K${text.slice(0, Math.max(0, remaining))}${count}`);
   }
 }
 
@@ -91,32 +91,32 @@ export function isLive({ isTerminal, isJson }: Pick<Output, "isTerminal" | "isJs
 
 /** Rows at the bottom of the terminal that are redrawn in place. */
 export class LiveRows {
-  #shown: readonly string[] = [];
+  #drawn: readonly string[] = [];
 
   /** @param permanent newline-terminated lines to print above the rows */
   show(rows: readonly string[], permanent = ""): void {
     // Truncate, because a wrapped row takes two lines and only one would be erased.
     const width = (process.stdout.columns || unknownColumns) - 1;
-    const fitting = fittingIn((process.stdout.rows || unknownRows) - 1, rows).map((row) => clipped(row, width));
-    if (permanent === "" && fitting.join("\n") === this.#shown.join("\n")) return;
-    const back = this.#shown.length === 0 ? "" : `\x1b[${this.#shown.length}A\r\x1b[J`;
+    const fitting = limitRows((process.stdout.rows || unknownRows) - 1, rows).map((row) => truncate(row, width));
+    if (permanent === "" && fitting.join("\n") === this.#drawn.join("\n")) return;
+    const back = this.#drawn.length === 0 ? "" : `\x1b[${this.#drawn.length}A\r\x1b[J`;
     process.stdout.write(`${back}${permanent}${fitting.join("\n")}\n`);
-    this.#shown = fitting;
+    this.#drawn = fitting;
   }
 }
 
 /** Limits the number of rows, because rows that scroll off the screen cannot be redrawn. */
-function fittingIn(height: number, rows: readonly string[]): readonly string[] {
+function limitRows(height: number, rows: readonly string[]): readonly string[] {
   if (rows.length <= height) return rows;
-  const shown = rows.slice(0, Math.max(0, height - 1));
-  return [...shown, `... and ${rows.length - shown.length} more`];
+  const visible = rows.slice(0, Math.max(0, height - 1));
+  return [...visible, `... and ${rows.length - visible.length} more`];
 }
 
 /** Truncates a line to a width. Colour escapes have no width. */
-function clipped(line: string, width: number): string {
-  let room = width;
+function truncate(line: string, width: number): string {
+  let remaining = width;
   return line.replace(/(\x1b\[[\d;]*m)|./gu, (character, color: string | undefined) => {
     if (color !== undefined) return color;
-    return room-- > 0 ? character : "";
+    return remaining-- > 0 ? character : "";
   });
 }

@@ -1,20 +1,20 @@
 /** Characters that could move the cursor, change colours or reverse the direction of text: C0, DEL, C1, and Unicode's bidirectional controls. */
 const unsafe = /[\u0000-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
-function escaped(character: string): string {
+function escapeCharacter(character: string): string {
   const code = character.codePointAt(0) ?? 0;
   return code < 0x100 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }
 
 /** Escapes untrusted text for one line of a terminal. */
 export function safeLine(text: string): string {
-  return text.replace(unsafe, escaped);
+  return text.replace(unsafe, escapeCharacter);
 }
 
 /** Escapes untrusted text for a terminal, keeping newlines and tabs. */
 export function safeText(text: string): string {
   return text.replace(unsafe, (character) =>
-    character === "\n" || character === "\t" ? character : escaped(character),
+    character === "\n" || character === "\t" ? character : escapeCharacter(character),
   );
 }
 
@@ -40,13 +40,13 @@ export function hexDump(bytes: Uint8Array): string {
 }
 
 /** Formats a znode's data for a terminal. */
-export function shownData(data: Uint8Array): string {
+export function formatData(data: Uint8Array): string {
   const text = utf8Text(data);
   return text === undefined ? hexDump(data) : safeText(text);
 }
 
 /** Formats a short preview of a znode's data. */
-export function dataInBrief(data: Uint8Array | null, limit = 60): string {
+export function previewData(data: Uint8Array | null, limit = 60): string {
   if (data === null) return "(none)";
   const text = utf8Text(data);
   if (text === undefined) return `(${data.length} bytes)`;

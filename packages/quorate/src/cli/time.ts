@@ -25,7 +25,7 @@ export function parseHttpDate(text: string | null): number | undefined {
 }
 
 /** Formats a duration for display: `340 ms`, `12.3 s`, `5 min 3 s`, `2 h 10 min`, `3 d 4 h`. */
-export function shownDuration(durationMs: number): string {
+export function formatDuration(durationMs: number): string {
   if (durationMs < 1000) return `${Math.round(durationMs)} ms`;
   if (durationMs < 60_000) return `${(durationMs / 1000).toFixed(1)} s`;
   const seconds = Math.round(durationMs / 1000);

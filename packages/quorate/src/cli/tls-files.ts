@@ -27,9 +27,9 @@ export async function tlsOptionsOf(options: TlsFileOptions): Promise<TlsOptions 
  */
 export async function renewableTlsOf(options: TlsFileOptions): Promise<(() => TlsOptions) | undefined> {
   const { tlsCa, tlsCert, tlsKey, tlsServername, tlsInsecure } = options;
-  const isAsked = options.tls === true || /^(1|true|yes|on)$/i.test(process.env["QUORATE_TLS"] ?? "");
+  const isEnabled = options.tls === true || /^(1|true|yes|on)$/i.test(process.env["QUORATE_TLS"] ?? "");
   const given = [tlsCa, tlsCert, tlsKey, tlsServername, tlsInsecure, options.tlsPassphraseFile];
-  if (!isAsked && given.every((value) => value === undefined)) return undefined;
+  if (!isEnabled && given.every((value) => value === undefined)) return undefined;
   const passphrase = await passphraseOf(options);
   const { certificatesIn, identityIn } = await import("./pem.ts");
   const read = async (path: string | undefined, what: string): Promise<NamedBytes | undefined> =>
@@ -53,12 +53,12 @@ export async function renewableTlsOf(options: TlsFileOptions): Promise<(() => Tl
       isFirst = false;
       return first;
     }
-    return tlsOf({ ca: anew(files.ca), cert: anew(files.cert), key: anew(files.key) });
+    return tlsOf({ ca: reread(files.ca), cert: reread(files.cert), key: reread(files.key) });
   };
 }
 
 /** A pipe, such as `<(command)`, can be read only once. */
-function anew<File extends NamedBytes | undefined>(file: File): File {
+function reread<File extends NamedBytes | undefined>(file: File): File {
   if (file === undefined || !statSync(file.path).isFile()) return file;
   return { ...file, bytes: readFileSync(file.path) };
 }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
@@ -27,7 +27,7 @@ export function acl(): Command {
         .option("--set <acl>", "replace the ACL")
         .option("--version <number>", "replace only if the ACL version matches", parseVersion),
   );
-  return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
     const { aclText, parseAcl } = await import("../cli/acl-text.ts");
     const { set, version } = options;
     if (set !== undefined) {

@@ -3,12 +3,12 @@ import { hex } from "@quorate/core/internal";
 import type { Liveness } from "@quorate/liveness";
 import type { Command } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration } from "../cli/option-values.ts";
-import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
-import { isoTime, shownDuration, timeOfDay, wallClockMs } from "../cli/time.ts";
+import { formatDuration, isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
   readonly watch?: true;
@@ -40,56 +40,56 @@ export function alive(): Command {
           parseDuration,
         ),
   );
-  return doingConnected<[string], Options>(command, (run, [path], options) =>
-    options.watch === true ? follow(run, path, options) : show(run, path),
+  return setConnectedAction<[string], Options>(command, (run, [path], options) =>
+    options.watch === true ? watchMembers(run, path, options) : show(run, path),
   );
 }
 
 async function show({ client, out, signal }: Connected, path: string): Promise<number> {
   const { readSubtree } = await import("../cli/subtree.ts");
   await client.sync(path, { signal });
-  const isThere = (await client.exists(path, { signal })) !== undefined;
+  const exists = (await client.exists(path, { signal })) !== undefined;
   const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
-  const nodes = isThere ? await readSubtree(client, path, { maxDepth: 1, onForbidden, signal }) : [];
+  const nodes = exists ? await readSubtree(client, path, { maxDepth: 1, onForbidden, signal }) : [];
   const living = nodes
     .filter(({ stat }) => kindOf(stat) === "ephemeral")
     .sort((a, b) => (a.stat.czxid < b.stat.czxid ? -1 : 1));
   const status = living.length === 0 ? ExitStatus.no : ExitStatus.ok;
   if (out.isJson) {
-    const shown = living.map(({ path: at, data, stat }) => ({
+    const json = living.map(({ path: at, data, stat }) => ({
       id: nameOf(at),
       since: isoTime(Number(stat.ctime)),
       session: hex(stat.ephemeralOwner),
       ...jsonData(data),
     }));
-    out.result(shown, () => {});
+    out.result(json, () => {});
   } else if (living.length === 0) {
     out.line("no live members");
   } else {
     const now = wallClockMs();
     const rows = living.map(({ path: at, data, stat }) => [
       safeLine(nameOf(at)),
-      shownDuration(Math.max(0, now - Number(stat.ctime))),
+      formatDuration(Math.max(0, now - Number(stat.ctime))),
       hex(stat.ephemeralOwner),
-      data === null ? "" : dataInBrief(data, 40),
+      data === null ? "" : previewData(data, 40),
     ]);
     await out.table(["ID", "FOR", "SESSION", "DATA"], rows);
   }
   return status;
 }
 
-async function follow({ client, out, signal }: Connected, path: string, { grace }: Options): Promise<void> {
+async function watchMembers({ client, out, signal }: Connected, path: string, { grace }: Options): Promise<void> {
   const { watchAlive } = await import("@quorate/liveness");
   const stat = await client.exists(path, { signal });
   const mode = stat !== undefined && kindOf(stat) === "ephemeral" ? "node" : "children";
-  const told = watchAlive(client, path, { mode, signal, ...(grace === undefined ? {} : { graceMs: grace }) });
+  const changes = watchAlive(client, path, { mode, signal, ...(grace === undefined ? {} : { graceMs: grace }) });
   const paint: Record<Liveness["status"], (text: string) => string> = {
     alive: out.colors.green,
     suspected: out.colors.yellow,
     dead: out.colors.red,
   };
-  await out.endless(async () => {
-    for await (const { path: at, status } of told) {
+  await out.withoutProgress(async () => {
+    for await (const { path: at, status } of changes) {
       const now = wallClockMs();
       const text = `${out.colors.dim(timeOfDay(now))}  ${paint[status](status.padEnd(9))}  ${safeLine(nameOf(at))}`;
       out.event({ time: isoTime(now), id: nameOf(at), status }, text);

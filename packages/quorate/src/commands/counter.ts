@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import type { AtomicCounter, CounterChange, CounterLayout } from "@quorate/sync";
 import { Command, InvalidArgumentError, Option } from "commander";
 import type { Run } from "../cli/command.ts";
-import { addExamples, doingConnected, serverCommand, written } from "../cli/command.ts";
+import { addExamples, awaitWrite, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
@@ -41,12 +41,12 @@ function get(): Command {
     },
     addLayout,
   );
-  return doingConnected<[string], Options>(command, async (run, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], options) => {
     const { client, out, signal } = run;
-    const value = await (await opened(run, path, options)).get({ signal });
-    const isThere = value !== 0n || (await client.exists(path, { signal })) !== undefined;
-    if (!isThere) out.note(`${safeLine(path)} does not exist yet`);
-    out.result({ path, value, exists: isThere }, () => out.line(String(value)));
+    const value = await (await openCounter(run, path, options)).get({ signal });
+    const exists = value !== 0n || (await client.exists(path, { signal })) !== undefined;
+    if (!exists) out.note(`${safeLine(path)} does not exist yet`);
+    out.result({ path, value, exists }, () => out.line(String(value)));
   });
 }
 
@@ -56,7 +56,7 @@ function add(): Command {
       name: "add",
       arguments: [
         ["<path>", "the counter; created if missing"],
-        ["[amount]", "an integer, possibly negative; default 1", parseWhole],
+        ["[amount]", "an integer, possibly negative; default 1", parseInteger],
       ],
       summary: "Add to the counter and print the new value",
       details: `${unknownDetails} On overflow, exits with status 8 and writes nothing.`,
@@ -68,9 +68,9 @@ function add(): Command {
     },
     addLayout,
   );
-  return doingConnected<[string, bigint?], Options>(command, async (run, [path, amount = 1n], options) => {
-    const adding = (await opened(run, path, options)).add(amount, { signal: run.signal });
-    tell(run, path, await written(adding, "whether it was added"));
+  return setConnectedAction<[string, bigint?], Options>(command, async (run, [path, amount = 1n], options) => {
+    const adding = (await openCounter(run, path, options)).add(amount, { signal: run.signal });
+    printChange(run, path, await awaitWrite(adding, "whether it was added"));
   });
 }
 
@@ -80,7 +80,7 @@ function set(): Command {
       name: "set",
       arguments: [
         ["<path>", "the counter; created if missing"],
-        ["<value>", "an integer", parseWhole],
+        ["<value>", "an integer", parseInteger],
       ],
       summary: "Set the counter and print the new value",
       details: unknownDetails,
@@ -89,15 +89,16 @@ function set(): Command {
         ["counter set /counters/builds 0 --if 41", "only if the value is 41; otherwise status 4"],
       ],
     },
-    (own) => addLayout(own).option("--if <number>", "set only if the current value matches", parseWhole),
+    (own) => addLayout(own).option("--if <number>", "set only if the current value matches", parseInteger),
   );
-  return doingConnected<[string, bigint], SetOptions>(command, async (run, [path, value], options) => {
+  return setConnectedAction<[string, bigint], SetOptions>(command, async (run, [path, value], options) => {
     const { signal } = run;
-    const counted = await opened(run, path, options);
-    const doubt = "whether it was set";
-    if (options.if === undefined) return tell(run, path, await written(counted.set(value, { signal }), doubt));
-    const { swapped, ...change } = await written(counted.compareAndSet(options.if, value, { signal }), doubt);
-    tell(run, path, change);
+    const counted = await openCounter(run, path, options);
+    const question = "whether it was set";
+    if (options.if === undefined)
+      return printChange(run, path, await awaitWrite(counted.set(value, { signal }), question));
+    const { swapped, ...change } = await awaitWrite(counted.compareAndSet(options.if, value, { signal }), question);
+    printChange(run, path, change);
     if (!swapped) run.out.note(`not set: expected ${options.if}, found ${change.before}`);
     return swapped ? ExitStatus.ok : ExitStatus.conflict;
   });
@@ -114,17 +115,17 @@ function addLayout(command: Command): Command {
   );
 }
 
-async function opened({ client }: Connected, path: string, { layout }: Options): Promise<AtomicCounter> {
+async function openCounter({ client }: Connected, path: string, { layout }: Options): Promise<AtomicCounter> {
   const { AtomicCounter } = await import("@quorate/sync");
   return new AtomicCounter(client, path, { layout });
 }
 
-function tell({ out }: Run, path: string, { before, after, version }: CounterChange): void {
+function printChange({ out }: Run, path: string, { before, after, version }: CounterChange): void {
   out.result({ path, before, after, version }, () => out.line(String(after)));
 }
 
 /** @throws commander's InvalidArgumentError */
-function parseWhole(text: string): bigint {
+function parseInteger(text: string): bigint {
   if (/^[+-]?\d+$/.test(text)) return BigInt(text);
   throw new InvalidArgumentError("Expected an integer.");
 }

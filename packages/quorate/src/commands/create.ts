@@ -2,7 +2,7 @@ import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { enclosingShell } from "../cli/enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus } from "../cli/exit-status.ts";
 import { type DataOptions, inputData } from "../cli/input.ts";
@@ -59,7 +59,7 @@ export function create(): Command {
         .option("--acl <acl>", "open, read, creator, or scheme:id:perms,...")
         .option("-f, --file <file>", "read the data from a file; - for stdin"),
   );
-  return doingConnected<[string, string?], Options>(command, async (run, [path, text], options) => {
+  return setConnectedAction<[string, string?], Options>(command, async (run, [path, text], options) => {
     const { client, out, signal } = run;
     const isGiven = text !== undefined || options.file !== undefined;
     const data = isGiven ? await inputData(out, text, options) : null;
@@ -73,7 +73,7 @@ export function create(): Command {
     out.result({ path: created.path, ...owner, stat: statJson(created.stat) }, () => out.line(safeLine(created.path)));
     if (options.ephemeral !== true) return;
     if (enclosingShell.getStore() !== undefined) out.note("kept until the shell exits");
-    else await out.endless(keepUntilInterrupted(run, session));
+    else await out.withoutProgress(keepUntilInterrupted(run, session));
   });
 }
 

@@ -1,6 +1,6 @@
 import { NoNodeError } from "@quorate/core";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, codeOf, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -29,7 +29,7 @@ export function remove(): Command {
         .option("--version <number>", "delete only if the version matches", parseVersion)
         .option("--if-exists", "succeed if the znode does not exist"),
   );
-  return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
     if (path === "/") throw new UsageError("the root cannot be deleted");
     const { recursive = false, version, ifExists } = options;
     let isDeleted = true;

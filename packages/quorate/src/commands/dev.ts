@@ -3,10 +3,10 @@ import type { EmbeddedServer } from "@quorate/testing";
 import type { Command } from "commander";
 import { asNotRun, runChild } from "../cli/child.ts";
 import type { Run } from "../cli/command.ts";
-import { doing, plainCommand } from "../cli/command.ts";
+import { plainCommand, setAction } from "../cli/command.ts";
 import { codeOf, UsageError } from "../cli/exit-status.ts";
 import { type ExportedTree, exportLimit, parseExportedTree } from "../cli/export-format.ts";
-import { putTree } from "../cli/import-tree.ts";
+import { importNodes } from "../cli/import-tree.ts";
 import { readNamedText } from "../cli/input-text.ts";
 import { untilAborted } from "../cli/interrupt.ts";
 import { loadTesting } from "../cli/load-testing.ts";
@@ -36,32 +36,41 @@ export function dev(): Command {
     .option("-p, --port <port>", "port to listen on; 0 for any free port", parsePort, 2181)
     .option("--import <file>", "preload znodes from a file written by 'quorate export'")
     .option("--version <release>", "ZooKeeper release to emulate", "3.9.6");
-  return doing<[string[]], Options>(command, async (run, [line], options) => {
+  return setAction<[string[]], Options>(command, async (run, [argv], options) => {
     const { out, interrupt, signal } = run;
     const tree =
       options.import === undefined
         ? undefined
         : parseExportedTree(await readNamedText(options.import, "the export", exportLimit()));
     try {
-      await using server = await started(run, options, tree);
+      await using server = await startServer(run, options, tree);
       const { connectString, port } = server;
       out.note(`development server listening on ${connectString} (in memory; nothing is persisted)`);
-      if (line.length > 0) {
-        const right = new AbortController().signal;
-        return await runChild(line, { env: { QUORATE_CONNECT: connectString }, right, killAfterMs: 0, interrupt });
+      if (argv.length > 0) {
+        const leaseSignal = new AbortController().signal;
+        return await runChild(argv, {
+          env: { QUORATE_CONNECT: connectString },
+          leaseSignal,
+          killAfterMs: 0,
+          interrupt,
+        });
       }
       out.event({ connectString, port }, `export QUORATE_CONNECT=${connectString}`);
       out.note("press Ctrl-C to stop");
       await untilAborted(signal);
       return undefined;
     } catch (error) {
-      throw line.length > 0 && !(error instanceof UsageError) ? asNotRun(error) : error;
+      throw argv.length > 0 && !(error instanceof UsageError) ? asNotRun(error) : error;
     }
   });
 }
 
 /** @throws UsageError if the release is not supported, EmbeddedServerError if the port is unavailable */
-async function started(run: Run, { port, version }: Options, tree: ExportedTree | undefined): Promise<EmbeddedServer> {
+async function startServer(
+  run: Run,
+  { port, version }: Options,
+  tree: ExportedTree | undefined,
+): Promise<EmbeddedServer> {
   const { EmbeddedServer: Server, EmbeddedServerError } = await loadTesting();
   const snapshot = tree === undefined ? undefined : await run.out.progress("importing", snapshotOf(tree, run));
   try {
@@ -73,7 +82,8 @@ async function started(run: Run, { port, version }: Options, tree: ExportedTree 
     if (!(error instanceof EmbeddedServerError)) throw error;
     // An error without a system cause means that an option is invalid.
     if (error.cause === undefined) throw new UsageError(error.message, { cause: error });
-    const text = codeOf(error.cause) === "EADDRINUSE" ? await takenBy(port, run.signal) : `: ${codeOf(error.cause)}`;
+    const text =
+      codeOf(error.cause) === "EADDRINUSE" ? await describePortUser(port, run.signal) : `: ${codeOf(error.cause)}`;
     throw new EmbeddedServerError(`cannot listen on ${host}:${port}${text}`, { cause: error.cause });
   }
 }
@@ -91,11 +101,11 @@ async function snapshotOf(tree: ExportedTree, { out, signal }: Run): Promise<Ret
     auth: [{ scheme: "digest", username, password }],
     signal,
   });
-  await putTree(client, tree, { signal, warn: (text) => out.warn(text) });
+  await importNodes(client, tree, { signal, warn: (text) => out.warn(text) });
   return server.snapshot();
 }
 
-async function takenBy(port: number, signal: AbortSignal): Promise<string> {
+async function describePortUser(port: number, signal: AbortSignal): Promise<string> {
   const { version } = await reportOf({ server: { host, port }, tls: undefined, timeoutMs: 1000, signal });
   const who = version === undefined ? "another program" : `a ZooKeeper server (${version})`;
   return `: the port is in use by ${who}. Choose another with --port, or 0 for any free port`;

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { type ExportedNode, type ExportedTree, exportFormat } from "../cli/export-format.ts";
 import { toJson } from "../cli/output.ts";
 import { jsonData } from "../cli/safe-text.ts";
@@ -31,7 +31,7 @@ export function exportTree(): Command {
         .option("--acl", "include ACLs")
         .option("--ephemeral", "include ephemeral znodes, which import makes persistent"),
   );
-  return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [root = "/"], options) => {
+  return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [root = "/"], options) => {
     const { inBatches, readSubtree } = await import("../cli/subtree.ts");
     const { aclText } = await import("../cli/acl-text.ts");
     const found = await out.progress(`reading ${root}`, readSubtree(client, root, { signal }));

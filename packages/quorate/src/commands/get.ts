@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
-import { jsonData, shownData } from "../cli/safe-text.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { formatData, jsonData } from "../cli/safe-text.ts";
 import { statJson, statRows } from "../cli/stat.ts";
 
 interface Options {
@@ -27,7 +27,7 @@ export function get(): Command {
         .option("--raw", "write raw bytes, even to a terminal")
         .option("-s, --stat", "print the metadata before the data"),
   );
-  return doingConnected<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async ({ client, out, signal }, [path], options) => {
     const { data, stat } = await client.get(path, { signal });
     if (out.isJson) return out.result({ path, ...jsonData(data), stat: statJson(stat) }, () => {});
     if (options.stat === true) {
@@ -39,6 +39,6 @@ export function get(): Command {
       return;
     }
     if (options.raw === true || !out.isTerminal) out.bytes(data);
-    else out.line(shownData(data));
+    else out.line(formatData(data));
   });
 }

@@ -1,9 +1,9 @@
 import { type Command, Option } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { exportLimit, parseExportedTree } from "../cli/export-format.ts";
-import { type Done, putTree } from "../cli/import-tree.ts";
+import { type ImportAction, importNodes } from "../cli/import-tree.ts";
 import { readStdin } from "../cli/input.ts";
-import { givenText, readNamedText } from "../cli/input-text.ts";
+import { decodeText, readNamedText } from "../cli/input-text.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {
@@ -35,18 +35,23 @@ export function importTree(): Command {
         .addOption(new Option("--skip", "skip znodes whose data differs").conflicts("overwrite"))
         .option("-n, --dry-run", "print the planned changes without making them"),
   );
-  return doingConnected<[string, string?], Options>(command, async (run, [file, target], options) => {
+  return setConnectedAction<[string, string?], Options>(command, async (run, [file, target], options) => {
     const { out } = run;
     const what = "the export";
     const limit = exportLimit();
     const tree = parseExportedTree(
-      file === "-" ? givenText(await readStdin(out, limit), what) : await readNamedText(file, what, limit),
+      file === "-" ? decodeText(await readStdin(out, limit), what) : await readNamedText(file, what, limit),
     );
     const root = target ?? tree.root;
-    const putting = putTree(run.client, tree, { ...options, root, signal: run.signal, warn: (text) => out.warn(text) });
+    const putting = importNodes(run.client, tree, {
+      ...options,
+      root,
+      signal: run.signal,
+      warn: (text) => out.warn(text),
+    });
     const done = await out.progress(`importing ${tree.nodes.length} znodes`, putting);
     const dryRun = options.dryRun === true;
-    const counts: Record<Done, number> = { created: 0, updated: 0, unchanged: 0, skipped: 0 };
+    const counts: Record<ImportAction, number> = { created: 0, updated: 0, unchanged: 0, skipped: 0 };
     for (const one of done) counts[one.done]++;
     const changes = dryRun ? done.filter((one) => one.done !== "unchanged") : [];
     const words = Object.entries(counts).map(([name, count]) => `${count} ${name}`);

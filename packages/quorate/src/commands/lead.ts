@@ -1,14 +1,14 @@
 import { type Client, TimeoutError } from "@quorate/core";
 import type { Command } from "commander";
-import { addHoldingOptions, asNotRun, type HoldingOptions, holdingDetails, runHolding } from "../cli/child.ts";
+import { addLeaseOptions, asNotRun, type LeaseOptions, leaseDetails, runUnderLease } from "../cli/child.ts";
 import type { CommonOptions, Run } from "../cli/command.ts";
-import { doing, serverCommand } from "../cli/command.ts";
+import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, withClient } from "../cli/connection.ts";
 import { CommandError, ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
-interface Options extends HoldingOptions, ConnectionOptions, CommonOptions {
+interface Options extends LeaseOptions, ConnectionOptions, CommonOptions {
   readonly timeout?: number;
   readonly again?: true;
 }
@@ -22,7 +22,7 @@ export function lead(): Command {
         ["<command...>", "the command to run, after --"],
       ],
       summary: "Run a command as the elected leader",
-      details: `Waits to be elected, runs the command, and resigns when it exits. ${holdingDetails}`,
+      details: `Waits to be elected, runs the command, and resigns when it exits. ${leaseDetails}`,
       examples: [
         ["lead /leaders/scheduler -- node scheduler.js", "start on every machine; only the leader runs it"],
         ["lead /leaders/scheduler --again -- node scheduler.js", "rejoin the election after losing leadership"],
@@ -30,16 +30,16 @@ export function lead(): Command {
       ],
     },
     (own) =>
-      addHoldingOptions(own)
+      addLeaseOptions(own)
         .option("-t, --timeout <duration>", "how long to wait for leadership; forever if omitted", parseDuration)
         .option("--again", "after losing leadership, rejoin the election and rerun the command"),
   );
-  return doing<[string, string[]], Options>(command, async (run, [path, line], options) => {
+  return setAction<[string, string[]], Options>(command, async (run, [path, argv], options) => {
     try {
       return await withClient(run, options, async (client) => {
         for (;;) {
           try {
-            return await oneTerm(run, client, path, line, options);
+            return await oneTerm(run, client, path, argv, options);
           } catch (error) {
             const isLost = error instanceof CommandError && error.status === ExitStatus.leaseLost;
             if (options.again !== true || !isLost || run.signal.aborted) throw error;
@@ -57,7 +57,7 @@ async function oneTerm(
   run: Run,
   client: Client,
   path: string,
-  line: readonly string[],
+  argv: readonly string[],
   options: Options,
 ): Promise<number> {
   const { LeaderLatch } = await import("@quorate/leader");
@@ -81,7 +81,7 @@ async function oneTerm(
       throw new CommandError(`gave up waiting for ${safeLine(path)}`, ExitStatus.notRun);
     }
     run.out.note(`leading ${safeLine(path)}, fencing token ${term.fencingToken}`);
-    return await runHolding(run, term, path, line, options.killAfter);
+    return await runUnderLease(run, term, path, argv, options.killAfter);
   } finally {
     clearTimeout(timer);
     run.signal.removeEventListener("abort", onInterrupt);

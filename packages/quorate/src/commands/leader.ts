@@ -1,9 +1,9 @@
 import type { LeaderLatch } from "@quorate/leader";
 import type { Command } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
-import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
@@ -24,10 +24,10 @@ export function leader(): Command {
     },
     (own) => own.option("-w, --watch", "watch for leader changes until Ctrl-C"),
   );
-  return doingConnected<[string], Options>(command, async (run, [path], options) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], options) => {
     const { LeaderLatch } = await import("@quorate/leader");
     const latch = new LeaderLatch(run.client, path);
-    return options.watch === true ? run.out.endless(follow(run, latch)) : show(run, latch);
+    return options.watch === true ? run.out.withoutProgress(watchLeader(run, latch)) : show(run, latch);
   });
 }
 
@@ -35,8 +35,8 @@ async function show({ out, signal }: Run, latch: LeaderLatch): Promise<number> {
   const [leading, participants] = [await latch.leader({ signal }), await latch.participants({ signal })];
   const status = leading === undefined ? ExitStatus.no : ExitStatus.ok;
   if (out.isJson) {
-    const shown = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
-    out.result({ path: latch.path, leader: shown ?? null, participants }, () => {});
+    const json = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
+    out.result({ path: latch.path, leader: json ?? null, participants }, () => {});
   } else if (leading === undefined) {
     out.line("no leader");
   } else {
@@ -47,17 +47,17 @@ async function show({ out, signal }: Run, latch: LeaderLatch): Promise<number> {
       priority === 0 ? "" : String(priority),
     ]);
     await out.table(["STATE", "ID", "FENCING TOKEN", "PRIORITY"], rows);
-    if (leading.data !== null) out.line(`proclaimed: ${dataInBrief(leading.data)}`);
+    if (leading.data !== null) out.line(`proclaimed: ${previewData(leading.data)}`);
   }
   return status;
 }
 
-async function follow({ out, signal }: Run, latch: LeaderLatch): Promise<void> {
+async function watchLeader({ out, signal }: Run, latch: LeaderLatch): Promise<void> {
   for await (const leading of latch.observe({ signal })) {
     const now = wallClockMs();
     const who =
       leading === undefined ? "no leader" : `${safeLine(leading.id)} leads, fencing token ${leading.fencingToken}`;
-    const shown = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
-    out.event({ time: isoTime(now), leader: shown ?? null }, `${out.colors.dim(timeOfDay(now))}  ${who}`);
+    const json = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
+    out.event({ time: isoTime(now), leader: json ?? null }, `${out.colors.dim(timeOfDay(now))}  ${who}`);
   }
 }

@@ -1,14 +1,14 @@
 import type { Client, Lease } from "@quorate/core";
 import { type Command, Option } from "commander";
-import { addHoldingOptions, asNotRun, type HoldingOptions, holdingDetails, runHolding } from "../cli/child.ts";
+import { addLeaseOptions, asNotRun, type LeaseOptions, leaseDetails, runUnderLease } from "../cli/child.ts";
 import type { CommonOptions, Run } from "../cli/command.ts";
-import { doing, serverCommand } from "../cli/command.ts";
+import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, withClient } from "../cli/connection.ts";
 import { CommandError, ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
-interface Options extends HoldingOptions, ConnectionOptions, CommonOptions {
+interface Options extends LeaseOptions, ConnectionOptions, CommonOptions {
   readonly timeout?: number;
   readonly try?: true;
   readonly shared?: true;
@@ -24,7 +24,7 @@ export function lock(): Command {
         ["<command...>", "the command to run, after --"],
       ],
       summary: "Run a command while holding a lock",
-      details: `Grants the lock to one holder at a time, in FIFO order, or to several with -n. Do not mix invocations with and without -n on one path: they do not exclude each other. ${holdingDetails}`,
+      details: `Grants the lock to one holder at a time, in FIFO order, or to several with -n. Do not mix invocations with and without -n on one path: they do not exclude each other. ${leaseDetails}`,
       examples: [
         ["lock /locks/backup -- ./backup.sh --full", "wait for the lock"],
         ["lock /locks/backup --timeout 30s -- ./backup.sh", "wait at most 30 s; otherwise status 124"],
@@ -34,7 +34,7 @@ export function lock(): Command {
       ],
     },
     (own) =>
-      addHoldingOptions(own)
+      addLeaseOptions(own)
         .option("-t, --timeout <duration>", "how long to wait for the lock; forever if omitted", parseDuration)
         .option("--try", "fail instead of waiting if the lock is held")
         .option("--shared", "acquire the read lock of a read-write lock")
@@ -44,13 +44,13 @@ export function lock(): Command {
             .conflicts("shared"),
         ),
   );
-  return doing<[string, string[]], Options>(command, async (run, [path, line], options) => {
+  return setAction<[string, string[]], Options>(command, async (run, [path, argv], options) => {
     try {
       return await withClient(run, options, async (client) => {
-        const lease = await obtained(run, await wantedLock(client, path, options), path, options);
+        const lease = await acquire(run, await createLock(client, path, options), path, options);
         try {
           run.out.note(`holding ${safeLine(path)}, fencing token ${lease.fencingToken}`);
-          return await runHolding(run, lease, path, line, options.killAfter);
+          return await runUnderLease(run, lease, path, argv, options.killAfter);
         } finally {
           await run.out.progress(`releasing ${path}`, lease[Symbol.asyncDispose]());
         }
@@ -61,24 +61,24 @@ export function lock(): Command {
   });
 }
 
-interface Obtainable {
+interface Acquirable {
   acquire(options: { readonly signal: AbortSignal; readonly timeoutMs?: number }): Promise<Lease>;
   tryAcquire(options: { readonly signal: AbortSignal }): Promise<Lease | undefined>;
 }
 
-async function wantedLock(client: Client, path: string, { id, shared, holders }: Options): Promise<Obtainable> {
+async function createLock(client: Client, path: string, { id, shared, holders }: Options): Promise<Acquirable> {
   const { Mutex, ReadWriteLock, Semaphore } = await import("@quorate/lock");
   if (holders !== undefined) return new Semaphore(client, path, { id, limit: holders });
   return shared === true ? new ReadWriteLock(client, path, { id }).read : new Mutex(client, path, { id });
 }
 
-async function obtained({ out, signal }: Run, wanted: Obtainable, path: string, options: Options): Promise<Lease> {
+async function acquire({ out, signal }: Run, wanted: Acquirable, path: string, options: Options): Promise<Lease> {
   if (options.try === true) {
     const lease = await out.progress(`trying to acquire ${path}`, wanted.tryAcquire({ signal }));
     const others = options.holders === undefined ? "another client" : "other clients";
     if (lease === undefined) throw new CommandError(`${safeLine(path)} is held by ${others}`, ExitStatus.notObtained);
     return lease;
   }
-  const bound = options.timeout === undefined ? {} : { timeoutMs: options.timeout };
-  return out.progress(`waiting for ${path}`, wanted.acquire({ signal, ...bound }));
+  const timeout = options.timeout === undefined ? {} : { timeoutMs: options.timeout };
+  return out.progress(`waiting for ${path}`, wanted.acquire({ signal, ...timeout }));
 }

@@ -1,7 +1,7 @@
 import type { Client, Stat } from "@quorate/core";
 import type { Command } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { kindOf, statJson } from "../cli/stat.ts";
 import { childPath, inBatches, readSubtree } from "../cli/subtree.ts";
@@ -32,15 +32,15 @@ export function ls(): Command {
         .option("-l, --long", "show each znode's metadata")
         .option("-R, --recursive", "list the paths of the znode and all its descendants"),
   );
-  return doingConnected<[string?], Options>(command, async (run, [path = "/"], { long, recursive }) => {
+  return setConnectedAction<[string?], Options>(command, async (run, [path = "/"], { long, recursive }) => {
     const { out } = run;
     if (long !== true && recursive !== true) {
       const names = (await run.client.children(path, { signal: run.signal })).sort();
-      return tellNames(run, names);
+      return printNames(run, names);
     }
-    const nodes = recursive === true ? await everythingBelow(run, path) : await childrenOf(run, path);
+    const nodes = recursive === true ? await descendantsOf(run, path) : await childrenOf(run, path);
     if (long !== true) {
-      return tellNames(
+      return printNames(
         run,
         nodes.map(({ name }) => name),
       );
@@ -67,7 +67,7 @@ interface Listed {
   readonly stat: Stat;
 }
 
-function tellNames({ out }: Run, names: readonly string[]): void {
+function printNames({ out }: Run, names: readonly string[]): void {
   out.result(names, () => {
     for (const name of names) out.line(safeLine(name));
   });
@@ -82,7 +82,7 @@ async function childrenOf({ client, signal }: Connected, path: string): Promise<
   });
 }
 
-async function everythingBelow({ client, out, signal }: Connected, path: string): Promise<readonly Listed[]> {
+async function descendantsOf({ client, out, signal }: Connected, path: string): Promise<readonly Listed[]> {
   const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
   const nodes = await readSubtree(client, path, { onForbidden, signal });
   return nodes.map(({ path: name, stat }) => ({ name, stat }));

@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import type { Command } from "commander";
 import { asNotRun, runChild } from "../cli/child.ts";
-import { doing, serverCommand } from "../cli/command.ts";
+import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, withClient } from "../cli/connection.ts";
 import { UsageError } from "../cli/exit-status.ts";
 import { untilAborted } from "../cli/interrupt.ts";
@@ -51,7 +51,7 @@ export function register(): Command {
         .option("--health-url <url>", "stay registered only while a GET of this URL succeeds")
         .option("--health-interval <duration>", "interval between health checks (default: 5s)", parseDuration),
   );
-  return doing<[string, string[]], Options>(command, async (run, [name, line], options) => {
+  return setAction<[string, string[]], Options>(command, async (run, [name, argv], options) => {
     const { out, interrupt, signal } = run;
     try {
       const registered = async (client: Client): Promise<number | undefined> => {
@@ -61,17 +61,17 @@ export function register(): Command {
         const registering = registry.register({ name, ...detailsOf(options), signal });
         const registration = await out.progress(`registering ${name}`, registering);
         out.note(`registered ${safeLine(registration.instance.path)}`);
-        if (line.length === 0) {
+        if (argv.length === 0) {
           await untilAborted(signal);
           return undefined;
         }
         const never = new AbortController().signal;
-        return await runChild(line, {
+        return await runChild(argv, {
           env: { QUORATE_PATH: registration.instance.path },
-          right: never,
+          leaseSignal: never,
           killAfterMs: 0,
           interrupt,
-          beforePassingOn: () => registration.unregister(),
+          beforeForwarding: () => registration.unregister(),
         });
       };
       // Passing options forces a separate session, even in a shell.

@@ -1,15 +1,15 @@
 import type { Client } from "@quorate/core";
 import type { MisfirePolicy, ScheduledRun, ScheduleSpec } from "@quorate/schedule";
 import { type Command, Option } from "commander";
-import { addHoldingOptions, type HoldingOptions, runHolding } from "../cli/child.ts";
+import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../cli/child.ts";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { messageOf } from "../cli/output.ts";
 import { safeLine } from "../cli/safe-text.ts";
-import { shownDuration } from "../cli/time.ts";
+import { formatDuration } from "../cli/time.ts";
 
-interface Options extends HoldingOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
+interface Options extends LeaseOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
 
 type Connected = Run & { readonly client: Client };
 
@@ -31,7 +31,7 @@ export function schedule(): Command {
       ],
     },
     (own) =>
-      addHoldingOptions(own)
+      addLeaseOptions(own)
         .option("--cron <expression>", "cron expression: minute, hour, day, month, weekday")
         .option("--time-zone <name>", "time zone of the cron expression; default UTC")
         .option("--every <interval>", "fixed interval instead of --cron, such as 30s, 15m, 2h or 1d")
@@ -51,26 +51,26 @@ export function schedule(): Command {
             .default("skip"),
         ),
   );
-  return doingConnected<[string, string[]], Options>(command, async (run, [path, line], options) => {
-    if (line.length > 0) return runOnTime(run, path, line, options);
+  return setConnectedAction<[string, string[]], Options>(command, async (run, [path, argv], options) => {
+    if (argv.length > 0) return runScheduled(run, path, argv, options);
     if (options.cron === undefined && options.every === undefined) return show(run, path);
     throw new UsageError("no command to run; put it after --");
   });
 }
 
-async function runOnTime(run: Connected, path: string, line: readonly string[], options: Options): Promise<void> {
+async function runScheduled(run: Connected, path: string, argv: readonly string[], options: Options): Promise<void> {
   const { client, out, signal } = run;
   const { killAfter, cron, timeZone, every, catchUp, onOverlap, onInterrupted, id } = options;
   const { Schedule } = await import("@quorate/schedule");
-  const terms = { cron, timeZone, every, catchUp, onOverlap, onInterrupted, id };
-  const job = new Schedule(client, path, terms);
+  const settings = { cron, timeZone, every, catchUp, onOverlap, onInterrupted, id };
+  const job = new Schedule(client, path, settings);
   out.note(`${safeLine(path)} is due next at ${job.next()[0]?.toISOString()}`);
   const broken = new AbortController();
-  const work = async (fire: ScheduledRun): Promise<void> => {
-    const at = fire.at.toISOString();
+  const work = async (scheduled: ScheduledRun): Promise<void> => {
+    const at = scheduled.at.toISOString();
     out.note(`starting the run scheduled for ${at}`);
     try {
-      const status = await runHolding(run, fire, path, line, killAfter, { env: { QUORATE_FIRE: at } });
+      const status = await runUnderLease(run, scheduled, path, argv, killAfter, { env: { QUORATE_FIRE: at } });
       if (status !== 0) throw new CommandError(`the command exited with status ${status}`, status);
     } catch (error) {
       out.warn(`run scheduled for ${at}: ${messageOf(error)}`);
@@ -80,7 +80,7 @@ async function runOnTime(run: Connected, path: string, line: readonly string[], 
       throw error;
     }
   };
-  await out.endless(job.run(work, { signal: AbortSignal.any([signal, broken.signal]) }));
+  await out.withoutProgress(job.run(work, { signal: AbortSignal.any([signal, broken.signal]) }));
   if (!signal.aborted) broken.signal.throwIfAborted();
 }
 
@@ -91,17 +91,17 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   const stored = await readSchedule(client, path, { signal });
   if (stored === undefined) throw new CommandError(`no schedule at ${safeLine(path)}`, ExitStatus.noNode);
   const { timetable, history } = stored;
-  const next = timetable === undefined ? [] : nextRuns(timetable, shownFires);
+  const next = timetable === undefined ? [] : nextRuns(timetable, upcomingRuns);
   if (out.isJson) return out.result({ path, timetable, next, history }, () => {});
   const { cron, timeZone, every } = timetable ?? {};
   if (timetable !== undefined) out.line(cron === undefined ? `every ${every}` : `${safeLine(cron)}, ${timeZone}`);
-  const comes = next.toReversed().map((at) => [at.toISOString(), "upcoming"]);
-  const was = history.map(({ at, outcome, by, startedAt, endedAt }) => {
-    const took = startedAt && endedAt ? shownDuration(endedAt.getTime() - startedAt.getTime()) : "";
+  const upcoming = next.toReversed().map((at) => [at.toISOString(), "upcoming"]);
+  const past = history.map(({ at, outcome, by, startedAt, endedAt }) => {
+    const took = startedAt && endedAt ? formatDuration(endedAt.getTime() - startedAt.getTime()) : "";
     return [at.toISOString(), outcome, safeLine(by), took];
   });
-  await out.table(["SCHEDULED", "STATE", "BY", "DURATION"], [...comes, ...was]);
+  await out.table(["SCHEDULED", "STATE", "BY", "DURATION"], [...upcoming, ...past]);
 }
 
 /** The number of upcoming runs to show. */
-const shownFires = 3;
+const upcomingRuns = 3;

@@ -2,11 +2,11 @@ import type { Client } from "@quorate/core";
 import type { Service, ServiceInstance } from "@quorate/registry";
 import type { Command } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { inBatches } from "../cli/subtree.ts";
-import { isoTime, shownDuration, timeOfDay, wallClockMs } from "../cli/time.ts";
+import { formatDuration, isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
   readonly watch?: true;
@@ -34,17 +34,17 @@ export function services(): Command {
         .option("-w, --watch", "watch for changes until Ctrl-C")
         .option("--base <path>", "base path of the registry", "/services"),
   );
-  return doingConnected<[string?], Options>(command, async (run, [name], { watch, base }) => {
+  return setConnectedAction<[string?], Options>(command, async (run, [name], { watch, base }) => {
     const { ServiceRegistry } = await import("@quorate/registry");
     const onInvalid = ({ path }: { readonly path: string }): void =>
       run.out.warn(`${safeLine(path)} is not a valid instance; skipped`);
     await using registry = new ServiceRegistry(run.client, { basePath: base, onInvalid });
     if (name === undefined)
-      return await (watch === true ? run.out.endless(followNames(run, registry)) : showNames(run, registry));
+      return await (watch === true ? run.out.withoutProgress(watchNames(run, registry)) : showNames(run, registry));
     await using service = await registry.discover(name, { signal: run.signal });
     if (watch !== true) return await showInstances(run, service.instances);
     run.out.note(`watching ${safeLine(name)}; press Ctrl-C to stop`);
-    return await run.out.endless(followInstances(run, service));
+    return await run.out.withoutProgress(watchInstances(run, service));
   });
 }
 
@@ -66,20 +66,21 @@ async function showNames({ out, signal }: Connected, registry: Registry): Promis
   return ExitStatus.ok;
 }
 
-async function followNames(run: Connected, registry: Registry): Promise<void> {
+async function watchNames(run: Connected, registry: Registry): Promise<void> {
   await using names = await registry.services({ signal: run.signal });
   for await (const change of names.watch({ signal: run.signal })) {
     const changed = change.type === "snapshot" ? change.names : [change.name];
     const type = change.type === "snapshot" ? "there" : change.type;
-    for (const name of changed) tell(run, type, { name }, safeLine(name));
+    for (const name of changed) printEvent(run, type, { name }, safeLine(name));
   }
 }
 
-async function followInstances(run: Connected, service: Service): Promise<void> {
+async function watchInstances(run: Connected, service: Service): Promise<void> {
   for await (const change of service.watch({ signal: run.signal })) {
     const changed = change.type === "snapshot" ? change.instances : [change.instance];
     const type = change.type === "snapshot" ? "there" : change.type;
-    for (const instance of changed) tell(run, type, json(instance), `${addressOf(instance)}  ${safeLine(instance.id)}`);
+    for (const instance of changed)
+      printEvent(run, type, json(instance), `${addressOf(instance)}  ${safeLine(instance.id)}`);
   }
 }
 
@@ -92,7 +93,7 @@ async function showInstances({ out }: Connected, instances: readonly ServiceInst
       safeLine(instance.id),
       addressOf(instance),
       instance.enabled ? "yes" : "no",
-      shownDuration(Math.max(0, now - instance.registrationTimeUTC)),
+      formatDuration(Math.max(0, now - instance.registrationTimeUTC)),
       instance.payload === undefined ? "" : safeLine(JSON.stringify(instance.payload)).slice(0, 60),
     ]);
     await out.table(["INSTANCE", "ADDRESS", "ENABLED", "FOR", "PAYLOAD"], rows);
@@ -100,7 +101,7 @@ async function showInstances({ out }: Connected, instances: readonly ServiceInst
   return instances.length === 0 ? ExitStatus.no : ExitStatus.ok;
 }
 
-function tell({ out }: Run, type: string, what: object, text: string): void {
+function printEvent({ out }: Run, type: string, what: object, text: string): void {
   const now = wallClockMs();
   out.event({ time: isoTime(now), type, ...what }, `${out.colors.dim(timeOfDay(now))}  ${type.padEnd(7)}  ${text}`);
 }

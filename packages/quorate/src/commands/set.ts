@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { type DataOptions, inputData } from "../cli/input.ts";
 import { parseVersion } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -31,10 +31,13 @@ export function set(): Command {
         .option("-f, --file <file>", "read the data from a file; - for stdin")
         .option("--null", "store null data"),
   );
-  return doingConnected<[string, string?], Options>(command, async ({ client, out, signal }, [path, text], options) => {
-    const data = await inputData(out, text, options);
-    const { version } = options;
-    const stat = await client.set(path, data, { signal, ...(version === undefined ? {} : { version }) });
-    out.result({ path, stat: statJson(stat) }, () => out.line(`${safeLine(path)} now has version ${stat.version}`));
-  });
+  return setConnectedAction<[string, string?], Options>(
+    command,
+    async ({ client, out, signal }, [path, text], options) => {
+      const data = await inputData(out, text, options);
+      const { version } = options;
+      const stat = await client.set(path, data, { signal, ...(version === undefined ? {} : { version }) });
+      out.result({ path, stat: statJson(stat) }, () => out.line(`${safeLine(path)} now has version ${stat.version}`));
+    },
+  );
 }

@@ -1,7 +1,7 @@
 import type { Ownership } from "@quorate/shards";
 import type { Command } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
@@ -24,20 +24,20 @@ export function shards(): Command {
     },
     (own) => own.option("-w, --watch", "watch ownership changes until Ctrl-C"),
   );
-  return doingConnected<[string], Options>(command, async (run, [path], { watch }) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], { watch }) => {
     const { readOwnership, watchOwnership } = await import("@quorate/shards");
     const { client, out, signal } = run;
     if (watch !== true) return await show(run, path, await readOwnership(client, path, { signal }));
     out.note(`watching the shards of ${safeLine(path)}; press Ctrl-C to stop`);
-    return await out.endless(follow(run, watchOwnership(client, path, { signal })));
+    return await out.withoutProgress(watchShares(run, watchOwnership(client, path, { signal })));
   });
 }
 
 async function show({ out }: Run, path: string, ownership: Ownership): Promise<number> {
   const { count, owners } = ownership;
   const shares = sharesIn(ownership);
-  const free = shares.get(nobody) ?? [];
-  shares.delete(nobody);
+  const free = shares.get(unassigned) ?? [];
+  shares.delete(unassigned);
   if (out.isJson) {
     out.result({ path, count: count ?? null, owners, free }, () => {});
   } else if (owners.length === 0) {
@@ -51,7 +51,7 @@ async function show({ out }: Run, path: string, ownership: Ownership): Promise<n
 }
 
 /** Prints a line for each member whose shards have changed. */
-async function follow({ out }: Run, ownerships: AsyncIterable<Ownership>): Promise<void> {
+async function watchShares({ out }: Run, ownerships: AsyncIterable<Ownership>): Promise<void> {
   let before: ReadonlyMap<string | undefined, readonly number[]> = new Map();
   for await (const ownership of ownerships) {
     const shares = sharesIn(ownership);
@@ -71,7 +71,7 @@ function describeShare(id: string | undefined, own: readonly number[]): string {
   return `${safeLine(id)} has ${own.length === 0 ? "no shards" : inRanges(own)}`;
 }
 
-const nobody = undefined;
+const unassigned = undefined;
 
 /** Groups shards by owner. Unassigned shards are under `undefined`. */
 function sharesIn({ count = 0, owners }: Ownership): Map<string | undefined, number[]> {

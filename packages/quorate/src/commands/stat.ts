@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { safeLine } from "../cli/safe-text.ts";
-import { existing, statJson, statRows } from "../cli/stat.ts";
+import { requireStat, statJson, statRows } from "../cli/stat.ts";
 
 export function stat(): Command {
   const command = serverCommand({
@@ -14,8 +14,8 @@ export function stat(): Command {
       ["stat /config/app --quiet > /dev/null && echo there", "test for existence in a script"],
     ],
   });
-  return doingConnected<[string]>(command, async ({ client, out, signal }, [path]) => {
-    const found = await existing(client, path, signal);
+  return setConnectedAction<[string]>(command, async ({ client, out, signal }, [path]) => {
+    const found = await requireStat(client, path, signal);
     if (out.isJson) out.result({ path, ...statJson(found) }, () => {});
     else await out.table([safeLine(path), ""], statRows(found));
   });

@@ -2,8 +2,8 @@ import { hex } from "@quorate/core/internal";
 import type { QuorumState, ServerReport } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
 import type { CommonOptions, Run } from "../cli/command.ts";
-import { doing, serverCommand } from "../cli/command.ts";
-import { type ConnectionOptions, namedServers, withClient } from "../cli/connection.ts";
+import { serverCommand, setAction } from "../cli/command.ts";
+import { type ConnectionOptions, resolveServers, withClient } from "../cli/connection.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration } from "../cli/option-values.ts";
 import { safeLine } from "../cli/safe-text.ts";
@@ -28,15 +28,15 @@ export function status(): Command {
     },
     (own) => own.addOption(timeout.argParser(parseDuration).default(3000)),
   );
-  return doing<[], Options>(command, async (run, _args, options) => {
+  return setAction<[], Options>(command, async (run, _args, options) => {
     const { out, signal } = run;
     const { quorumOf, reportOf } = await import("@quorate/inspector/parts");
-    const servers = await namedServers(options.connect);
+    const servers = await resolveServers(options.connect);
     const tls = await tlsOptionsOf(options);
-    const asking = servers.map((server) => reportOf({ server, tls, timeoutMs: options.timeout, signal }));
-    const reports = await out.progress("querying the servers", Promise.all(asking));
-    const told = quorumOf(reports);
-    const quorum = told === "unknown" ? await tryQuorum(run, options) : told;
+    const queries = servers.map((server) => reportOf({ server, tls, timeoutMs: options.timeout, signal }));
+    const reports = await out.progress("querying the servers", Promise.all(queries));
+    const reported = quorumOf(reports);
+    const quorum = reported === "unknown" ? await tryQuorum(run, options) : reported;
     if (out.isJson) out.result({ quorum: quorum === "yes", servers: reports.map(json) }, () => {});
     else await print(run, reports, quorum);
     return quorum === "yes" ? ExitStatus.ok : ExitStatus.no;
@@ -68,11 +68,11 @@ async function print({ out }: Run, reports: readonly ServerReport[], quorum: Quo
     paint(report),
     report.version ?? "-",
     report.zxid === undefined ? "-" : hex(report.zxid),
-    shown(report.sessions),
-    shown(report.connections),
-    shown(report.watches),
-    shownLatency(report),
-    shown(report.outstanding),
+    formatCount(report.sessions),
+    formatCount(report.connections),
+    formatCount(report.watches),
+    formatLatency(report),
+    formatCount(report.outstanding),
     report.mode === "read-only" ? "yes" : "no",
   ]);
   const head = [
@@ -95,11 +95,11 @@ async function print({ out }: Run, reports: readonly ServerReport[], quorum: Quo
   out.line(quorum === "yes" ? green(`quorum: yes${extent}`) : red("quorum: no"));
 }
 
-function shownLatency({ latencyMs }: ServerReport): string {
+function formatLatency({ latencyMs }: ServerReport): string {
   return latencyMs === undefined ? "-" : `${latencyMs.min}/${Math.round(latencyMs.avg)}/${latencyMs.max}`;
 }
 
-function shown(value: number | undefined): string {
+function formatCount(value: number | undefined): string {
   return value === undefined ? "-" : String(value);
 }
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { parseCount } from "../cli/option-values.ts";
-import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { kindOf } from "../cli/stat.ts";
 
 interface Options {
@@ -26,26 +26,26 @@ export function tree(): Command {
         .option("-d, --depth <levels>", "number of levels to show; all if omitted", parseCount)
         .option("--data", "show a preview of each znode's data"),
   );
-  return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
+  return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
     const { readSubtree } = await import("../cli/subtree.ts");
     const onForbidden = (hidden: string): void => out.warn(`no permission to read ${safeLine(hidden)}`);
     const reading = readSubtree(client, path, { maxDepth: options.depth, onForbidden, signal });
     const nodes = await out.progress(`reading ${path}`, reading);
     if (out.isJson) {
-      const shown = nodes.map((node) => ({
+      const json = nodes.map((node) => ({
         path: node.path,
         kind: kindOf(node.stat),
         version: node.stat.version,
         ...(options.data === true ? jsonData(node.data) : {}),
       }));
-      return out.result(shown, () => {});
+      return out.result(json, () => {});
     }
     const branches = branchesOf(nodes.map(({ depth }) => depth));
     for (const [index, { path: at, data, stat }] of nodes.entries()) {
       const name = index === 0 ? at : at.slice(at.lastIndexOf("/") + 1);
       const mark = kindOf(stat) === "ephemeral" ? "*" : "";
       const text =
-        options.data === true && data !== null && data.length > 0 ? `  ${out.colors.dim(dataInBrief(data))}` : "";
+        options.data === true && data !== null && data.length > 0 ? `  ${out.colors.dim(previewData(data))}` : "";
       out.line(`${branches[index] ?? ""}${safeLine(name)}${mark}${text}`);
     }
   });
@@ -54,15 +54,15 @@ export function tree(): Command {
 /** Returns the branch prefix of each line, given the depths of the nodes in tree order. */
 export function branchesOf(depths: readonly number[]): string[] {
   /** The depths at which a later sibling exists. Built from the last line upwards. */
-  const goesOn = new Set<number>();
+  const openDepths = new Set<number>();
   const branches: string[] = [];
   for (const depth of depths.toReversed()) {
     const bars = Array.from({ length: Math.max(0, depth - 1) }, (_, index) =>
-      goesOn.has(index + 1) ? "│   " : "    ",
+      openDepths.has(index + 1) ? "│   " : "    ",
     );
-    branches.push(depth === 0 ? "" : `${bars.join("")}${goesOn.has(depth) ? "├── " : "└── "}`);
-    for (const deeper of goesOn) if (deeper > depth) goesOn.delete(deeper);
-    goesOn.add(depth);
+    branches.push(depth === 0 ? "" : `${bars.join("")}${openDepths.has(depth) ? "├── " : "└── "}`);
+    for (const deeper of openDepths) if (deeper > depth) openDepths.delete(deeper);
+    openDepths.add(depth);
   }
   return branches.toReversed();
 }

@@ -1,8 +1,8 @@
 import { type Client, NoAuthError, NoNodeError, type WatchMode, type Znode, type ZnodeEvent } from "@quorate/core";
 import { type Command, Option } from "commander";
 import type { Run } from "../cli/command.ts";
-import { doingConnected, serverCommand } from "../cli/command.ts";
-import { dataInBrief, jsonData, safeLine } from "../cli/safe-text.ts";
+import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 
 interface Options {
@@ -33,32 +33,32 @@ export function watch(): Command {
         )
         .option("--data", "read and print the data of created and changed znodes"),
   );
-  return doingConnected<[string], Options>(command, async (run, [path], { mode, data }) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], { mode, data }) => {
     const { client, out, signal } = run;
     const events = client.watch(path, { mode, signal });
     await events.ready;
     out.note(`watching ${safeLine(path)}; press Ctrl-C to stop`);
-    await out.endless(tellAll(run, events, data === true));
+    await out.withoutProgress(printEvents(run, events, data === true));
   });
 }
 
-async function tellAll(
+async function printEvents(
   { client, out, signal }: Run & { readonly client: Client },
   events: AsyncIterable<ZnodeEvent>,
   isRead: boolean,
 ): Promise<void> {
   for await (const event of events) {
     const isWritten = event.type === "created" || event.type === "dataChanged";
-    const node = isRead && isWritten ? await client.get(event.path, { signal }).catch(unlessHidden) : undefined;
+    const node = isRead && isWritten ? await client.get(event.path, { signal }).catch(ignoreUnreadable) : undefined;
     const now = wallClockMs();
-    const shown = {
+    const json = {
       time: isoTime(now),
       type: event.type,
       path: event.path,
       ...(node === undefined ? {} : { ...jsonData(node.data), version: node.stat.version }),
     };
-    const content = node === undefined ? "" : `  ${dataInBrief(node.data)}`;
-    out.event(shown, `${out.colors.dim(timeOfDay(now))}  ${event.type.padEnd(15)}  ${safeLine(event.path)}${content}`);
+    const content = node === undefined ? "" : `  ${previewData(node.data)}`;
+    out.event(json, `${out.colors.dim(timeOfDay(now))}  ${event.type.padEnd(15)}  ${safeLine(event.path)}${content}`);
   }
 }
 
@@ -66,7 +66,7 @@ async function tellAll(
  * Ignores a znode that was deleted before the read, or that lacks read permission. Older servers send events for such
  * znodes.
  */
-export function unlessHidden(error: unknown): Znode | undefined {
+export function ignoreUnreadable(error: unknown): Znode | undefined {
   if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
   throw error;
 }

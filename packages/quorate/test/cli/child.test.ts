@@ -14,7 +14,7 @@ beforeEach(() => {
   vi.spyOn(tty, "isatty").mockReturnValue(true);
   syncBuiltinESMExports();
   interrupt = new Interrupt();
-  options = { env: {}, right: new AbortController().signal, killAfterMs: 0, interrupt };
+  options = { env: {}, leaseSignal: new AbortController().signal, killAfterMs: 0, interrupt };
 });
 
 afterEach(() => {
@@ -37,7 +37,7 @@ test("runChild() does not start the command after an interruption", async () => 
 test("runChild() does not forward Ctrl-C on a terminal, which has already delivered it", async () => {
   const kill = vi.spyOn(process, "kill");
   const right = new AbortController();
-  const running = runChild(["sleep", "600"], { ...options, right: right.signal });
+  const running = runChild(["sleep", "600"], { ...options, leaseSignal: right.signal });
   for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
   process.emit("SIGINT");
   await new Promise(setImmediate);

@@ -3,7 +3,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { refusingPort } from "../../../../test/support/refusing-port.ts";
 import { commandGroups } from "../../src/cli/command-table.ts";
-import { namesFirst } from "../../src/cli/common-options.ts";
+import { moveOptionsAfterCommand } from "../../src/cli/common-options.ts";
 import { programFor } from "../../src/cli/program.ts";
 import { call } from "../support/call.ts";
 
@@ -17,9 +17,9 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-async function arranged(line: string): Promise<string> {
+async function reordered(line: string): Promise<string> {
   const words = line.split(" ");
-  return namesFirst(await programFor(words, { groups: commandGroups }), words).join(" ");
+  return moveOptionsAfterCommand(await programFor(words, { groups: commandGroups }), words).join(" ");
 }
 
 test.each([
@@ -36,18 +36,23 @@ test.each([
   ["lock /x --json -- ls -l", "lock /x --json -- ls -l"],
   ["--version set /x 1", "--version set /x 1"],
 ])("%s is reordered to %s", async (typed, read) => {
-  expect(await arranged(typed)).toBe(read);
+  expect(await reordered(typed)).toBe(read);
 });
 
 test("common options work before the command name, and the last occurrence wins", async () => {
-  await using nobody = await refusingPort();
+  await using closedPort = await refusingPort();
   const { connectString } = server;
-  expect(await call(["--connect", connectString, "ls", "/config"], nobody)).toMatchObject({ stdout: "app\n" });
-  expect(await call(["--json", "-c", connectString, "ls", "/config"], nobody)).toMatchObject({
+  expect(await call(["--connect", connectString, "ls", "/config"], closedPort)).toMatchObject({ stdout: "app\n" });
+  expect(await call(["--json", "-c", connectString, "ls", "/config"], closedPort)).toMatchObject({
     stdout: '[\n  "app"\n]\n',
   });
-  expect(await call(["--connect", connectString, "config", "get", "/config/app"], nobody)).toMatchObject({ status: 0 });
-  const twice = await call(["--connect", nobody.connectString, "ls", "/config", "--connect", connectString], nobody);
+  expect(await call(["--connect", connectString, "config", "get", "/config/app"], closedPort)).toMatchObject({
+    status: 0,
+  });
+  const twice = await call(
+    ["--connect", closedPort.connectString, "ls", "/config", "--connect", connectString],
+    closedPort,
+  );
   expect(twice).toMatchObject({ status: 0, stdout: "app\n" });
   // The option overrides the environment.
   expect(await call(["--connect", "a b", "ls"], server)).toMatchObject({ status: 2 });
@@ -73,10 +78,10 @@ test.each([
 });
 
 test("--help shows the command's help before or after the command name", async () => {
-  const behind = await call(["ls", "--help"], server);
-  expect(behind).toMatchObject({ status: 0, stdout: expect.stringMatching(/^Usage: quorate ls /) });
-  expect(await call(["--help", "ls"], server)).toEqual(behind);
-  expect(await call(["--connect", "zk:2181", "help", "ls"], server)).toEqual(behind);
+  const after = await call(["ls", "--help"], server);
+  expect(after).toMatchObject({ status: 0, stdout: expect.stringMatching(/^Usage: quorate ls /) });
+  expect(await call(["--help", "ls"], server)).toEqual(after);
+  expect(await call(["--connect", "zk:2181", "help", "ls"], server)).toEqual(after);
   expect(await call(["--connect", "zk:2181", "--help"], server)).toMatchObject({
     status: 0,
     stdout: expect.stringMatching(/^Usage: quorate \[options\] \[command\]/),

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { typedDuration } from "../../src/cli/option-values.ts";
+import { formatDurationOption } from "../../src/cli/option-values.ts";
 import { allCommands, fullName } from "../support/all-commands.ts";
 
 /** Every default that the help shows, whether added by commander or written in the description. */
-const shown = (await allCommands()).flatMap((command) =>
+const defaults = (await allCommands()).flatMap((command) =>
   command.options.flatMap((option) => {
     const text = command.createHelp().optionDescription(option);
     const [, quoted, bare] = /\bdefault:? (?:"(.*?)"|([^,)]+))/.exec(text) ?? [];
@@ -12,7 +12,7 @@ const shown = (await allCommands()).flatMap((command) =>
   }),
 );
 
-test.each(shown)("$name accepts its default $typed as the help shows it", ({ typed, command, option }) => {
+test.each(defaults)("$name accepts its default $typed as the help shows it", ({ typed, command, option }) => {
   const name = option.attributeName();
   const before: unknown = option.defaultValue;
   command.configureOutput({ outputError: () => {} });
@@ -22,7 +22,7 @@ test.each(shown)("$name accepts its default $typed as the help shows it", ({ typ
 });
 
 test("help shows a default duration in the largest unit that needs no fraction", () => {
-  expect([1, 1500, 2000, 60_000, 90_000, 7_200_000].map(typedDuration)).toEqual([
+  expect([1, 1500, 2000, 60_000, 90_000, 7_200_000].map(formatDurationOption)).toEqual([
     "1ms",
     "1500ms",
     "2s",
@@ -30,5 +30,5 @@ test("help shows a default duration in the largest unit that needs no fraction",
     "90s",
     "2h",
   ]);
-  expect(shown.map(({ name, typed }) => `${name} ${typed}`)).toContain("lock --kill-after 2s");
+  expect(defaults.map(({ name, typed }) => `${name} ${typed}`)).toContain("lock --kill-after 2s");
 });

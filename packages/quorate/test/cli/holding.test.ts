@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { runHolding } from "../../src/cli/child.ts";
+import { runUnderLease } from "../../src/cli/child.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 import { failureJson, Output } from "../../src/cli/output.ts";
 
@@ -15,7 +15,7 @@ test("runHolding() fails with status 123 and does not start the command if the l
   try {
     const run = { out: new Output({ quiet: true }), signal: interrupt.signal, interrupt };
     // Starting this command would fail with a different status.
-    const failure: unknown = await runHolding(run, lease, "/l", ["no-such-command"], 0).catch(
+    const failure: unknown = await runUnderLease(run, lease, "/l", ["no-such-command"], 0).catch(
       (error: unknown) => error,
     );
     expect(failure).toMatchObject({ status: 123, message: "/l was lost before the command ran" });

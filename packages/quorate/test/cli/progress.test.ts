@@ -45,8 +45,8 @@ test("Progress counts seconds on one terminal line, and erases it for other outp
   await vi.advanceTimersByTimeAsync(2000);
   // The line must not fill the row, or it would wrap and could not be erased.
   expect(out.read()).toEqual(["\r\x1b[2Kwaiting for s (1 s)", "\r\x1b[2Kwaiting for s (2 s)"]);
-  progress.wipe();
-  progress.wipe();
+  progress.clear();
+  progress.clear();
   expect(out.read()).toEqual(["\r\x1b[2K"]);
   await vi.advanceTimersByTimeAsync(1000);
   expect(out.read()).toEqual(["\r\x1b[2Kwaiting for s (3 s)"]);

@@ -6,8 +6,8 @@ import { parseIdentities } from "../../src/cli/connection.ts";
 import { dataOf, parseExportedTree } from "../../src/cli/export-format.ts";
 import { parseDuration } from "../../src/cli/option-values.ts";
 import { toJson } from "../../src/cli/output.ts";
-import { dataInBrief, hexDump, jsonData, safeLine, safeText, shownData } from "../../src/cli/safe-text.ts";
-import { shownDuration } from "../../src/cli/time.ts";
+import { formatData, hexDump, jsonData, previewData, safeLine, safeText } from "../../src/cli/safe-text.ts";
+import { formatDuration } from "../../src/cli/time.ts";
 
 test("safeLine() and safeText() escape control and bidirectional characters", () => {
   expect(safeLine("a\x1b[31m\u0007\n\u009b\u202e\u2028é✓")).toBe("a\\x1b[31m\\x07\\x0a\\x9b\\u202e\\u2028é✓");
@@ -15,12 +15,12 @@ test("safeLine() and safeText() escape control and bidirectional characters", ()
 });
 
 test("data is shown as escaped text, or as a hex dump or size if it is not UTF-8", () => {
-  expect(shownData(Buffer.from("text\x1b"))).toBe("text\\x1b");
+  expect(formatData(Buffer.from("text\x1b"))).toBe("text\\x1b");
   expect(hexDump(Buffer.from([0xff, 0x41]))).toBe(`00000000  ff 41${" ".repeat(42)}  .A`);
   expect(hexDump(Buffer.alloc(17)).split("\n")).toHaveLength(2);
-  expect(dataInBrief(Buffer.from([0xff]))).toBe("(1 bytes)");
-  expect(dataInBrief(Buffer.from("x".repeat(70)), 3)).toBe("xxx...");
-  expect(dataInBrief(null)).toBe("(none)");
+  expect(previewData(Buffer.from([0xff]))).toBe("(1 bytes)");
+  expect(previewData(Buffer.from("x".repeat(70)), 3)).toBe("xxx...");
+  expect(previewData(null)).toBe("(none)");
 });
 
 test("JSON output preserves binary data and 64-bit integers", () => {
@@ -44,7 +44,7 @@ test.each(["10", "s", "-1s", "0s", "1d", "1e3s", "999h", ""])("parseDuration() r
 });
 
 test("formatDuration() picks units that suit the magnitude", () => {
-  expect([340, 12_345, 303_000, 7_800_000, 273_600_000].map(shownDuration)).toEqual([
+  expect([340, 12_345, 303_000, 7_800_000, 273_600_000].map(formatDuration)).toEqual([
     "340 ms",
     "12.3 s",
     "5 min 3 s",
@@ -72,10 +72,10 @@ test("parseAcl() rejects a password in place of its hash, hides it, and shows ho
   const { id, perms } = digestAcl("me", "hunter2");
   // The last one is 16 random bytes in base64, as password generators produce.
   for (const secret of ["hunter2:cdrwa", "hunter2", "card", "", "a:b:r", "hunter2=:r", "q83vEjRWeJCrze8SNFZ4kA==:r"]) {
-    const refusal = thrownBy(() => parseAcl(`world:anyone:r, digest:me:${secret}`));
-    expect(refusal).toMatch(/^ACL entry digest:me:\.\.\. must be digest:user:hash:perms/);
-    if (secret !== "" && secret !== "a:b:r") expect(refusal).not.toContain(secret.split(":")[0]);
-    const line = /printf .* \| base64/.exec(refusal)?.[0].replace("PASSWORD", "hunter2") ?? "";
+    const message = thrownBy(() => parseAcl(`world:anyone:r, digest:me:${secret}`));
+    expect(message).toMatch(/^ACL entry digest:me:\.\.\. must be digest:user:hash:perms/);
+    if (secret !== "" && secret !== "a:b:r") expect(message).not.toContain(secret.split(":")[0]);
+    const line = /printf .* \| base64/.exec(message)?.[0].replace("PASSWORD", "hunter2") ?? "";
     if (secret === "card") expect(`me:${execFileSync("sh", ["-c", line]).toString().trim()}`).toBe(id.id);
   }
   for (const algorithm of ["SHA1", "SHA-256", "SHA-512"]) {
@@ -84,9 +84,9 @@ test("parseAcl() rejects a password in place of its hash, hides it, and shows ho
   }
 });
 
-function thrownBy(body: () => unknown): string {
+function thrownBy(callback: () => unknown): string {
   try {
-    body();
+    callback();
   } catch (error) {
     return (error as Error).message;
   }

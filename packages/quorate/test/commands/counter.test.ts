@@ -2,7 +2,7 @@ import { AbortedError, connect } from "@quorate/core";
 import { AtomicCounter } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { doing, plainCommand, written } from "../../src/cli/command.ts";
+import { awaitWrite, plainCommand, setAction } from "../../src/cli/command.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -41,8 +41,8 @@ test("counter get prints 0 and a note if the znode does not exist", async () => 
 
 test("counter set --if writes only if the current value matches", async () => {
   await call(["counter", "set", "/if", "41"], server);
-  const refused = await call(["counter", "set", "/if", "0", "--if", "40"], server);
-  expect(refused).toMatchObject({ status: 4, stdout: "41\n", stderr: "not set: expected 40, found 41\n" });
+  const conflict = await call(["counter", "set", "/if", "0", "--if", "40"], server);
+  expect(conflict).toMatchObject({ status: 4, stdout: "41\n", stderr: "not set: expected 40, found 41\n" });
   expect(await call(["counter", "set", "/if", "0", "--if", "41"], server)).toMatchObject({ status: 0, stdout: "0\n" });
 });
 
@@ -57,31 +57,31 @@ test("counter add rejects a non-integer amount, and a znode in a different layou
 test.each([
   ["add", ["1"], "whether it was added"],
   ["set", ["5"], "whether it was set"],
-])("counter %s exits with status 9 if the response is lost", async (command, rest, doubt) => {
+])("counter %s exits with status 9 if the response is lost", async (command, rest, question) => {
   await call(["counter", "set", "/doubt", "0"], server);
   const failure = server.failNext({ op: "setData", path: "/doubt", when: "after" });
   const { status, stdout, stderr } = await call(["counter", command, "/doubt", ...rest, "--json"], server);
   expect(failure.state).toBe("dropped");
   expect({ status, stdout }).toEqual({ status: 9, stdout: "" });
   const { error } = JSON.parse(stderr) as { readonly error: { readonly code: string; readonly message: string } };
-  expect(error).toMatchObject({ code: "CONNECTION_LOSS", message: expect.stringContaining(`unknown ${doubt}`) });
+  expect(error).toMatchObject({ code: "CONNECTION_LOSS", message: expect.stringContaining(`unknown ${question}`) });
 });
 
 test("Ctrl-C during a write still reports that the outcome is unknown", async () => {
-  const command = doing(plainCommand({ name: "write", summary: "Write", examples: [] }), async ({ signal }) => {
+  const command = setAction(plainCommand({ name: "write", summary: "Write", examples: [] }), async ({ signal }) => {
     process.emit("SIGINT");
-    await written(
+    await awaitWrite(
       Promise.reject(new AbortedError("write aborted", { cause: signal.reason })),
       "whether it was written",
     );
   });
-  const told = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  const stderrWrite = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
     await command.parseAsync([], { from: "user" });
     expect(process.exitCode).toBe(130);
-    expect(told.mock.calls).toEqual([["quorate: write aborted; unknown whether it was written\n"]]);
+    expect(stderrWrite.mock.calls).toEqual([["quorate: write aborted; unknown whether it was written\n"]]);
   } finally {
-    told.mockRestore();
+    stderrWrite.mockRestore();
     process.exitCode = undefined;
   }
 });

@@ -11,20 +11,20 @@ import { Call, call } from "../support/call.ts";
 
 let directory: string;
 /** Set as QUORATE_CONNECT for each call; dev must override it. */
-let nobody: RefusingPort;
+let closedPort: RefusingPort;
 
 beforeAll(async () => {
-  nobody = await refusingPort();
+  closedPort = await refusingPort();
   directory = await mkdtemp(join(tmpdir(), "quorate-dev-"));
 });
 
 afterAll(async () => {
-  await nobody[Symbol.asyncDispose]();
+  await closedPort[Symbol.asyncDispose]();
   await rm(directory, { recursive: true, force: true });
 });
 
 test("dev prints its address, serves until Ctrl-C, and frees the port", async () => {
-  const serving = new Call(["dev", "--port", "0"], nobody);
+  const serving = new Call(["dev", "--port", "0"], closedPort);
   await serving.says(/^export QUORATE_CONNECT=127\.0\.0\.1:\d+$/m);
   const connectString = serving.stdout.trim().split("=")[1] ?? "";
   await using client = await connect(connectString);
@@ -38,30 +38,30 @@ test("dev prints its address, serves until Ctrl-C, and frees the port", async ()
 test("dev runs a command with QUORATE_CONNECT set and returns its exit status", async () => {
   const file = join(directory, "connect");
   const script = `printf %s "$QUORATE_CONNECT" > ${file}; exit 42`;
-  expect(await call(["dev", "--port", "0", "--", "sh", "-c", script], nobody)).toMatchObject({
+  expect(await call(["dev", "--port", "0", "--", "sh", "-c", script], closedPort)).toMatchObject({
     status: 42,
     stdout: "",
   });
   const connectString = await readFile(file, "utf8");
   expect(connectString).toMatch(/^127\.0\.0\.1:\d+$/);
   await expect(connect(connectString, { connectTimeoutMs: 200 })).rejects.toThrow(ConnectError);
-  expect(await call(["dev", "--port", "0", "--", "no-such-command"], nobody)).toMatchObject({ status: 127 });
+  expect(await call(["dev", "--port", "0", "--", "no-such-command"], closedPort)).toMatchObject({ status: 127 });
 });
 
 test("dev reports a port in use, and whether a ZooKeeper server has it", async () => {
   await using other = await EmbeddedServer.start({ version: "3.8.4" });
   const port = String(other.port);
-  const taken = await call(["dev", "--port", port], nobody);
+  const taken = await call(["dev", "--port", port], closedPort);
   expect(taken).toMatchObject({ status: 8, stdout: "" });
   expect(taken.stderr).toContain(
     `127.0.0.1:${port}: the port is in use by a ZooKeeper server (3.8.4). Choose another with --port`,
   );
   // With a child command, the status must be distinct from the child's.
-  expect(await call(["dev", "--port", port, "--", "true"], nobody)).toMatchObject({ status: 125 });
+  expect(await call(["dev", "--port", port, "--", "true"], closedPort)).toMatchObject({ status: 125 });
 
   const web = createServer((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n")).listen(0, "127.0.0.1");
   await once(web, "listening");
-  const atWeb = await call(["dev", "--port", String((web.address() as AddressInfo).port)], nobody);
+  const atWeb = await call(["dev", "--port", String((web.address() as AddressInfo).port)], closedPort);
   expect(atWeb.stderr).toContain("the port is in use by another program");
   web.close();
 });
@@ -77,7 +77,7 @@ test("dev --import preloads an export, including znodes under a restrictive ACL"
     await client.create("/app/limit", "10");
     expect(await call(["export", "/app", "--acl", "-o", file], server)).toMatchObject({ status: 0 });
   }
-  const serving = new Call(["dev", "--port", "0", "--import", file, "--json"], nobody);
+  const serving = new Call(["dev", "--port", "0", "--import", file, "--json"], closedPort);
   await serving.says(/\{.*\}/);
   const { connectString } = JSON.parse(serving.stdout) as { readonly connectString: string };
   await using client = await connect(connectString);
@@ -93,14 +93,14 @@ test.each([
   [["--port", "65536"], "up to 65535"],
   [["--import", "/no/such/file"], "cannot read the export"],
 ])("dev %j is a usage error, even with a command", async (args, message) => {
-  const wrong = await call(["dev", "--port", "0", ...args, "--", "true"], nobody);
+  const wrong = await call(["dev", "--port", "0", ...args, "--", "true"], closedPort);
   expect(wrong).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
 });
 
 test("dev exits before listening if the --import file is invalid", async () => {
   const file = join(directory, "none.json");
   await writeFile(file, "{}");
-  const wrong = await call(["dev", "--port", "0", "--import", file], nobody);
+  const wrong = await call(["dev", "--port", "0", "--import", file], closedPort);
   expect(wrong).toMatchObject({
     status: 2,
     stdout: "",

@@ -177,7 +177,7 @@ test("queue work requeues the item if the command cannot be started", async () =
 });
 
 /** Drops the response to the next transaction, then expires the session before the client can check the outcome. */
-async function losingAnswer(meanwhile: () => Promise<unknown>): Promise<void> {
+async function loseResponse(meanwhile: () => Promise<unknown>): Promise<void> {
   const lost = server.failNext({ op: "multi", when: "after" });
   await meanwhile();
   await lost.settled;
@@ -190,7 +190,7 @@ test("queue work warns and continues if the outcome of an ack is unknown", async
   const script = `touch ${ready}; while ! test -e ${go}; do sleep 0.05; done`;
   const working = new Call(["queue", "work", "/doubt", "--until-idle", "2s", "--", "sh", "-c", script], server);
   await eventually(() => existsSync(ready));
-  await losingAnswer(() => writeFile(go, ""));
+  await loseResponse(() => writeFile(go, ""));
   expect(await working.result).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/: unknown whether the item was acknowledged; it may be delivered again\n/),
@@ -200,7 +200,7 @@ test("queue work warns and continues if the outcome of an ack is unknown", async
 test("queue put exits with status 9 if the response is lost", async () => {
   await call(["queue", "put", "/doubtful-put", "1"], server);
   const putting = new Call(["queue", "put", "/doubtful-put", "2"], server);
-  await losingAnswer(() => Promise.resolve());
+  await loseResponse(() => Promise.resolve());
   expect(await putting.result).toMatchObject({
     status: 9,
     stderr: expect.stringContaining("unknown whether it was put"),

@@ -19,12 +19,12 @@ test("services brackets IPv6 addresses, and --watch starts with the current stat
   expect(await call(["services", "six"], server)).toMatchObject({
     stdout: expect.stringMatching(/^one +\[2001:db8::7\]:80 /m),
   });
-  for (const [args, told] of [
+  for (const [args, expected] of [
     [["services", "six", "--watch"], /there +\[2001:db8::7\]:80 {2}one\n/],
     [["services", "--watch"], /there +six\n/],
   ] as const) {
     const watching = new Call(args, server);
-    await watching.says(told);
+    await watching.says(expected);
     watching.interrupt();
     expect(await watching.result).toMatchObject({ status: 130 });
   }

@@ -6,7 +6,7 @@ import { ErrorCode } from "@quorate/protocol";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { refusingPort } from "../../../../test/support/refusing-port.ts";
-import { unlessHidden } from "../../src/commands/watch.ts";
+import { ignoreUnreadable } from "../../src/commands/watch.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -53,8 +53,8 @@ test("errors suggest a fix if a znode has children or no server is running", asy
     status: 4,
     stderr: "quorate: /full has children; use --recursive to delete them too\n",
   });
-  await using nobody = await refusingPort();
-  const { status, stderr } = await call(["ls", "--connect-timeout", "100ms"], nobody);
+  await using closedPort = await refusingPort();
+  const { status, stderr } = await call(["ls", "--connect-timeout", "100ms"], closedPort);
   expect({ status, stderr }).toEqual({ status: 6, stderr: expect.stringContaining("start one with 'quorate dev'") });
 });
 
@@ -121,10 +121,10 @@ test("import creates parents before children, whatever their order in the file",
 });
 
 test("watch --data continues if a znode was deleted or has no read permission", () => {
-  expect(unlessHidden(new NoNodeError(ErrorCode.NO_NODE))).toBeUndefined();
-  expect(unlessHidden(new NoAuthError(ErrorCode.NO_AUTH))).toBeUndefined();
+  expect(ignoreUnreadable(new NoNodeError(ErrorCode.NO_NODE))).toBeUndefined();
+  expect(ignoreUnreadable(new NoAuthError(ErrorCode.NO_AUTH))).toBeUndefined();
   const lost = new Error("of the connection");
-  expect(() => unlessHidden(lost)).toThrow(lost);
+  expect(() => ignoreUnreadable(lost)).toThrow(lost);
 });
 
 test("alive lists the readable members and warns about an unreadable one", async () => {

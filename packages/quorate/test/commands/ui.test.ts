@@ -16,12 +16,12 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-interface Answer {
+interface PageResponse {
   readonly status: number | undefined;
   readonly cookie: string;
 }
 
-async function ask(address: string, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
+async function get(address: string, headers: Readonly<Record<string, string>> = {}): Promise<PageResponse> {
   const asking = request(address, { headers, agent: false }).end();
   const [response] = (await once(asking, "response")) as [IncomingMessage];
   response.resume();
@@ -39,20 +39,20 @@ async function opened(...args: readonly string[]): Promise<{ readonly serving: C
 test("ui serves only requests with its token cookie, host and origin, until Ctrl-C", async () => {
   const { serving, address } = await opened("--no-open");
   const page = address.origin;
-  expect(await ask(page)).toMatchObject({ status: 403 });
-  expect(await ask(`${page}/?token=0`)).toMatchObject({ status: 403 });
-  const { status, cookie } = await ask(address.href);
+  expect(await get(page)).toMatchObject({ status: 403 });
+  expect(await get(`${page}/?token=0`)).toMatchObject({ status: 403 });
+  const { status, cookie } = await get(address.href);
   expect([status, cookie]).toEqual([200, expect.stringMatching(/; HttpOnly; SameSite=Strict; Path=\/$/)]);
   const known = { cookie: cookie.split(";")[0] ?? "" };
-  expect(await ask(page, known)).toMatchObject({ status: 200 });
-  expect(await ask(page, { ...known, host: `localhost:${address.port}` })).toMatchObject({ status: 200 });
+  expect(await get(page, known)).toMatchObject({ status: 200 });
+  expect(await get(page, { ...known, host: `localhost:${address.port}` })).toMatchObject({ status: 200 });
   // DNS rebinding, and a request from another page in the same browser.
-  expect(await ask(page, { ...known, host: `rebound.example:${address.port}` })).toMatchObject({ status: 403 });
-  expect(await ask(page, { ...known, host: "localhost" })).toMatchObject({ status: 403 });
-  expect(await ask(page, { ...known, origin: "http://localhost:1" })).toMatchObject({ status: 403 });
+  expect(await get(page, { ...known, host: `rebound.example:${address.port}` })).toMatchObject({ status: 403 });
+  expect(await get(page, { ...known, host: "localhost" })).toMatchObject({ status: 403 });
+  expect(await get(page, { ...known, origin: "http://localhost:1" })).toMatchObject({ status: 403 });
   serving.interrupt();
   expect(await serving.result).toMatchObject({ status: 130 });
-  await expect(ask(page)).rejects.toMatchObject({ code: "ECONNREFUSED" });
+  await expect(get(page)).rejects.toMatchObject({ code: "ECONNREFUSED" });
 });
 
 test.skipIf(process.platform !== "linux")("ui opens the browser with a single-use URL", async () => {
@@ -64,8 +64,8 @@ test.skipIf(process.platform !== "linux")("ui opens the browser with a single-us
   vi.stubEnv("DISPLAY", ":0");
   const { serving } = await opened();
   const address = await eventually(() => readFile(visited, "utf8"));
-  expect(await ask(address)).toMatchObject({ status: 200 });
-  expect(await ask(address)).toMatchObject({ status: 403 });
+  expect(await get(address)).toMatchObject({ status: 200 });
+  expect(await get(address)).toMatchObject({ status: 403 });
   serving.interrupt();
   await serving.result;
   vi.unstubAllEnvs();

@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
 
-export interface Called {
+export interface Invocation {
   readonly command: Command;
   readonly names: readonly string[];
   /** The words after the command name. The last one is incomplete. */
@@ -8,10 +8,10 @@ export interface Called {
 }
 
 /** Finds the command that a partial line invokes. */
-export function calledBy(command: Command, words: readonly string[], names: readonly string[] = []): Called {
+export function findInvocation(command: Command, words: readonly string[], names: readonly string[] = []): Invocation {
   const [word, ...rest] = words;
   const sub = rest.length === 0 ? undefined : command.commands.find((one) => one.name() === word);
-  return sub === undefined ? { command, names, rest: words } : calledBy(sub, rest, [...names, sub.name()]);
+  return sub === undefined ? { command, names, rest: words } : findInvocation(sub, rest, [...names, sub.name()]);
 }
 
 /** Returns the option whose value is being typed, if any. */

@@ -1,7 +1,7 @@
 import addCommands from "@bomb.sh/tab/commander";
 import type { Command } from "commander";
-import { namesFirst } from "../../cli/common-options.ts";
-import { calledBy } from "./called-command.ts";
+import { moveOptionsAfterCommand } from "../../cli/common-options.ts";
+import { findInvocation } from "./called-command.ts";
 import { znodePaths } from "./znode-paths.ts";
 
 /**
@@ -13,7 +13,10 @@ import { znodePaths } from "./znode-paths.ts";
 export async function addCompletion(program: Command, words: readonly string[] | undefined): Promise<void> {
   const completion = addCommands(program);
   if (words === undefined) return;
-  const { command, names, rest } = calledBy(program, [...namesFirst(program, words.slice(0, -1)), ...words.slice(-1)]);
+  const { command, names, rest } = findInvocation(program, [
+    ...moveOptionsAfterCommand(program, words.slice(0, -1)),
+    ...words.slice(-1),
+  ]);
   const path = command.registeredArguments.find((argument) => argument.name() === "path");
   if (path === undefined) return;
   // The completion library needs its candidates synchronously, so fetch them first.

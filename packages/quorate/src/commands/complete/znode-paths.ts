@@ -4,14 +4,14 @@ import { childPath } from "../../cli/subtree.ts";
 import { optionBefore } from "./called-command.ts";
 
 /** Short, because the user is waiting after pressing Tab. */
-const boundMs = 1500;
-const offeredAtMost = 500;
+const timeoutMs = 1500;
+const maxCompletions = 500;
 
 /**
  * Names that are safe to offer. Completion scripts pass candidates through `eval`, and any client that can create a
  * znode controls its name. The user must type other names in full.
  */
-const harmless = /^[\w.%+@~=,-]+$/;
+const safeName = /^[\w.%+@~=,-]+$/;
 
 /**
  * Returns the znode paths that complete the last word. Returns none on a timeout or error, because completion must not
@@ -26,11 +26,11 @@ export async function znodePaths(command: Command, words: readonly string[]): Pr
   const parent = typed.slice(0, Math.max(1, typed.lastIndexOf("/"))) || "/";
   try {
     const names = await childrenOf(parent, optionsOf(command, words.slice(0, -1)));
-    const paths = names.filter((name) => harmless.test(name)).map((name) => childPath(parent, name));
+    const paths = names.filter((name) => safeName.test(name)).map((name) => childPath(parent, name));
     return paths
       .filter((path) => path.startsWith(typed))
       .sort()
-      .slice(0, offeredAtMost);
+      .slice(0, maxCompletions);
   } catch {
     return [];
   }
@@ -55,8 +55,8 @@ function optionsOf(command: Command, words: readonly string[]): ConnectionOption
 
 async function childrenOf(path: string, options: ConnectionOptions): Promise<readonly string[]> {
   const { connect } = await import("@quorate/core");
-  const signal = aborted(boundMs);
-  const callOptions = { connectTimeoutMs: boundMs, signal };
+  const signal = timeoutSignal(timeoutMs);
+  const callOptions = { connectTimeoutMs: timeoutMs, signal };
   const client = await connect(options.connect, { ...(await connectOptionsOf(options)), ...callOptions });
   try {
     return await client.children(path, { signal });
@@ -65,7 +65,7 @@ async function childrenOf(path: string, options: ConnectionOptions): Promise<rea
   }
 }
 
-function aborted(afterMs: number): AbortSignal {
+function timeoutSignal(afterMs: number): AbortSignal {
   const controller = new AbortController();
   setTimeout(() => controller.abort(), afterMs).unref();
   return controller.signal;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { readUpTo } from "../../cli/input.ts";
-import { givenText } from "../../cli/input-text.ts";
+import { decodeText } from "../../cli/input-text.ts";
 
 /** A temporary file for the user to edit. Only its owner can read it. */
 export interface EditedFile {
@@ -23,7 +23,7 @@ export async function editedFile(text: string, extension: string): Promise<Edite
   await writeFile(path, text, { mode: 0o600 });
   return {
     path,
-    read: async () => givenText(await readUpTo(createReadStream(path), "the text"), "the text"),
+    read: async () => decodeText(await readUpTo(createReadStream(path), "the text"), "the text"),
     isEdited: async () => {
       const content = await readFile(path).catch(() => undefined);
       return content !== undefined && !content.equals(Buffer.from(text));

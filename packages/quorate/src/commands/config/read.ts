@@ -1,9 +1,9 @@
 import type { KeptVersion } from "@quorate/config";
 import { LimitError } from "@quorate/core/internal";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { safeLine } from "../../cli/safe-text.ts";
-import { existing } from "../../cli/stat.ts";
+import { requireStat } from "../../cli/stat.ts";
 import { timeOfDay } from "../../cli/time.ts";
 import {
   addConfigOptions,
@@ -29,8 +29,8 @@ export function getConfig(): Command {
     },
     addConfigOptions,
   );
-  return doingConnected<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
-    await existing(client, path, signal);
+  return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
+    await requireStat(client, path, signal);
     await using watcher = await openConfig(client, path, options, { signal });
     show(out, path, watcher.version);
   });
@@ -51,11 +51,11 @@ export function watchConfig(): Command {
     },
     addConfigOptions,
   );
-  return doingConnected<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
+  return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
     out.note(`watching ${safeLine(path)}; press Ctrl-C to stop`);
     // Blocks until the configuration exists.
-    await using watcher = await out.endless(openConfig(client, path, options, { signal, isLenient: true }));
-    await out.endless(async () => {
+    await using watcher = await out.withoutProgress(openConfig(client, path, options, { signal, isLenient: true }));
+    await out.withoutProgress(async () => {
       for await (const version of watcher.watch({ signal })) {
         const problem = await problemWith(version.value, options.format);
         if (problem !== undefined) {
@@ -88,9 +88,9 @@ export function configHistory(): Command {
     },
     addConfigOptions,
   );
-  return doingConnected<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
-    await existing(client, path, signal);
-    await using watcher = await openConfig(client, path, options, { signal, standIn: "", isLenient: true });
+  return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
+    await requireStat(client, path, signal);
+    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
     const versions = await watcher.history({ signal });
     if (out.isJson) return out.result(versions.map(json), () => {});
     const rows = versions.map(({ version, time, author, rollbackOf, value }) => [

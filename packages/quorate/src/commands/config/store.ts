@@ -22,10 +22,10 @@ export function addConfigOptions(command: Command): Command {
     .option("--author <text>", "author to record in the history", `${userInfo().username}@${hostname()}`);
 }
 
-interface Opening {
+interface OpenOptions {
   readonly signal: AbortSignal;
   /** The text to use if the znode is missing. Without it, the command waits for the znode. */
-  readonly standIn?: string;
+  readonly fallback?: string;
   /** Accept stored text that does not parse, for commands that replace it. */
   readonly isLenient?: boolean;
 }
@@ -35,10 +35,10 @@ export async function openConfig(
   client: Client,
   path: string,
   { format, keep, author }: ConfigOptions,
-  { signal, standIn, isLenient = false }: Opening,
+  { signal, fallback, isLenient = false }: OpenOptions,
 ): Promise<ConfigWatcher<string>> {
   const codec = await textCodec(format, { isLenient });
-  const missing = standIn === undefined ? {} : { default: standIn };
+  const missing = fallback === undefined ? {} : { default: fallback };
   return ConfigWatcher.open(client, path, { codec, history: keep, author, signal, ...missing });
 }
 

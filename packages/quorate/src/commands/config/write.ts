@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { inputData } from "../../cli/input.ts";
-import { givenText } from "../../cli/input-text.ts";
+import { decodeText } from "../../cli/input-text.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import { safeLine } from "../../cli/safe-text.ts";
-import { existing } from "../../cli/stat.ts";
+import { requireStat } from "../../cli/stat.ts";
 import { edit, editedFile } from "./editor.ts";
 import { addConfigOptions, assertParses, type ConfigOptions, openConfig, versionJson } from "./store.ts";
 
@@ -34,14 +34,14 @@ export function setConfig(): Command {
         .option("-f, --file <file>", "read the text from a file; - for stdin")
         .option("--version <number>", "write only if the current version matches", parseCount),
   );
-  return doingConnected<[string, string?], Options>(
+  return setConnectedAction<[string, string?], Options>(
     command,
     async ({ client, out, signal }, [path, argument], options) => {
       const { file, version } = options;
       const data = await inputData(out, argument, file === undefined ? {} : { file });
-      const text = givenText(Buffer.from(data ?? ""), "the text");
+      const text = decodeText(Buffer.from(data ?? ""), "the text");
       await assertParses(text, options.format);
-      await using watcher = await openConfig(client, path, options, { signal, standIn: text, isLenient: true });
+      await using watcher = await openConfig(client, path, options, { signal, fallback: text, isLenient: true });
       const written = await watcher.set(text, { signal, version });
       out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
     },
@@ -63,17 +63,17 @@ export function editConfig(): Command {
     },
     addConfigOptions,
   );
-  return doingConnected<[string], ConfigOptions>(command, async (run, [path], options) => {
+  return setConnectedAction<[string], ConfigOptions>(command, async (run, [path], options) => {
     const { client, out, signal } = run;
-    givenText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
-    await using watcher = await openConfig(client, path, options, { signal, standIn: "", isLenient: true });
+    decodeText((await client.get(path, { signal })).data ?? new Uint8Array(), "the text");
+    await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
     // The znode may be recreated while the editor is open, so its version number alone is not enough.
     const { version } = watcher;
     const before = version.value;
     const file = await editedFile(before, options.format === "text" ? "txt" : options.format);
     try {
       // Ctrl-C belongs to the editor while it is open.
-      await run.interrupt.sparing("SIGINT", out.endless(edit(file.path)));
+      await run.interrupt.ignoring("SIGINT", out.withoutProgress(edit(file.path)));
       const text = await file.read();
       if (text === before) out.result(versionJson(path, watcher.version), () => out.line("unchanged"));
       else {
@@ -101,11 +101,11 @@ export function rollbackConfig(): Command {
     },
     addConfigOptions,
   ).argument("<version>", "a version listed by 'config history'", parseCount);
-  return doingConnected<[string, number], ConfigOptions>(
+  return setConnectedAction<[string, number], ConfigOptions>(
     command,
     async ({ client, out, signal }, [path, version], options) => {
-      await existing(client, path, signal);
-      await using watcher = await openConfig(client, path, options, { signal, standIn: "", isLenient: true });
+      await requireStat(client, path, signal);
+      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
       const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
       // Readers would reject a version that does not parse.
       if (wanted?.value !== undefined) await assertParses(wanted.value, options.format);

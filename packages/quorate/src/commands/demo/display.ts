@@ -1,33 +1,33 @@
 import type { Output } from "../../cli/output.ts";
 import { isLive, LiveRows } from "../../cli/progress.ts";
 import { isoTime, wallClockMs } from "../../cli/time.ts";
-import type { Player } from "./worker-pool.ts";
+import type { DemoWorker } from "./worker-pool.ts";
 
 const redrawMs = 100;
 
-type Audience = Pick<Output, "colors" | "event" | "isJson" | "isTerminal">;
+type DisplayOutput = Pick<Output, "colors" | "event" | "isJson" | "isTerminal">;
 
 /** Prints a line for each event and, on a terminal, a live table of the workers below those lines. */
-export class Stage {
-  readonly #out: Audience;
-  readonly #players: () => readonly Player[];
+export class Display {
+  readonly #out: DisplayOutput;
+  readonly #workers: () => readonly DemoWorker[];
   readonly #startedAt = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
   /** Drawn below the event lines. */
   readonly #table = new LiveRows();
 
-  constructor(out: Audience, players: () => readonly Player[]) {
+  constructor(out: DisplayOutput, workers: () => readonly DemoWorker[]) {
     this.#out = out;
-    this.#players = players;
+    this.#workers = workers;
     if (isLive(out)) this.#timer = setInterval(() => this.#draw(), redrawMs);
   }
 
   /** Prints the heading of the next step. */
-  scene(title: string): void {
+  heading(title: string): void {
     this.#add("scene", title, this.#out.colors.bold(title));
   }
 
-  say(text: string): void {
+  log(text: string): void {
     const seconds = ((performance.now() - this.#startedAt) / 1000).toFixed(1).padStart(5);
     this.#add("event", text, `${this.#out.colors.dim(`${seconds} s`)}  ${text}`);
   }
@@ -43,8 +43,8 @@ export class Stage {
     else this.#out.event({ time: isoTime(wallClockMs()), type, text }, line);
   }
 
-  #draw(happened = ""): void {
-    this.#table.show(["", ...this.#rows()], happened);
+  #draw(permanent = ""): void {
+    this.#table.show(["", ...this.#rows()], permanent);
   }
 
   #rows(): string[] {
@@ -53,7 +53,7 @@ export class Stage {
       // Fencing tokens from real servers have ten or more digits.
       cells.map((cell, index) => cell.padEnd([9, 9, 28, 8][index] ?? 0));
     const head = bold(`${columns("PROCESS", "PID", "LOCK", "LEADER").join("")}CONFIG`);
-    const rows = this.#players().map(({ name, pid, end, lock, token, leads, greeting }) => {
+    const rows = this.#workers().map(({ name, pid, end, lock, token, leads, greeting }) => {
       const holds = lock === "holds";
       const state = holds ? `holds, token ${token}` : lock;
       const [who, id, lockCell = "", lead = ""] = columns(name, String(pid), state, leads ? "leads" : "");

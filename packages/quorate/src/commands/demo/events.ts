@@ -2,7 +2,7 @@ import type { Codec } from "@quorate/config";
 import type { ConnectOptions } from "@quorate/core";
 
 /** The first message to a worker process. */
-export interface Part {
+export interface WorkerSetup {
   readonly name: string;
   readonly servers: string;
   readonly options: ConnectOptions;
@@ -12,7 +12,7 @@ export interface Part {
 }
 
 /** Messages from a worker process. Tokens are decimal strings, because they have 64 bits. */
-export type PlayerEvent =
+export type WorkerEvent =
   | { readonly type: "ready" }
   | { readonly type: "waiting" }
   | { readonly type: "holding"; readonly token: string }
@@ -35,7 +35,7 @@ export const settingsCodec: Codec<DemoSettings> = {
   encode: (settings) => JSON.stringify(settings),
 };
 
-export const places = {
+export const paths = {
   lock: (root: string): string => `${root}/lock`,
   election: (root: string): string => `${root}/election`,
   group: (root: string): string => `${root}/group`,

@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import type { Command } from "commander";
 import type { Run } from "../../cli/command.ts";
-import { doing, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setAction } from "../../cli/command.ts";
 import { type ConnectionOptions, connectOptionsOf, withClient } from "../../cli/connection.ts";
 import { codeOf } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
@@ -21,21 +21,21 @@ export function demo(): Command {
       ["demo | cat", "plain output, without the live table"],
     ],
   });
-  return doing<[], ConnectionOptions>(command, async (run, _args, options) => {
+  return setAction<[], ConnectionOptions>(command, async (run, _args, options) => {
     const source = command.getOptionValueSource("connect");
     const by = source === "env" ? "QUORATE_CONNECT" : "--connect";
-    if (source !== "default") return play(run, options, `on ${options.connect} (${by})`);
+    if (source !== "default") return runDemo(run, options, `on ${options.connect} (${by})`);
     const { EmbeddedServer } = await loadTesting();
     await using server = await EmbeddedServer.start({ tickTimeMs: 200 });
     run.out.note(`using an embedded in-memory server at ${server.connectString}`);
-    await play(run, { ...options, connect: server.connectString });
+    await runDemo(run, { ...options, connect: server.connectString });
     run.out.note("to use real servers: quorate ensemble up; quorate demo --connect 127.0.0.1:2181");
   });
 }
 
 /** @param where the servers to name before writing to them, or undefined for the embedded server */
-async function play(run: Run, options: ConnectionOptions, where?: string): Promise<void> {
-  const { tellStory } = await import("./scenario.ts");
+async function runDemo(run: Run, options: ConnectionOptions, where?: string): Promise<void> {
+  const { runScenario } = await import("./scenario.ts");
   const connectOptions = { sessionTimeoutMs, ...(await connectOptionsOf(options)) };
   const common = { out: run.out, servers: options.connect, connectOptions, signal: run.signal };
   await withClient(
@@ -46,9 +46,9 @@ async function play(run: Run, options: ConnectionOptions, where?: string): Promi
       if (where !== undefined) run.out.note(`${where}: writing under ${root}, which is deleted at the end`);
       try {
         await client.create(root);
-        await tellStory({ ...common, client, root });
+        await runScenario({ ...common, client, root });
       } finally {
-        await run.out.progress(`removing ${root}`, removed(client, root));
+        await run.out.progress(`removing ${root}`, deleteRoot(client, root));
       }
     },
     { sessionTimeoutMs },
@@ -56,7 +56,7 @@ async function play(run: Run, options: ConnectionOptions, where?: string): Promi
 }
 
 /** Deletes recursively, because the killed worker's ephemeral znodes may not have expired yet. */
-async function removed(client: Client, root: string): Promise<void> {
+async function deleteRoot(client: Client, root: string): Promise<void> {
   try {
     await client.delete(root, { recursive: true });
   } catch (error) {

@@ -3,11 +3,11 @@ import type { Client, ConnectOptions } from "@quorate/core";
 import { Group } from "@quorate/liveness";
 import { type Service, ServiceRegistry } from "@quorate/registry";
 import type { Output } from "../../cli/output.ts";
-import { Stage } from "./display.ts";
-import { firstSettings, type PlayerEvent, places, serviceName, settingsCodec } from "./events.ts";
-import { Cast, type Player } from "./worker-pool.ts";
+import { Display } from "./display.ts";
+import { firstSettings, paths, serviceName, settingsCodec, type WorkerEvent } from "./events.ts";
+import { type DemoWorker, WorkerPool } from "./worker-pool.ts";
 
-export interface StoryOptions {
+export interface ScenarioOptions {
   readonly out: Output;
   readonly client: Client;
   readonly servers: string;
@@ -17,7 +17,7 @@ export interface StoryOptions {
 }
 
 const names = ["anna", "boris", "chloe"] as const;
-const sceneBoundMs = 30_000;
+const stepTimeoutMs = 30_000;
 const readingMs = 1800;
 
 /**
@@ -25,42 +25,42 @@ const readingMs = 1800;
  *
  * @throws Error naming the step that timed out, or the signal's abort reason
  */
-export async function tellStory(options: StoryOptions): Promise<void> {
+export async function runScenario(options: ScenarioOptions): Promise<void> {
   const { out, servers, connectOptions, root } = options;
-  const turns: Player[] = [];
+  const holders: DemoWorker[] = [];
   const failures: string[] = [];
-  const stageRef: { stage?: Stage } = {};
-  let scene: Scene = lockScene;
-  const cast = new Cast({ servers, options: connectOptions, root }, (player, event) => {
+  const displayRef: { display?: Display } = {};
+  let step: Step = lockStep;
+  const pool = new WorkerPool({ servers, options: connectOptions, root }, (worker, event) => {
     // The lock changes hands constantly, so report that only in the steps about the lock.
-    if (event.type !== "holding" || scene === lockScene || scene === leaderScene)
-      hear(stageRef.stage, player, event, cast);
-    if (event.type === "holding") turns.push(player);
-    if (event.type === "failed") failures.push(`${player.name}: ${event.message}`);
+    if (event.type !== "holding" || step === lockStep || step === leaderStep)
+      logEvent(displayRef.display, worker, event, pool);
+    if (event.type === "holding") holders.push(worker);
+    if (event.type === "failed") failures.push(`${worker.name}: ${event.message}`);
   });
-  const stage = new Stage(out, () => cast.players);
-  stageRef.stage = stage;
-  const happens = async (what: string, check: () => boolean | Promise<boolean>): Promise<void> => {
+  const display = new Display(out, () => pool.workers);
+  displayRef.display = display;
+  const waitFor = async (what: string, check: () => boolean | Promise<boolean>): Promise<void> => {
     const holds = async (): Promise<boolean> => {
       if (failures.length > 0) throw new Error(failures.join("; "));
       return check();
     };
-    await until(holds, { what, boundMs: sceneBoundMs, signal: options.signal });
+    await until(holds, { what, timeoutMs: stepTimeoutMs, signal: options.signal });
   };
-  const script: Script = { ...options, cast, stage, turns, happens };
+  const context: StepContext = { ...options, pool, display, holders, waitFor };
   try {
-    for (scene of [lockScene, leaderScene, settingScene, serviceScene, aliveScene]) {
-      await scene(script);
-      await breathe(options.signal);
+    for (step of [lockStep, leaderStep, configStep, serviceStep, membershipStep]) {
+      await step(context);
+      await pauseForReading(options.signal);
     }
   } finally {
-    stage.close();
-    await out.progress("stopping the workers", cast.dismissAll());
+    display.close();
+    await out.progress("stopping the workers", pool.stopAll());
   }
 }
 
 /** Gives the user time to read the latest events. */
-async function breathe(signal: AbortSignal): Promise<void> {
+async function pauseForReading(signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve) => {
     const end = (): void => {
       clearTimeout(timer);
@@ -73,77 +73,77 @@ async function breathe(signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
 }
 
-interface Script extends StoryOptions {
-  readonly cast: Cast;
-  readonly stage: Stage;
+interface StepContext extends ScenarioOptions {
+  readonly pool: WorkerPool;
+  readonly display: Display;
   /** All holders of the lock so far, in order. */
-  readonly turns: readonly Player[];
-  happens(what: string, check: () => boolean | Promise<boolean>): Promise<void>;
+  readonly holders: readonly DemoWorker[];
+  waitFor(what: string, check: () => boolean | Promise<boolean>): Promise<void>;
 }
 
-type Scene = (script: Script) => Promise<void>;
+type Step = (context: StepContext) => Promise<void>;
 
-function hear(stage: Stage | undefined, { name }: Player, event: PlayerEvent, cast: Cast): void {
-  if (event.type === "holding") stage?.say(`${name} holds the lock, fencing token ${event.token}`);
-  if (event.type === "leading") stage?.say(`${name} is the leader, term ${event.token}`);
+function logEvent(display: Display | undefined, { name }: DemoWorker, event: WorkerEvent, pool: WorkerPool): void {
+  if (event.type === "holding") display?.log(`${name} holds the lock, fencing token ${event.token}`);
+  if (event.type === "leading") display?.log(`${name} is the leader, term ${event.token}`);
   if (event.type === "configured" && event.version >= 0) {
-    const seen = cast.living.filter(({ greeting }) => greeting === event.greeting).length;
-    stage?.say(`${name} received the new config: greeting "${event.greeting}" (${seen} of ${cast.living.length})`);
+    const seen = pool.alive.filter(({ greeting }) => greeting === event.greeting).length;
+    display?.log(`${name} received the new config: greeting "${event.greeting}" (${seen} of ${pool.alive.length})`);
   }
 }
 
-async function lockScene({ cast, stage, turns, happens }: Script): Promise<void> {
-  stage.scene("Lock: three processes take turns holding one lock, in FIFO order");
-  for (const name of names) cast.enter(name);
-  await happens("every worker to hold the lock twice", () =>
-    cast.players.every((player) => turns.filter((turn) => turn === player).length >= 2),
+async function lockStep({ pool, display, holders, waitFor }: StepContext): Promise<void> {
+  display.heading("Lock: three processes take turns holding one lock, in FIFO order");
+  for (const name of names) pool.start(name);
+  await waitFor("every worker to hold the lock twice", () =>
+    pool.workers.every((worker) => holders.filter((holder) => holder === worker).length >= 2),
   );
 }
 
-async function leaderScene({ cast, stage, turns, happens }: Script): Promise<void> {
-  stage.scene("Leader election: the leader is killed, and another process takes over when its session expires");
-  await happens("a leader", () => cast.leader !== undefined);
-  const victim = cast.leader as Player;
+async function leaderStep({ pool, display, holders, waitFor }: StepContext): Promise<void> {
+  display.heading("Leader election: the leader is killed, and another process takes over when its session expires");
+  await waitFor("a leader", () => pool.leader !== undefined);
+  const victim = pool.leader as DemoWorker;
   // Kill the leader while it also holds the lock, so that both fail over.
-  await happens(`${victim.name} to hold the lock`, () => victim.lock === "holds");
-  stage.say(`${victim.name} is the leader and holds the lock: kill -9 ${victim.pid}`);
-  cast.kill(victim);
-  const turnsBefore = turns.length;
-  await happens("a new leader", () => cast.leader !== undefined);
-  const successor = cast.leader as Player;
-  await happens("a new lock holder", () => turns.length > turnsBefore);
-  stage.say(`${successor.name} has taken over from ${victim.name}, and the lock has a new holder`);
+  await waitFor(`${victim.name} to hold the lock`, () => victim.lock === "holds");
+  display.log(`${victim.name} is the leader and holds the lock: kill -9 ${victim.pid}`);
+  pool.kill(victim);
+  const holdersBefore = holders.length;
+  await waitFor("a new leader", () => pool.leader !== undefined);
+  const successor = pool.leader as DemoWorker;
+  await waitFor("a new lock holder", () => holders.length > holdersBefore);
+  display.log(`${successor.name} has taken over from ${victim.name}, and the lock has a new holder`);
 }
 
-async function settingScene(script: Script): Promise<void> {
-  const { client, cast, stage, root, happens } = script;
-  stage.scene("Configuration: one write reaches every process");
-  await using config = await ConfigWatcher.open(client, places.settings(root), {
+async function configStep(context: StepContext): Promise<void> {
+  const { client, pool, display, root, waitFor } = context;
+  display.heading("Configuration: one write reaches every process");
+  await using config = await ConfigWatcher.open(client, paths.settings(root), {
     codec: settingsCodec,
     default: firstSettings,
   });
   for (const greeting of ["good day", "good night"]) {
-    stage.say(`updating the config: greeting "${greeting}"`);
+    display.log(`updating the config: greeting "${greeting}"`);
     await config.set({ greeting });
-    await happens(`every worker to receive "${greeting}"`, () =>
-      cast.living.every((player) => player.greeting === greeting),
+    await waitFor(`every worker to receive "${greeting}"`, () =>
+      pool.alive.every((worker) => worker.greeting === greeting),
     );
-    await breathe(script.signal);
+    await pauseForReading(context.signal);
   }
 }
 
-async function serviceScene({ client, cast, stage, root, happens }: Script): Promise<void> {
-  stage.scene("Service discovery: clients see instances join and leave");
-  await using registry = new ServiceRegistry(client, { basePath: places.services(root) });
+async function serviceStep({ client, pool, display, root, waitFor }: StepContext): Promise<void> {
+  display.heading("Service discovery: clients see instances join and leave");
+  await using registry = new ServiceRegistry(client, { basePath: paths.services(root) });
   await using service = await registry.discover(serviceName);
-  stage.say(`${serviceName} is at ${addresses(service)}`);
-  const diana = cast.enter("diana");
-  await happens("diana to be discovered", () => service.instances.some(({ id }) => id === diana.name));
-  stage.say(`diana joined: ${serviceName} is at ${addresses(service)}`);
-  await happens("diana to hold the lock", () => diana.lock === "holds");
-  await cast.dismiss(diana);
-  await happens("diana to leave", () => service.instances.every(({ id }) => id !== diana.name));
-  stage.say(`diana left: ${serviceName} is at ${addresses(service)}`);
+  display.log(`${serviceName} is at ${addresses(service)}`);
+  const diana = pool.start("diana");
+  await waitFor("diana to be discovered", () => service.instances.some(({ id }) => id === diana.name));
+  display.log(`diana joined: ${serviceName} is at ${addresses(service)}`);
+  await waitFor("diana to hold the lock", () => diana.lock === "holds");
+  await pool.stop(diana);
+  await waitFor("diana to leave", () => service.instances.every(({ id }) => id !== diana.name));
+  display.log(`diana left: ${serviceName} is at ${addresses(service)}`);
 }
 
 function addresses(service: Service): string {
@@ -153,14 +153,14 @@ function addresses(service: Service): string {
     .join(", ");
 }
 
-async function aliveScene({ client, cast, stage, root, happens }: Script): Promise<void> {
-  stage.scene("Group membership: which processes are alive");
-  const group = new Group(client, places.group(root));
-  const expected = cast.living.map(({ name }) => name).sort();
+async function membershipStep({ client, pool, display, root, waitFor }: StepContext): Promise<void> {
+  display.heading("Group membership: which processes are alive");
+  const group = new Group(client, paths.group(root));
+  const expected = pool.alive.map(({ name }) => name).sort();
   const alive = async (): Promise<string[]> => (await group.members()).map(({ id }) => id).sort();
-  await happens("the group to match the running workers", async () => (await alive()).join() === expected.join());
-  for (const { name, end } of cast.players)
-    stage.say(`${name}: ${end === undefined ? "alive" : `dead (${end === "killed" ? "killed" : "exited"})`}`);
+  await waitFor("the group to match the running workers", async () => (await alive()).join() === expected.join());
+  for (const { name, end } of pool.workers)
+    display.log(`${name}: ${end === undefined ? "alive" : `dead (${end === "killed" ? "killed" : "exited"})`}`);
 }
 
 const pollMs = 25;
@@ -168,17 +168,20 @@ const pollMs = 25;
 interface UntilOptions {
   /** The awaited event, for the message. */
   readonly what: string;
-  readonly boundMs: number;
+  readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
 /** Polls until `check` returns true. @throws Error on timeout, the signal's abort reason, or any error from `check` */
-async function until(check: () => boolean | Promise<boolean>, { what, boundMs, signal }: UntilOptions): Promise<void> {
-  const deadline = performance.now() + boundMs;
+async function until(
+  check: () => boolean | Promise<boolean>,
+  { what, timeoutMs, signal }: UntilOptions,
+): Promise<void> {
+  const deadline = performance.now() + timeoutMs;
   for (;;) {
     signal.throwIfAborted();
     if (await check()) return;
-    if (performance.now() > deadline) throw new Error(`timed out after ${boundMs / 1000} s waiting for ${what}`);
+    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs / 1000} s waiting for ${what}`);
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }

@@ -1,12 +1,12 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { extname } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Part, PlayerEvent } from "./events.ts";
+import type { WorkerEvent, WorkerSetup } from "./events.ts";
 
-const playerFile = fileURLToPath(new URL(`worker${extname(import.meta.url)}`, import.meta.url));
+const workerFile = fileURLToPath(new URL(`worker${extname(import.meta.url)}`, import.meta.url));
 
 /** The state of a worker, as reported by its messages. */
-export interface Player {
+export interface DemoWorker {
   readonly name: string;
   readonly pid: number;
   isUp: boolean;
@@ -17,59 +17,59 @@ export interface Player {
   end: "killed" | "ended" | undefined;
 }
 
-type Listener = (player: Player, event: PlayerEvent) => void;
+type Listener = (worker: DemoWorker, event: WorkerEvent) => void;
 
 /** Starts, tracks and stops the worker processes. */
-export class Cast {
-  readonly players: Player[] = [];
-  readonly #children = new Map<Player, ChildProcess>();
-  readonly #part: Omit<Part, "name" | "port">;
+export class WorkerPool {
+  readonly workers: DemoWorker[] = [];
+  readonly #children = new Map<DemoWorker, ChildProcess>();
+  readonly #setup: Omit<WorkerSetup, "name" | "port">;
   readonly #listener: Listener;
 
-  constructor(part: Omit<Part, "name" | "port">, listener: Listener) {
-    this.#part = part;
+  constructor(setup: Omit<WorkerSetup, "name" | "port">, listener: Listener) {
+    this.#setup = setup;
     this.#listener = listener;
   }
 
-  get living(): readonly Player[] {
-    return this.players.filter(({ end }) => end === undefined);
+  get alive(): readonly DemoWorker[] {
+    return this.workers.filter(({ end }) => end === undefined);
   }
 
-  get leader(): Player | undefined {
-    return this.living.find(({ leads }) => leads);
+  get leader(): DemoWorker | undefined {
+    return this.alive.find(({ leads }) => leads);
   }
 
-  enter(name: string): Player {
+  start(name: string): DemoWorker {
     // Advanced serialization, because JSON cannot carry certificates as bytes.
-    const child = fork(playerFile, [], { serialization: "advanced", stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    const child = fork(workerFile, [], { serialization: "advanced", stdio: ["ignore", "ignore", "inherit", "ipc"] });
     const blank = { isUp: false, lock: "starts", token: "", leads: false, greeting: "", end: undefined } as const;
-    const player: Player = { name, pid: child.pid ?? 0, ...blank };
-    this.players.push(player);
-    this.#children.set(player, child);
-    child.on("message", (event: PlayerEvent) => {
+    const worker: DemoWorker = { name, pid: child.pid ?? 0, ...blank };
+    this.workers.push(worker);
+    this.#children.set(worker, child);
+    child.on("message", (event: WorkerEvent) => {
       // Messages sent before the worker was killed may still arrive.
-      if (player.end !== undefined) return;
-      note(player, event);
-      this.#listener(player, event);
+      if (worker.end !== undefined) return;
+      applyEvent(worker, event);
+      this.#listener(worker, event);
     });
     child.on("exit", (code) => {
-      if (player.end !== undefined) return;
-      player.end = "ended";
-      this.#listener(player, { type: "failed", message: `exited with status ${code ?? "none"}` });
+      if (worker.end !== undefined) return;
+      worker.end = "ended";
+      this.#listener(worker, { type: "failed", message: `exited with status ${code ?? "none"}` });
     });
-    child.send({ ...this.#part, name, port: 8000 + this.players.length } satisfies Part);
-    return player;
+    child.send({ ...this.#setup, name, port: 8000 + this.workers.length } satisfies WorkerSetup);
+    return worker;
   }
 
-  kill(player: Player): void {
-    leave(player, "killed");
-    this.#children.get(player)?.kill("SIGKILL");
+  kill(worker: DemoWorker): void {
+    markStopped(worker, "killed");
+    this.#children.get(worker)?.kill("SIGKILL");
   }
 
   /** Sends SIGTERM and waits for the worker to exit. */
-  async dismiss(player: Player): Promise<void> {
-    const child = this.#children.get(player);
-    leave(player, player.end ?? "ended");
+  async stop(worker: DemoWorker): Promise<void> {
+    const child = this.#children.get(worker);
+    markStopped(worker, worker.end ?? "ended");
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
     await new Promise<void>((resolve) => {
       child.once("exit", () => resolve());
@@ -79,38 +79,38 @@ export class Cast {
     });
   }
 
-  async dismissAll(): Promise<void> {
-    await Promise.all(this.players.map((player) => this.dismiss(player)));
+  async stopAll(): Promise<void> {
+    await Promise.all(this.workers.map((worker) => this.stop(worker)));
   }
 }
 
-function leave(player: Player, end: "killed" | "ended"): void {
-  player.end = end;
-  player.lock = "-";
-  player.leads = false;
+function markStopped(worker: DemoWorker, end: "killed" | "ended"): void {
+  worker.end = end;
+  worker.lock = "-";
+  worker.leads = false;
 }
 
-function note(player: Player, event: PlayerEvent): void {
+function applyEvent(worker: DemoWorker, event: WorkerEvent): void {
   switch (event.type) {
     case "ready":
-      player.isUp = true;
+      worker.isUp = true;
       break;
     case "waiting":
-      player.lock = "waits";
+      worker.lock = "waits";
       break;
     case "holding":
-      player.lock = "holds";
-      player.token = event.token;
+      worker.lock = "holds";
+      worker.token = event.token;
       break;
     case "released":
-      player.lock = "-";
+      worker.lock = "-";
       break;
     case "leading":
     case "following":
-      player.leads = event.type === "leading";
+      worker.leads = event.type === "leading";
       break;
     case "configured":
-      player.greeting = event.greeting;
+      worker.greeting = event.greeting;
       break;
     case "failed":
       break;

@@ -12,90 +12,90 @@ import { ServiceRegistry } from "@quorate/registry";
 import {
   type DemoSettings,
   firstSettings,
-  type Part,
-  type PlayerEvent,
-  places,
+  paths,
   serviceName,
   settingsCodec,
+  type WorkerEvent,
+  type WorkerSetup,
 } from "./events.ts";
 
-const turnMs = 500;
+const holdMs = 500;
 
-const ending = new AbortController();
+const shutdown = new AbortController();
 
-function tell(event: PlayerEvent): void {
+function report(event: WorkerEvent): void {
   if (process.connected) process.send?.(event);
 }
 
-async function takeTurns(client: Client, root: string): Promise<void> {
-  const mutex = new Mutex(client, places.lock(root));
-  while (!ending.signal.aborted) {
-    tell({ type: "waiting" });
+async function contendForLock(client: Client, root: string): Promise<void> {
+  const mutex = new Mutex(client, paths.lock(root));
+  while (!shutdown.signal.aborted) {
+    report({ type: "waiting" });
     await mutex.run(
       async ({ fencingToken, signal }) => {
-        tell({ type: "holding", token: fencingToken.toString() });
-        await pause(turnMs, signal);
+        report({ type: "holding", token: fencingToken.toString() });
+        await pause(holdMs, signal);
       },
-      { signal: ending.signal },
+      { signal: shutdown.signal },
     );
-    tell({ type: "released" });
+    report({ type: "released" });
   }
 }
 
-async function standForElection(client: Client, { name, root }: Part): Promise<void> {
-  const latch = new LeaderLatch(client, places.election(root), { id: name });
-  for await (const term of latch.terms({ signal: ending.signal })) {
-    tell({ type: "leading", token: term.fencingToken.toString() });
+async function standForElection(client: Client, { name, root }: WorkerSetup): Promise<void> {
+  const latch = new LeaderLatch(client, paths.election(root), { id: name });
+  for await (const term of latch.terms({ signal: shutdown.signal })) {
+    report({ type: "leading", token: term.fencingToken.toString() });
     await term.ended;
-    tell({ type: "following" });
+    report({ type: "following" });
   }
 }
 
-async function followSettings(config: ConfigWatcher<DemoSettings>): Promise<void> {
-  for await (const { value, version } of config.watch({ signal: ending.signal })) {
-    tell({ type: "configured", greeting: value.greeting, version });
+async function watchSettings(config: ConfigWatcher<DemoSettings>): Promise<void> {
+  for await (const { value, version } of config.watch({ signal: shutdown.signal })) {
+    report({ type: "configured", greeting: value.greeting, version });
   }
 }
 
-/** Ends early, without an error, when `held` or `ending` aborts. */
+/** Ends early, without an error, when `held` or `shutdown` aborts. */
 function pause(durationMs: number, held: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
       clearTimeout(timer);
-      for (const signal of [held, ending.signal]) signal.removeEventListener("abort", end);
+      for (const signal of [held, shutdown.signal]) signal.removeEventListener("abort", end);
       resolve();
     };
     const timer = setTimeout(end, durationMs);
-    for (const signal of [held, ending.signal]) signal.addEventListener("abort", end, { once: true });
+    for (const signal of [held, shutdown.signal]) signal.addEventListener("abort", end, { once: true });
   });
 }
 
-async function play(part: Part): Promise<void> {
-  const { name, root, port } = part;
-  await using client = await connect(part.servers, part.options);
-  await using _member = await new Group(client, places.group(root)).join(name);
-  const registry = new ServiceRegistry(client, { basePath: places.services(root) });
+async function runWorker(setup: WorkerSetup): Promise<void> {
+  const { name, root, port } = setup;
+  await using client = await connect(setup.servers, setup.options);
+  await using _member = await new Group(client, paths.group(root)).join(name);
+  const registry = new ServiceRegistry(client, { basePath: paths.services(root) });
   await using _registration = await registry.register({ name: serviceName, id: name, address: "127.0.0.1", port });
-  await using config = await ConfigWatcher.open(client, places.settings(root), {
+  await using config = await ConfigWatcher.open(client, paths.settings(root), {
     codec: settingsCodec,
     default: firstSettings,
   });
-  tell({ type: "ready" });
-  const all = [takeTurns(client, root), standForElection(client, part), followSettings(config)];
+  report({ type: "ready" });
+  const all = [contendForLock(client, root), standForElection(client, setup), watchSettings(config)];
   const results = await Promise.allSettled(all);
   const failure = results.find((result) => result.status === "rejected");
-  if (failure !== undefined && !ending.signal.aborted) throw failure.reason;
+  if (failure !== undefined && !shutdown.signal.aborted) throw failure.reason;
 }
 
-const end = (): void => ending.abort();
+const end = (): void => shutdown.abort();
 process.on("disconnect", end);
 process.on("SIGTERM", end);
 // The terminal also sends Ctrl-C to this process, but the parent coordinates the shutdown.
 process.on("SIGINT", () => {});
-process.once("message", (part: Part) => {
-  play(part)
+process.once("message", (setup: WorkerSetup) => {
+  runWorker(setup)
     .catch((error: unknown) => {
-      tell({ type: "failed", message: error instanceof Error ? error.message : String(error) });
+      report({ type: "failed", message: error instanceof Error ? error.message : String(error) });
       process.exitCode = 1;
     })
     .finally(() => {

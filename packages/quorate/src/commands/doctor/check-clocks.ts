@@ -1,7 +1,7 @@
 import { type ConnectOptions, connect, formatServer } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import { fourLetterWord, type ServerQuery, WordForbiddenError } from "@quorate/inspector/parts";
-import { parseHttpDate, shownDuration, wallClockMs } from "../../cli/time.ts";
+import { formatDuration, parseHttpDate, wallClockMs } from "../../cli/time.ts";
 import { type Finding, ok, warning } from "./findings.ts";
 
 export interface MeasuredClock {
@@ -27,18 +27,18 @@ interface Interval {
  * uses the AdminServer's Date header, which has a resolution of one second. Rejects only if the signal aborts.
  */
 export async function measureClock(
-  question: ServerQuery,
+  query: ServerQuery,
   options: ConnectOptions,
   adminPort: number,
 ): Promise<MeasuredClock> {
-  const server = formatServer(question.server);
+  const server = formatServer(query.server);
   try {
-    return { server, aheadMs: await byConnection(question, options), by: "cons" };
+    return { server, aheadMs: await byConnection(query, options), by: "cons" };
   } catch (error) {
-    question.signal.throwIfAborted();
-    const seconds = await byAdminServer(question, adminPort);
+    query.signal.throwIfAborted();
+    const seconds = await byAdminServer(query, adminPort);
     if (seconds !== undefined) return { server, aheadMs: seconds, by: "AdminServer, to the second" };
-    question.signal.throwIfAborted();
+    query.signal.throwIfAborted();
     const reason =
       error instanceof WordForbiddenError
         ? `cons is not allowed (4lw.commands.whitelist), and no AdminServer responds on port ${adminPort}`
@@ -47,13 +47,13 @@ export async function measureClock(
   }
 }
 
-async function byConnection(question: ServerQuery, options: ConnectOptions): Promise<number> {
-  const { signal, timeoutMs } = question;
+async function byConnection(query: ServerQuery, options: ConnectOptions): Promise<number> {
+  const { signal, timeoutMs } = query;
   const from = wallClockMs();
-  const client = await connect(formatServer(question.server), { ...options, connectTimeoutMs: timeoutMs, signal });
+  const client = await connect(formatServer(query.server), { ...options, connectTimeoutMs: timeoutMs, signal });
   try {
     const to = wallClockMs();
-    const established = establishedAt(await fourLetterWord("cons", question), client.session.id);
+    const established = establishedAt(await fourLetterWord("cons", query), client.session.id);
     if (established === undefined) throw new WordForbiddenError("cons does not list this connection");
     return aheadMs({ from: established, to: established }, { from, to });
   } finally {
@@ -97,7 +97,7 @@ export function aheadMs(theirs: Interval, ours: Interval): number {
 }
 
 /** Beyond this skew, the logs of two machines are hard to correlate. */
-export const skewBoundMs = 1000;
+export const maxSkewMs = 1000;
 
 const remedy = "set up NTP: leases do not depend on clocks, but logs, TTL znodes and TLS do";
 
@@ -107,35 +107,35 @@ export function clockFindings(clocks: readonly MeasuredClock[]): Finding[] {
   const unknown = clocks.filter(({ aheadMs }) => aheadMs === undefined);
   const notMeasured = unknown.map(({ server, reason = "" }) => ok("clocks", `not measured at ${server}: ${reason}`));
   if (known.length === 0) return notMeasured;
-  return [compared(known), ...notMeasured];
+  return [compareClocks(known), ...notMeasured];
 }
 
-function compared(known: readonly { server: string; aheadMs: number; by: string | undefined }[]): Finding {
+function compareClocks(known: readonly { server: string; aheadMs: number; by: string | undefined }[]): Finding {
   const offsets = known.map(({ aheadMs }) => aheadMs);
   const spreadMs = Math.max(...offsets) - Math.min(...offsets);
   const each = known.map(({ server, aheadMs }) => `${server} ${signed(aheadMs)}`).join(", ");
-  if (spreadMs > skewBoundMs)
+  if (spreadMs > maxSkewMs)
     return warning(
       "clocks",
-      `the servers differ by ${shownDuration(spreadMs)}; relative to the local clock: ${each}`,
+      `the servers differ by ${formatDuration(spreadMs)}; relative to the local clock: ${each}`,
       remedy,
     );
   const [worst = 0] = [...offsets].sort((a, b) => Math.abs(b) - Math.abs(a));
-  if (Math.abs(worst) > skewBoundMs) {
+  if (Math.abs(worst) > maxSkewMs) {
     const side = worst > 0 ? "behind" : "ahead of";
     return warning(
       "clocks",
-      `the local clock is ${shownDuration(Math.abs(worst))} ${side} the servers, which agree`,
+      `the local clock is ${formatDuration(Math.abs(worst))} ${side} the servers, which agree`,
       remedy,
     );
   }
   const sources = [...new Set(known.map(({ by }) => by))].join(", ");
   return ok(
     "clocks",
-    `${known.length} of the servers and the local clock agree within ${skewBoundMs} ms (by ${sources})`,
+    `${known.length} of the servers and the local clock agree within ${maxSkewMs} ms (by ${sources})`,
   );
 }
 
 function signed(ms: number): string {
-  return `${ms < 0 ? "-" : "+"}${shownDuration(Math.abs(ms))}`;
+  return `${ms < 0 ? "-" : "+"}${formatDuration(Math.abs(ms))}`;
 }

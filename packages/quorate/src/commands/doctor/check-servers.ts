@@ -3,22 +3,22 @@ import type { ServerQuery } from "@quorate/inspector/parts";
 import { quorumOf, reportOf, type ServerReport } from "@quorate/inspector/parts";
 import { type Finding, ok, problem, warning } from "./findings.ts";
 
-const slowAnswerMs = 100;
+const slowResponseMs = 100;
 const manyOutstanding = 10;
 
 /** Checks DNS, the port, TLS and the response of each server, and then the ensemble as a whole. */
-export async function checkServers(questions: readonly ServerQuery[]): Promise<Finding[]> {
-  const checked = await Promise.all(questions.map(checkServer));
+export async function checkServers(queries: readonly ServerQuery[]): Promise<Finding[]> {
+  const checked = await Promise.all(queries.map(checkServer));
   const reports = checked.map(({ report }) => report);
   return [...checked.flatMap(({ findings }) => findings), ...checkEnsemble(reports)];
 }
 
-async function checkServer(question: ServerQuery): Promise<{ findings: Finding[]; report: ServerReport }> {
-  const server = formatServer(question.server);
+async function checkServer(query: ServerQuery): Promise<{ findings: Finding[]; report: ServerReport }> {
+  const server = formatServer(query.server);
   const check = `server ${server}`;
   let addresses: readonly string[];
   try {
-    addresses = await netTransport.resolve(question.server.host);
+    addresses = await netTransport.resolve(query.server.host);
   } catch (error) {
     const text = `cannot resolve the host name: ${error instanceof Error ? error.message : String(error)}`;
     return {
@@ -26,9 +26,9 @@ async function checkServer(question: ServerQuery): Promise<{ findings: Finding[]
       report: { server, mode: "unreachable", problem: text },
     };
   }
-  const report = await reportOf(question);
-  const by = `${addresses.join(", ")}${aboutTls(question)}`;
-  return { findings: [findingOf(check, by, report, question.tls !== undefined)], report };
+  const report = await reportOf(query);
+  const by = `${addresses.join(", ")}${aboutTls(query)}`;
+  return { findings: [findingOf(check, by, report, query.tls !== undefined)], report };
 }
 
 function aboutTls({ tls }: ServerQuery): string {
@@ -53,8 +53,8 @@ function findingOf(check: string, by: string, report: ServerReport, isTls: boole
   if (mode === "read-only")
     return problem(check, `partitioned from the quorum, read-only (${by})`, "check the network between the servers");
   const about = `${mode}, ${report.version ?? "unknown version"}, responded in ${answerMs.toFixed(1)} ms (${by})`;
-  if (answerMs > slowAnswerMs)
-    return warning(check, about, `slower than ${slowAnswerMs} ms; check the network and the server's load`);
+  if (answerMs > slowResponseMs)
+    return warning(check, about, `slower than ${slowResponseMs} ms; check the network and the server's load`);
   if (outstanding > manyOutstanding)
     return warning(
       check,

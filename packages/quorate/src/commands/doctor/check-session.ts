@@ -1,7 +1,7 @@
 import { type Client, QuorateError } from "@quorate/core";
 import { safeLine } from "../../cli/safe-text.ts";
-import { shownDuration, wallClockMs } from "../../cli/time.ts";
-import { skewBoundMs } from "./check-clocks.ts";
+import { formatDuration, wallClockMs } from "../../cli/time.ts";
+import { maxSkewMs } from "./check-clocks.ts";
 import { type Finding, ok, problem, warning } from "./findings.ts";
 
 const samples = 20;
@@ -9,21 +9,25 @@ const slowReadMs = 20;
 const slowWriteMs = 100;
 
 /** Checks the session timeout, identities, request latency and the leader's clock. */
-export async function checkSession(client: Client, askedTimeoutMs: number, signal: AbortSignal): Promise<Finding[]> {
+export async function checkSession(
+  client: Client,
+  requestedTimeoutMs: number,
+  signal: AbortSignal,
+): Promise<Finding[]> {
   return [
-    sessionTimeout(client, askedTimeoutMs),
+    sessionTimeout(client, requestedTimeoutMs),
     await identity(client, signal),
     await latency("reads", slowReadMs, () => client.exists("/", { signal })),
-    ...(await writing(client, signal)),
+    ...(await checkWrites(client, signal)),
   ];
 }
 
-function sessionTimeout({ session, readOnly }: Client, askedTimeoutMs: number): Finding {
+function sessionTimeout({ session, readOnly }: Client, requestedTimeoutMs: number): Finding {
   const { negotiatedTimeoutMs } = session;
-  const text = `timeout ${shownDuration(negotiatedTimeoutMs)}${readOnly ? ", read-only" : ""}`;
-  if (negotiatedTimeoutMs === askedTimeoutMs) return ok("session", text);
+  const text = `timeout ${formatDuration(negotiatedTimeoutMs)}${readOnly ? ", read-only" : ""}`;
+  if (negotiatedTimeoutMs === requestedTimeoutMs) return ok("session", text);
   const advice = "servers allow 2 to 20 ticks by default; check tickTime, minSessionTimeout and maxSessionTimeout";
-  return warning("session", `${text}, requested ${shownDuration(askedTimeoutMs)}`, advice);
+  return warning("session", `${text}, requested ${formatDuration(requestedTimeoutMs)}`, advice);
 }
 
 async function identity(client: Client, signal: AbortSignal): Promise<Finding> {
@@ -57,7 +61,7 @@ async function latency(what: string, slowMs: number, request: () => Promise<unkn
 }
 
 /** Measures write latency on an ephemeral znode, whose creation time also reveals the leader's clock. */
-async function writing(client: Client, signal: AbortSignal): Promise<Finding[]> {
+async function checkWrites(client: Client, signal: AbortSignal): Promise<Finding[]> {
   try {
     const before = wallClockMs();
     const { path, stat } = await client.create("/quorate-doctor-", null, { mode: "ephemeral-sequential", signal });
@@ -91,11 +95,11 @@ async function writing(client: Client, signal: AbortSignal): Promise<Finding[]> 
 function skew(leaderMs: number, before: number, after: number): Finding {
   const skewMs = leaderMs < before ? before - leaderMs : leaderMs > after ? leaderMs - after : 0;
   const side = leaderMs < before ? "behind" : "ahead";
-  if (skewMs <= skewBoundMs)
+  if (skewMs <= maxSkewMs)
     return ok("clock", `the leader's clock ${skewMs === 0 ? "matches the local clock" : `is ${skewMs} ms ${side}`}`);
   return warning(
     "clock",
-    `the leader's clock is ${shownDuration(skewMs)} ${side}`,
+    `the leader's clock is ${formatDuration(skewMs)} ${side}`,
     "set up NTP: leases do not depend on clocks, but logs and TLS do",
   );
 }

@@ -13,7 +13,7 @@ export interface TreeCheckOptions {
 }
 
 const manyChildren = 10_000;
-const shownAtMost = 10;
+const maxListed = 10;
 
 /** Matches the contender names of Quorate, Curator, kazoo and Go clients for locks, semaphores and elections. */
 const contenderName = /(?:^|-)(?:lock-|latch-|lease-|__READ__|__WRIT__|__lock__|__rlock__)-?\d{10}$/;
@@ -27,38 +27,38 @@ export async function checkTree(client: Client, options: TreeCheckOptions): Prom
   const onForbidden = (): void => void forbidden++;
   const nodes = await readSubtree(client, root, { maxNodes, onForbidden, signal });
   const extent = `${nodes.length} znodes checked${forbidden === 0 ? "" : `, ${forbidden} without read permission`}`;
-  const findings = [...orphans(nodes), ...oversized(nodes, options.largeBytes), ...usedUpCounters(nodes)];
-  const bound =
+  const findings = [...orphans(nodes), ...oversized(nodes, options.largeBytes), ...exhaustedCounters(nodes)];
+  const truncated =
     nodes.length < maxNodes
       ? []
       : [warning("tree", `stopped at ${maxNodes} znodes`, "raise --max-nodes, or check a subtree with --path")];
   return [
     ...findings,
-    ...bound,
+    ...truncated,
     ...(findings.length === 0 ? [ok("tree", `${extent}: no orphaned contenders, none oversized`)] : []),
   ];
 }
 
 function orphans(nodes: readonly SubtreeNode[]): Finding[] {
   const contenders = nodes.filter(({ path }) => contenderName.test(path));
-  const isLasting = ({ stat }: SubtreeNode): boolean => kindOf(stat) !== "ephemeral";
-  const lasting = contenders.filter(isLasting);
-  const places = new Map<string, string[]>();
-  for (const { path, stat } of contenders.filter((node) => !isLasting(node))) {
-    const place = `${path.slice(0, path.lastIndexOf("/"))} ${hex(stat.ephemeralOwner)}`;
-    places.set(place, [...(places.get(place) ?? []), path]);
+  const isPersistent = ({ stat }: SubtreeNode): boolean => kindOf(stat) !== "ephemeral";
+  const persistent = contenders.filter(isPersistent);
+  const bySession = new Map<string, string[]>();
+  for (const { path, stat } of contenders.filter((node) => !isPersistent(node))) {
+    const key = `${path.slice(0, path.lastIndexOf("/"))} ${hex(stat.ephemeralOwner)}`;
+    bySession.set(key, [...(bySession.get(key) ?? []), path]);
   }
-  const repeated = [...places].filter(([, paths]) => paths.length > 1);
+  const repeated = [...bySession].filter(([, paths]) => paths.length > 1);
   return [
-    ...some(lasting, ({ path }) =>
+    ...limitFindings(persistent, ({ path }) =>
       problem(
         "contenders",
         `${safeLine(path)} is not ephemeral and blocks all later contenders forever`,
         "delete it, unless the lock is held deliberately",
       ),
     ),
-    ...some(repeated, ([place, paths]) => {
-      const [directory = "", session = ""] = place.split(" ");
+    ...limitFindings(repeated, ([key, paths]) => {
+      const [directory = "", session = ""] = key.split(" ");
       return warning(
         "contenders",
         `session ${session} has ${paths.length} contenders at ${safeLine(directory)}`,
@@ -74,14 +74,14 @@ function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[]
     .sort((a, b) => b.stat.dataLength - a.stat.dataLength);
   const crowded = nodes.filter(({ stat }) => stat.numChildren >= manyChildren);
   return [
-    ...some(large, ({ path, stat }) =>
+    ...limitFindings(large, ({ path, stat }) =>
       warning(
         "sizes",
         `${safeLine(path)} holds ${stat.dataLength} bytes`,
         "servers reject 1 MB (jute.maxbuffer) and replicate every change; store large data elsewhere",
       ),
     ),
-    ...some(crowded, ({ path, stat }) =>
+    ...limitFindings(crowded, ({ path, stat }) =>
       warning(
         "sizes",
         `${safeLine(path)} has ${stat.numChildren} children`,
@@ -91,23 +91,23 @@ function oversized(nodes: readonly SubtreeNode[], largeBytes: number): Finding[]
   ];
 }
 
-function usedUpCounters(nodes: readonly SubtreeNode[]): Finding[] {
+function exhaustedCounters(nodes: readonly SubtreeNode[]): Finding[] {
   const { max } = sequenceLimits;
   const counters = nodes
     .map(({ path, stat }) => ({ path, next: nextSequence(stat) }))
     .filter(({ next }) => next >= sequenceLimits.warning)
     .sort((a, b) => b.next - a.next);
   const advice = "delete the directory while it is empty to reset the counter, or use another path";
-  return some(counters, ({ path, next }) =>
+  return limitFindings(counters, ({ path, next }) =>
     next === max
       ? problem("sequences", `the sequence counter of ${safeLine(path)} is exhausted, so its numbers repeat`, advice)
       : warning("sequences", `the sequence counter of ${safeLine(path)} is at ${next} of ${max}`, advice),
   );
 }
 
-function some<T>(items: readonly T[], finding: (item: T) => Finding): Finding[] {
-  const shown = items.slice(0, shownAtMost).map(finding);
-  const last = shown.at(-1);
-  if (items.length <= shownAtMost || last === undefined) return shown;
-  return [...shown, { ...last, found: `and ${items.length - shownAtMost} more` }];
+function limitFindings<T>(items: readonly T[], finding: (item: T) => Finding): Finding[] {
+  const listed = items.slice(0, maxListed).map(finding);
+  const last = listed.at(-1);
+  if (items.length <= maxListed || last === undefined) return listed;
+  return [...listed, { ...last, found: `and ${items.length - maxListed} more` }];
 }

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { CommonOptions, Run } from "../../cli/command.ts";
-import { doing, serverCommand } from "../../cli/command.ts";
-import { type ConnectionOptions, connectOptionsOf, namedServers, withClient } from "../../cli/connection.ts";
+import { serverCommand, setAction } from "../../cli/command.ts";
+import { type ConnectionOptions, connectOptionsOf, resolveServers, withClient } from "../../cli/connection.ts";
 import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parseCount, parseDuration, parsePort } from "../../cli/option-values.ts";
 import { messageOf } from "../../cli/output.ts";
@@ -45,7 +45,7 @@ export function doctor(): Command {
           8080,
         ),
   );
-  return doing<[], Options>(command, async (run, _args, options) => {
+  return setAction<[], Options>(command, async (run, _args, options) => {
     const findings = await examine(run, options);
     const hasProblem = findings.some(({ verdict }) => verdict === "problem");
     run.out.result({ healthy: !hasProblem, findings }, () => print(run, findings));
@@ -57,20 +57,20 @@ async function examine(run: Run, options: Options): Promise<Finding[]> {
   const { out, signal } = run;
   const { checkServers } = await import("./check-servers.ts");
   const tls = await tlsOptionsOf(options);
-  const servers = await namedServers(options.connect);
-  const questions = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
-  const findings = await out.progress("querying the servers", checkServers(questions));
-  const inside = await examineInside(run, options);
+  const servers = await resolveServers(options.connect);
+  const queries = servers.map((server) => ({ server, tls, timeoutMs: options.timeout, signal }));
+  const findings = await out.progress("querying the servers", checkServers(queries));
+  const inside = await examineSession(run, options);
   // The remaining checks need a session.
   if (inside.some(({ check, verdict }) => check === "session" && verdict === "problem"))
     return [...findings, ...inside];
   const { clockFindings, measureClock } = await import("./check-clocks.ts");
-  const asked = await connectOptionsOf(options);
-  const measuring = Promise.all(questions.map((question) => measureClock(question, asked, options.adminPort)));
+  const connectOptions = await connectOptionsOf(options);
+  const measuring = Promise.all(queries.map((query) => measureClock(query, connectOptions, options.adminPort)));
   return [...findings, ...inside, ...clockFindings(await out.progress("comparing clocks", measuring))];
 }
 
-async function examineInside(run: Run, options: Options): Promise<Finding[]> {
+async function examineSession(run: Run, options: Options): Promise<Finding[]> {
   const { out, signal } = run;
   const { checkSession } = await import("./check-session.ts");
   const { checkTree } = await import("./check-tree.ts");

@@ -68,7 +68,7 @@ export function countOfServers(count: number): string {
  * Splits members into batches for a rolling restart. Members that are down restart first and together, because a quorum
  * may need several of them. The others follow one at a time, the leader last, so that there is only one election.
  */
-export function turns(members: readonly LocalClusterMemberStatus[], ids: readonly number[]): number[][] {
+export function restartBatches(members: readonly LocalClusterMemberStatus[], ids: readonly number[]): number[][] {
   const wanted = members.filter(({ id }) => ids.includes(id));
   const isMissing = ({ mode }: LocalClusterMemberStatus): boolean => mode === "stopped" || mode === "unreachable";
   const missing = wanted.filter(isMissing).map(({ id }) => id);

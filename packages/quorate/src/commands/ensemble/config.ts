@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Command } from "commander";
 import type { Run } from "../../cli/command.ts";
-import { doing, plainCommand } from "../../cli/command.ts";
+import { plainCommand, setAction } from "../../cli/command.ts";
 import { UsageError } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import { parseCount, parsePort } from "../../cli/option-values.ts";
@@ -51,7 +51,7 @@ export function config(): Command {
     .option("--sync-limit <ticks>", "time after which a silent follower is dropped", parseCount, 5)
     .option("-o, --out <directory>", "output directory", "zookeeper-config")
     .option("--force", "overwrite existing files");
-  return doing<[], Options>(command, async (run, _args, options) => {
+  return setAction<[], Options>(command, async (run, _args, options) => {
     const plan = planOf(options);
     const voters = plan.servers.filter(({ role }) => role === "participant").length;
     const warnings = [

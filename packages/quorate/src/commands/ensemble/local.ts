@@ -1,6 +1,6 @@
 import type { LocalCluster } from "@quorate/testing";
 import { type Command, Option } from "commander";
-import { type CommandText, doing, plainCommand, type Run } from "../../cli/command.ts";
+import { type CommandText, plainCommand, type Run, setAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import { parseCount, parsePort } from "../../cli/option-values.ts";
@@ -10,9 +10,9 @@ import {
   type DirectoryOptions,
   openEnsemble,
   readyTimeout,
+  restartBatches,
   showEnsemble,
   startMembers,
-  turns,
   viewOf,
 } from "./cluster.ts";
 import { limitWarnings, voterWarnings } from "./warnings.ts";
@@ -54,12 +54,12 @@ export function up(): Command {
     .option("--image <image>", "Docker image; falls back to ZK_IMAGE, then zookeeper:3.9")
     .option("--port <port>", "client port of the first server; the others use the next free ports", parsePort, 2181)
     .addOption(readyTimeout());
-  return doing<[], Options>(command, async (run, _args, options) => {
+  return setAction<[], Options>(command, async (run, _args, options) => {
     const { out } = run;
-    const { LocalCluster: Standing } = await loadTesting();
-    const known = await out.progress("checking for an existing ensemble", Standing.open(options.dir));
+    const { LocalCluster: Cluster } = await loadTesting();
+    const known = await out.progress("checking for an existing ensemble", Cluster.open(options.dir));
     if (known !== undefined) checkSame(known, options);
-    const ensemble = known ?? (await out.progress("setting up", createEnsemble(Standing, options)));
+    const ensemble = known ?? (await out.progress("setting up", createEnsemble(Cluster, options)));
     if (known === undefined && ensemble.insteadOfDocker !== undefined) out.warn(ensemble.insteadOfDocker);
     const ids = ensemble.members.map(({ id }) => id);
     const voters = ensemble.members.filter(({ role }) => role === "participant").length;
@@ -69,20 +69,20 @@ export function up(): Command {
       await out.progress(`starting ${countOfServers(ids.length)}`, startMembers(run, ensemble, ids, options.timeout));
     } catch (error) {
       // Keep an ensemble that already existed, so that the user can investigate.
-      if (known === undefined) await out.progress("cleaning up", Standing.remove(options.dir));
+      if (known === undefined) await out.progress("cleaning up", Cluster.remove(options.dir));
       throw error;
     }
     const view = await out.progress("querying the members", viewOf(ensemble));
     await showEnsemble(run, ensemble, view);
-    if (!out.isJson) tellWhatNext(run, ensemble);
+    if (!out.isJson) printConnectString(run, ensemble);
     return view.quorum && view.asConfigured ? ExitStatus.ok : ExitStatus.no;
   });
 }
 
-function createEnsemble(Standing: typeof LocalCluster, options: Options): Promise<LocalCluster> {
+function createEnsemble(Cluster: typeof LocalCluster, options: Options): Promise<LocalCluster> {
   const { nodes = defaultNodes, observers = 0, provider, image, port, dir } = options;
   const run = process.env["QUORATE_TEST_RUN"];
-  return Standing.create(dir, {
+  return Cluster.create(dir, {
     nodes,
     observers,
     firstPort: port,
@@ -107,7 +107,7 @@ function checkSame({ directory, members, provider }: LocalCluster, options: Opti
   );
 }
 
-function tellWhatNext({ out }: Run, { connectString }: LocalCluster): void {
+function printConnectString({ out }: Run, { connectString }: LocalCluster): void {
   out.line();
   out.line(`export QUORATE_CONNECT=${connectString}`);
 }
@@ -121,7 +121,7 @@ export function ensembleStatus(): Command {
       examples: [["ensemble status", "role and address of each server"]],
     }),
   );
-  return doing<[], DirectoryOptions>(command, async (run, _args, { dir }) => {
+  return setAction<[], DirectoryOptions>(command, async (run, _args, { dir }) => {
     const ensemble = await run.out.progress("opening the ensemble", openEnsemble(dir));
     const view = await run.out.progress("querying the members", viewOf(ensemble));
     await showEnsemble(run, ensemble, view);
@@ -178,7 +178,7 @@ export function restart(): Command {
       ],
     },
     async (run, ensemble, ids, { timeout }) => {
-      for (const together of turns(await ensemble.status(), ids)) {
+      for (const together of restartBatches(await ensemble.status(), ids)) {
         run.signal.throwIfAborted();
         await Promise.all(together.map((id) => ensemble.stop(id)));
         await startMembers(run, ensemble, together, timeout);
@@ -192,7 +192,7 @@ function memberCommand(text: CommandText, act: Act): Command {
   const command = addDirectoryOption(
     plainCommand({ ...text, arguments: [["[id...]", "member ids; all if omitted"]] }),
   ).addOption(readyTimeout());
-  return doing<[string[]], MemberOptions>(command, async (run, [given], options) => {
+  return setAction<[string[]], MemberOptions>(command, async (run, [given], options) => {
     const { out } = run;
     const ensemble = await out.progress("opening the ensemble", openEnsemble(options.dir));
     const known = ensemble.members.map(({ id }) => id);
@@ -216,9 +216,9 @@ export function down(): Command {
       examples: [["ensemble down", "remove the ensemble"]],
     }),
   );
-  return doing<[], DirectoryOptions>(command, async ({ out }, _args, { dir }) => {
-    const { LocalCluster: Standing } = await loadTesting();
-    const removed = await out.progress("stopping the servers and deleting their files", Standing.remove(dir));
+  return setAction<[], DirectoryOptions>(command, async ({ out }, _args, { dir }) => {
+    const { LocalCluster: Cluster } = await loadTesting();
+    const removed = await out.progress("stopping the servers and deleting their files", Cluster.remove(dir));
     out.result({ directory: dir, removed }, () =>
       out.line(removed ? `removed the ensemble in ${dir}` : `no ensemble in ${dir}`),
     );

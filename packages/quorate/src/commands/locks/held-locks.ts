@@ -4,7 +4,7 @@ import { isContender, type LockState, locksAt } from "@quorate/inspector/parts";
 import { contenderOf, type LockContender } from "@quorate/lock";
 import { columns, type Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
-import { isoTime, shownDuration, wallClockMs } from "../../cli/time.ts";
+import { formatDuration, isoTime, wallClockMs } from "../../cli/time.ts";
 
 /** A lock with its holders and waiters, in queue order. */
 export interface HeldLock extends Pick<LockState, "path" | "kind"> {
@@ -60,7 +60,7 @@ const lockHead = ["LOCK", "KIND", "HOLDER", "FOR", "WAITING"];
 const contenderHead = ["STATE", "ID", "HOST", "FOR", "FENCING TOKEN", "SESSION"];
 
 /** Formats every contender of the lock at `path`, followed by one row for each lock below it. */
-export async function lockPicture(
+export async function formatLocks(
   path: string,
   locks: readonly HeldLock[],
   { bold }: Pick<Output["colors"], "bold">,
@@ -88,7 +88,7 @@ export function lockJson({ path, kind, holders, queue }: HeldLock): object {
 
 function lockRow({ path, kind, holders, queue }: HeldLock): readonly string[] {
   const [oldest] = holders;
-  return [safeLine(path), kind, namesOf(holders), oldest ? standingFor(oldest) : "", String(queue.length)];
+  return [safeLine(path), kind, namesOf(holders), oldest ? ageOf(oldest) : "", String(queue.length)];
 }
 
 function contenderRows({ holders, queue }: HeldLock): readonly (readonly string[])[] {
@@ -101,7 +101,7 @@ function contenderRows({ holders, queue }: HeldLock): readonly (readonly string[
 function contenderRow(state: string, contender: LockContender): readonly string[] {
   const { host, fencingToken, sessionId, unreadable } = contender;
   const numbers = unreadable === true ? ["", ""] : [fencingToken.toString(), hex(sessionId)];
-  return [state, nameOf(contender), safeLine(host ?? ""), standingFor(contender), ...numbers];
+  return [state, nameOf(contender), safeLine(host ?? ""), ageOf(contender), ...numbers];
 }
 
 function contenderJson({ path, id, host, sessionId, fencingToken, since, unreadable }: LockContender): object {
@@ -119,6 +119,6 @@ function nameOf({ id, host, unreadable }: LockContender): string {
   return unreadable === true ? "(no read permission)" : safeLine(id ?? host ?? "(unknown)");
 }
 
-function standingFor({ since, unreadable }: LockContender): string {
-  return unreadable === true ? "" : shownDuration(Math.max(0, wallClockMs() - since));
+function ageOf({ since, unreadable }: LockContender): string {
+  return unreadable === true ? "" : formatDuration(Math.max(0, wallClockMs() - since));
 }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import type { HeldLock } from "./held-locks.ts";
@@ -28,19 +28,19 @@ export function locks(): Command {
         .option("-w, --watch", "watch for changes until Ctrl-C; the path need not exist yet")
         .option("--shared", "show only read-write locks"),
   );
-  return doingConnected<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
+  return setConnectedAction<[string?], Options>(command, async ({ client, out, signal }, [path = "/"], options) => {
     // This fails if the path does not exist or cannot be read.
     if (options.watch !== true) await client.children(path, { signal });
     const { heldLocks, hiddenIn } = await import("./held-locks.ts");
     await using cache = await client.cache(path, { unreadable: true, signal });
     warn(out, hiddenIn(cache));
-    const pictures = heldLocks(cache, ({ kind }) => options.shared !== true || kind === "read-write", signal);
+    const snapshots = heldLocks(cache, ({ kind }) => options.shared !== true || kind === "read-write", signal);
     if (options.watch === true) {
       const { watchLocks } = await import("./watch-locks.ts");
       out.note(`watching the locks at and below ${safeLine(path)}; press Ctrl-C to stop`);
-      return await out.endless(() => watchLocks(out, path, pictures));
+      return await out.withoutProgress(() => watchLocks(out, path, snapshots));
     }
-    const { value: all = [] } = await pictures.next();
+    const { value: all = [] } = await snapshots.next();
     await show(out, path, all);
   });
 }
@@ -51,9 +51,9 @@ function warn(out: Output, [first, ...others]: readonly string[]): void {
 }
 
 async function show(out: Output, path: string, all: readonly HeldLock[]): Promise<void> {
-  const { lockJson, lockPicture } = await import("./held-locks.ts");
-  if (!out.isJson) return out.line(await lockPicture(path, all, out.colors));
+  const { lockJson, formatLocks } = await import("./held-locks.ts");
+  if (!out.isJson) return out.line(await formatLocks(path, all, out.colors));
   const own = all.find((lock) => lock.path === path);
-  const shown = own === undefined ? { path, holders: [], queue: [] } : lockJson(own);
-  out.result({ ...shown, locks: all.filter((lock) => lock !== own).map(lockJson) }, () => {});
+  const json = own === undefined ? { path, holders: [], queue: [] } : lockJson(own);
+  out.result({ ...json, locks: all.filter((lock) => lock !== own).map(lockJson) }, () => {});
 }

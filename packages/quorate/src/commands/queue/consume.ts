@@ -1,11 +1,11 @@
 import { type QuorateError, TimeoutError } from "@quorate/core";
 import type { QueueItem } from "@quorate/sync";
 import { type Command, Option } from "commander";
-import { addHoldingOptions, type HoldingOptions, runHolding } from "../../cli/child.ts";
-import { doingConnected, type Run, serverCommand, written } from "../../cli/command.ts";
+import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../../cli/child.ts";
+import { awaitWrite, type Run, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
-import { jsonData, safeLine, shownData } from "../../cli/safe-text.ts";
+import { formatData, jsonData, safeLine } from "../../cli/safe-text.ts";
 
 interface TakeOptions {
   readonly timeout?: number;
@@ -26,21 +26,21 @@ export function takeItem(): Command {
     },
     (own) => own.option("-t, --timeout <duration>", "how long to wait for an item; forever if omitted", parseDuration),
   );
-  return doingConnected<[string], TakeOptions>(command, async ({ client, out, signal }, [path], { timeout }) => {
+  return setConnectedAction<[string], TakeOptions>(command, async ({ client, out, signal }, [path], { timeout }) => {
     const { Queue } = await import("@quorate/sync");
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     await using item = await out.progress(`waiting for an item in ${path}`, queue.take({ signal, timeoutMs: timeout }));
     const { id, priority, attempts, value } = item;
     if (out.isJson) out.result({ id, priority, attempts, ...jsonData(value) }, () => {});
-    else if (out.isTerminal) out.line(shownData(value));
+    else if (out.isTerminal) out.line(formatData(value));
     else out.bytes(value);
     // If the output was not delivered, the item returns to the queue.
     if (await out.isDelivered())
-      await written(item.ack(), "whether the item was acknowledged; it may be delivered again");
+      await awaitWrite(item.ack(), "whether the item was acknowledged; it may be delivered again");
   });
 }
 
-interface Options extends HoldingOptions {
+interface Options extends LeaseOptions {
   readonly maxAttempts: number;
   readonly retryAfter: number;
   readonly untilIdle?: number;
@@ -72,7 +72,7 @@ export function workOnItems(): Command {
       ],
     },
     (own) =>
-      addHoldingOptions(own)
+      addLeaseOptions(own)
         .option("--max-attempts <number>", "dead-letter an item after this many attempts", parsePositive, 5)
         .addOption(
           new Option("--retry-after <duration>", "delay before a failed item is retried")
@@ -81,7 +81,7 @@ export function workOnItems(): Command {
         )
         .option("--until-idle <duration>", "exit after this long without an item; never if omitted", parseDuration),
   );
-  return doingConnected<[string, string[]], Options>(command, async (run, [path, line], options) => {
+  return setConnectedAction<[string, string[]], Options>(command, async (run, [path, argv], options) => {
     const { client, out, signal } = run;
     const { Queue } = await import("@quorate/sync");
     const { id, maxAttempts, untilIdle } = options;
@@ -90,10 +90,10 @@ export function workOnItems(): Command {
     let hasFailed = false;
     const work = async (): Promise<void> => {
       for await (const item of queue.consume({ signal, timeoutMs: untilIdle })) {
-        if (!(await isDone(run, item, path, line, options))) hasFailed = true;
+        if (!(await processItem(run, item, path, argv, options))) hasFailed = true;
       }
     };
-    await out.endless(work).catch((error: unknown) => {
+    await out.withoutProgress(work).catch((error: unknown) => {
       if (!(error instanceof TimeoutError)) throw error;
     });
     return signal.aborted ? undefined : hasFailed ? ExitStatus.no : ExitStatus.ok;
@@ -101,12 +101,18 @@ export function workOnItems(): Command {
 }
 
 /** Runs the command for one item, and returns whether it succeeded. The item's claim has always ended by then. */
-async function isDone(run: Run, item: Item, path: string, line: readonly string[], options: Options): Promise<boolean> {
+async function processItem(
+  run: Run,
+  item: Item,
+  path: string,
+  argv: readonly string[],
+  options: Options,
+): Promise<boolean> {
   const { out, signal } = run;
   const name = `item ${safeLine(item.id)}`;
   const env = { QUORATE_ITEM: item.id, QUORATE_ATTEMPT: String(item.attempts) };
   try {
-    const status = await runHolding(run, item, path, line, options.killAfter, { env, input: item.value });
+    const status = await runUnderLease(run, item, path, argv, options.killAfter, { env, input: item.value });
     if (status === 0) {
       await item.ack();
       return true;

@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import type { FailedItems } from "@quorate/sync";
 import type { Command } from "commander";
-import { doingConnected, type Run, serverCommand, written } from "../../cli/command.ts";
+import { awaitWrite, type Run, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
@@ -9,10 +9,10 @@ interface Options {
   readonly all?: true;
 }
 
-type Deed = (
+type Operation = (
   failed: FailedItems<Uint8Array>,
   id: string,
-  callOptions: { readonly signal: AbortSignal },
+  options: { readonly signal: AbortSignal },
 ) => Promise<void>;
 
 /**
@@ -21,26 +21,26 @@ type Deed = (
  *
  * @param done the past participle for messages, such as `requeued`
  */
-function doingWithFailed(command: Command, done: string, deed: Deed): Command {
-  return doingConnected<[string, string[]], Options>(command, async (run, [path, named], { all }) => {
+function setDeadLetterAction(command: Command, done: string, operation: Operation): Command {
+  return setConnectedAction<[string, string[]], Options>(command, async (run, [path, named], { all }) => {
     if ((named.length === 0) !== (all === true)) throw new UsageError("specify either item ids or --all");
     const { client, out, signal } = run;
     const { Queue } = await import("@quorate/sync");
     const { failed } = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     await client.sync(path, { signal });
-    const there = (await failed.list({ limit: Number.POSITIVE_INFINITY, signal })).map(({ id }) => id);
+    const ids = (await failed.list({ limit: Number.POSITIVE_INFINITY, signal })).map(({ id }) => id);
     // In earlier releases, an item's id is its name, "@" and its czxid. The name alone is also accepted.
-    const known = new Set(there.flatMap((id) => [id, id.replace(/@.*/, "")]));
+    const known = new Set(ids.flatMap((id) => [id, id.replace(/@.*/, "")]));
     const missing = named.find((id) => !known.has(id));
     if (missing !== undefined) {
       throw new CommandError(`no dead-lettered item ${safeLine(missing)} in ${safeLine(path)}`, ExitStatus.noNode);
     }
     const items: string[] = [];
     const { unlessMissing } = await import("@quorate/core/recipe");
-    for (const id of all === true ? there : new Set(named)) {
-      const doing = written(deed(failed, id, { signal }), `whether ${safeLine(id)} was ${done}`);
+    for (const id of all === true ? ids : new Set(named)) {
+      const pending = awaitWrite(operation(failed, id, { signal }), `whether ${safeLine(id)} was ${done}`);
       // Another process may have handled the item first.
-      if ((await unlessMissing(doing.then(() => true))) === true) items.push(id);
+      if ((await unlessMissing(pending.then(() => true))) === true) items.push(id);
     }
     out.result({ path, items }, () => out.line(`${items.length} ${items.length === 1 ? "item" : "items"} ${done}`));
     if (items.length === 0) await noteIfMissing(run, path);
@@ -65,7 +65,7 @@ export function retryFailed(): Command {
     },
     (own) => own.option("--all", "all dead-lettered items"),
   );
-  return doingWithFailed(command, "requeued", (failed, id, callOptions) => failed.retry(id, callOptions));
+  return setDeadLetterAction(command, "requeued", (failed, id, options) => failed.retry(id, options));
 }
 
 export function discardFailed(): Command {
@@ -85,7 +85,7 @@ export function discardFailed(): Command {
     },
     (own) => own.option("--all", "all dead-lettered items"),
   );
-  return doingWithFailed(command, "deleted", (failed, id, callOptions) => failed.delete(id, callOptions));
+  return setDeadLetterAction(command, "deleted", (failed, id, options) => failed.delete(id, options));
 }
 
 /** Prints a note if the queue does not exist: it is either empty, or the path is mistyped. */

@@ -1,10 +1,10 @@
 import { hex } from "@quorate/core/internal";
 import type { ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { parseCount } from "../../cli/option-values.ts";
-import { dataInBrief, jsonData, safeLine } from "../../cli/safe-text.ts";
-import { isoTime, shownDuration, wallClockMs } from "../../cli/time.ts";
+import { jsonData, previewData, safeLine } from "../../cli/safe-text.ts";
+import { formatDuration, isoTime, wallClockMs } from "../../cli/time.ts";
 import { noteIfMissing } from "./dead-letters.ts";
 
 interface Options {
@@ -31,7 +31,7 @@ export function listQueue(): Command {
         20,
       ),
   );
-  return doingConnected<[string], Options>(command, async (run, [path], { limit }) => {
+  return setConnectedAction<[string], Options>(command, async (run, [path], { limit }) => {
     const { client, out, signal } = run;
     const { Queue } = await import("@quorate/sync");
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
@@ -51,16 +51,16 @@ export function listQueue(): Command {
 }
 
 function row(state: string, { attempts, id, data }: SeenItem<Uint8Array>): string[] {
-  return [state, String(attempts), safeLine(id), dataInBrief(data, 40)];
+  return [state, String(attempts), safeLine(id), previewData(data, 40)];
 }
 
 function stateOf({ holder, dueMs }: ListedItem<Uint8Array>): string {
   const now = wallClockMs();
   if (holder !== undefined) {
     const who = safeLine(holder.id ?? `session ${hex(holder.sessionId)}`);
-    return `claimed by ${who}, ${shownDuration(Math.max(0, now - holder.since))}`;
+    return `claimed by ${who}, ${formatDuration(Math.max(0, now - holder.since))}`;
   }
-  return dueMs === undefined || dueMs <= now ? "ready" : `in ${shownDuration(dueMs - now)}`;
+  return dueMs === undefined || dueMs <= now ? "ready" : `in ${formatDuration(dueMs - now)}`;
 }
 
 function seenJson({ id, priority, attempts, data }: SeenItem<Uint8Array>): object {

@@ -1,9 +1,9 @@
 import { LimitError, parseJson } from "@quorate/core/internal";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { doingConnected, serverCommand, written } from "../../cli/command.ts";
+import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { UsageError } from "../../cli/exit-status.ts";
 import { inputData } from "../../cli/input.ts";
-import { givenText } from "../../cli/input-text.ts";
+import { decodeText } from "../../cli/input-text.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
@@ -51,7 +51,7 @@ export function putItems(): Command {
         .option("--max-items <number>", "block while the queue has this many items", parsePositive)
         .option("-t, --timeout <duration>", "how long to wait for capacity; forever if omitted", parseDuration),
   );
-  return doingConnected<[string, string?], Options>(command, async (run, [path, argument], options) => {
+  return setConnectedAction<[string, string?], Options>(command, async (run, [path, argument], options) => {
     const { client, out, signal } = run;
     const { file, priority, delay, maxItems, timeout } = options;
     const data = await inputData(out, argument, file === undefined ? {} : { file });
@@ -60,7 +60,7 @@ export function putItems(): Command {
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes", maxItems });
     const putting = queue.putMany(items, { priority, delayMs: delay, timeoutMs: timeout, signal });
     const what = maxItems === undefined ? `putting into ${path}` : `waiting for capacity in ${path}`;
-    await written(out.progress(what, putting), "whether it was put");
+    await awaitWrite(out.progress(what, putting), "whether it was put");
     const text = `${items.length} ${items.length === 1 ? "item" : "items"} put into ${safeLine(path)}`;
     out.result({ path, put: items.length }, () => out.line(text));
   });
@@ -69,7 +69,7 @@ export function putItems(): Command {
 /** @throws UsageError */
 function itemsIn(data: Buffer, { format, lines }: Options): readonly Uint8Array[] {
   if (format === "bytes" && lines !== true) return [data];
-  const text = givenText(data, "the item");
+  const text = decodeText(data, "the item");
   if (lines !== true) return [checked(text, format, "the item")];
   const items: Uint8Array[] = [];
   let number = 0;

@@ -1,13 +1,13 @@
 import type { Client } from "@quorate/core";
 import type { Command } from "commander";
 import { safeLine } from "../../cli/safe-text.ts";
-import { calledBy, optionBefore } from "../complete/called-command.ts";
-import { quoted, scanned, translated } from "./words.ts";
+import { findInvocation, optionBefore } from "../complete/called-command.ts";
+import { quoteWord, scanLine, translateZkCli } from "./words.ts";
 
 /** Short, because the user is waiting after pressing Tab. */
-const boundMs = 1500;
+const timeoutMs = 1500;
 
-export interface Completing {
+export interface CompletionContext {
   /** Undefined before the first connection. */
   readonly client: Client | undefined;
   /** Builds the program, loading only the command that the words invoke. */
@@ -20,30 +20,33 @@ export interface Completing {
  * Returns the completions for the end of the line, and the last word as typed. Returns none on any error, because
  * completion must not print messages.
  */
-export async function completions(line: string, completing: Completing): Promise<[offered: string[], typed: string]> {
-  const { words, last } = scanned(line);
+export async function completions(
+  line: string,
+  context: CompletionContext,
+): Promise<[offered: string[], typed: string]> {
+  const { words, last } = scanLine(line);
   const typed = line.slice(last.start);
   try {
-    const before = words.length === 0 ? [] : translated(words);
-    const { texts, isWhole } = await offeredFor([...before, last.text], completing);
+    const before = words.length === 0 ? [] : translateZkCli(words);
+    const { texts, isWhole } = await candidatesFor([...before, last.text], context);
     const fitting = texts.filter((text) => text.startsWith(last.text)).sort();
     const end = isWhole && fitting.length === 1 ? " " : "";
-    return [fitting.map((text) => quoted(text) + end), typed];
+    return [fitting.map((text) => quoteWord(text) + end), typed];
   } catch {
     return [[], typed];
   }
 }
 
-interface Offer {
+interface Candidates {
   readonly texts: readonly string[];
   /** Whether to append a space. A znode path gets none, because a child's name may follow. */
   readonly isWhole: boolean;
 }
 
-async function offeredFor(words: readonly string[], completing: Completing): Promise<Offer> {
-  const { command, rest } = calledBy(await completing.programFor(words), words);
+async function candidatesFor(words: readonly string[], context: CompletionContext): Promise<Candidates> {
+  const { command, rest } = findInvocation(await context.programFor(words), words);
   const typed = rest.at(-1) ?? "";
-  const whole = (texts: readonly string[]): Offer => ({ texts, isWhole: true });
+  const whole = (texts: readonly string[]): Candidates => ({ texts, isWhole: true });
   // The words after -- belong to the child command.
   if (rest.slice(0, -1).includes("--")) return whole([]);
   const option = optionBefore(command, rest);
@@ -51,13 +54,13 @@ async function offeredFor(words: readonly string[], completing: Completing): Pro
   if (typed.startsWith("-")) return whole(command.options.flatMap(({ long, hidden }) => (hidden ? [] : (long ?? []))));
   if (command.commands.length > 0) return whole(command.commands.map((one) => one.name()));
   const isPath = command.registeredArguments.some((argument) => argument.name() === "path");
-  return { texts: isPath ? await znodesAt(typed, completing) : [], isWhole: false };
+  return { texts: isPath ? await znodesAt(typed, context) : [], isWhole: false };
 }
 
 /** Lists the children of the path up to the last slash, keeping that prefix as typed. */
-async function znodesAt(typed: string, { client, resolved }: Completing): Promise<readonly string[]> {
+async function znodesAt(typed: string, { client, resolved }: CompletionContext): Promise<readonly string[]> {
   const parent = typed.slice(0, typed.lastIndexOf("/") + 1);
-  const names = (await client?.children(resolved(parent), { timeoutMs: boundMs })) ?? [];
+  const names = (await client?.children(resolved(parent), { timeoutMs })) ?? [];
   // Skip names with characters that are unsafe to print.
   return names.filter((name) => safeLine(name) === name).map((name) => `${parent}${name}`);
 }

@@ -2,7 +2,7 @@ import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } fro
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 
-export const keptLines = 1000;
+export const maxHistoryLines = 1000;
 
 /**
  * Matches lines that may contain a password, and lines that start with a space, which other shells also omit from
@@ -10,7 +10,7 @@ export const keptLines = 1000;
  */
 const secret = /^\s|addauth|digest|sasl|pass|secret|token|credential|api.?key/i;
 
-export function mayBeKept(line: string): boolean {
+export function isSafeToSave(line: string): boolean {
   return !secret.test(line);
 }
 
@@ -24,18 +24,18 @@ export function historyFile(): string {
 /**
  * Returns the saved lines, newest first, and makes the file readable only by its owner. @throws any file system error
  */
-export function earlierLines(file: string): string[] {
+export function loadHistory(file: string): string[] {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   appendFileSync(file, "", { mode: 0o600 });
   chmodSync(file, 0o600);
   const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);
-  const kept = lines.slice(-keptLines);
+  const kept = lines.slice(-maxHistoryLines);
   // Truncate only occasionally, because other open shells also append to the file.
-  if (lines.length > 2 * keptLines) writeFileSync(file, `${kept.join("\n")}\n`);
+  if (lines.length > 2 * maxHistoryLines) writeFileSync(file, `${kept.join("\n")}\n`);
   return kept.toReversed();
 }
 
-export function keepLine(file: string, line: string): void {
+export function appendHistory(file: string, line: string): void {
   try {
     appendFileSync(file, `${line}\n`, { mode: 0o600 });
   } catch {

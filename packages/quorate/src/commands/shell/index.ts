@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { doing, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setAction } from "../../cli/command.ts";
 import type { ConnectionOptions } from "../../cli/connection.ts";
 import type { CommandGroup } from "../../cli/program.ts";
 
@@ -22,14 +22,14 @@ export function shell(groups: readonly CommandGroup[]): Command {
     },
     (own) => own.option("--no-history", "do not load or save the command history"),
   );
-  return doing<[], Options>(command, async (run, _args, options) => {
+  return setAction<[], Options>(command, async (run, _args, options) => {
     const { Interpreter, runScript } = await import("./interpreter.ts");
     const interpreter = new Interpreter(options, groups);
     await interpreter.connected(run);
     try {
       if (!process.stdin.isTTY || !process.stdout.isTTY) return await runScript(run, interpreter);
-      const { converse } = await import("./terminal.ts");
-      await run.interrupt.sparing("SIGINT", converse(run, interpreter, options));
+      const { runInteractive } = await import("./terminal.ts");
+      await run.interrupt.ignoring("SIGINT", runInteractive(run, interpreter, options));
       return undefined;
     } finally {
       await run.out.progress("closing the session", interpreter.close());

@@ -2,23 +2,23 @@ import { posix } from "node:path";
 import { createInterface } from "node:readline";
 import type { Client } from "@quorate/core";
 import { Command } from "commander";
-import { doing, doingConnected, type Run } from "../../cli/command.ts";
+import { type Run, setAction, setConnectedAction } from "../../cli/command.ts";
 import { addOutputOptions } from "../../cli/common-options.ts";
-import { type ConnectionOptions, connected, parseIdentities } from "../../cli/connection.ts";
-import { type Connecting, enclosingShell } from "../../cli/enclosing-shell.ts";
+import { type ConnectionOptions, openClient, parseIdentities } from "../../cli/connection.ts";
+import { type ConnectContext, enclosingShell } from "../../cli/enclosing-shell.ts";
 import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { Output } from "../../cli/output.ts";
 import { type CommandGroup, type ProgramSpec, programFor, run } from "../../cli/program.ts";
 import { safeLine } from "../../cli/safe-text.ts";
-import { existing } from "../../cli/stat.ts";
+import { requireStat } from "../../cli/stat.ts";
 import { completions } from "./completer.ts";
-import { translated, wordsOf } from "./words.ts";
+import { translateZkCli, wordsOf } from "./words.ts";
 
 export const sessionLost =
   "the session was lost, along with its ephemeral znodes and addauth identities; the next command opens a new session";
 
 /** Commands that are unavailable in the shell, because they do not use its connection. */
-const notHere: ReadonlySet<string> = new Set(["shell", "demo", "dev", "ensemble"]);
+const unavailable: ReadonlySet<string> = new Set(["shell", "demo", "dev", "ensemble"]);
 
 /** Runs lines sequentially in one session. */
 export class Interpreter {
@@ -28,14 +28,14 @@ export class Interpreter {
   readonly #program: ProgramSpec;
   #client: Client | undefined;
   #directory = "/";
-  #isOver = false;
+  #hasQuit = false;
 
   /** @param options the shell's options; its commands inherit the connection options */
   constructor(options: ConnectionOptions, groups: readonly CommandGroup[]) {
     this.#options = options;
     const others = groups.map(({ title, commands }) => ({
       title,
-      commands: commands.filter(({ name }) => !notHere.has(name)),
+      commands: commands.filter(({ name }) => !unavailable.has(name)),
     }));
     this.#program = {
       groups: [...others, this.#ownCommands()],
@@ -53,17 +53,17 @@ export class Interpreter {
   }
 
   /** Whether the user has run `quit`. */
-  get isOver(): boolean {
-    return this.#isOver;
+  get hasQuit(): boolean {
+    return this.#hasQuit;
   }
 
   /**
    * Returns the shell's client. A client is closed when its session is lost, so that pending work never continues in a
    * new session.
    */
-  async connected(by: Connecting): Promise<Client> {
+  async connected(by: ConnectContext): Promise<Client> {
     if (this.#client?.session.signal.aborted === false) return this.#client;
-    const client = await connected(by, this.#options);
+    const client = await openClient(by, this.#options);
     const { signal } = client.session;
     signal.addEventListener("abort", () => {
       if (codeOf(signal.reason) === "CLOSED") return;
@@ -84,7 +84,7 @@ export class Interpreter {
     try {
       words = wordsOf(line);
       if (words.length === 0) return ExitStatus.ok;
-      words = translated(words);
+      words = translateZkCli(words);
     } catch (error) {
       new Output(this.#options).failure(error);
       return ExitStatus.usage;
@@ -129,22 +129,22 @@ export class Interpreter {
     const named = (name: string, summary: string): Command =>
       addOutputOptions(new Command(name).summary(summary).description(`${summary}.`));
     const cd = named("cd", "Change the current directory").argument("[path]", "default /");
-    doingConnected<[string]>(cd, async ({ client, signal }, [path]) => {
+    setConnectedAction<[string]>(cd, async ({ client, signal }, [path]) => {
       const target = cd.args.length === 0 ? "/" : path;
-      await existing(client, target, signal);
+      await requireStat(client, target, signal);
       this.#directory = target;
     });
-    const pwd = doing(named("pwd", "Print the current directory"), async ({ out }) => {
+    const pwd = setAction(named("pwd", "Print the current directory"), async ({ out }) => {
       out.result(this.#directory, () => out.line(safeLine(this.#directory)));
     });
     const addauth = named("addauth", "Add an identity to the session")
       .argument("<scheme>", "such as digest")
       .argument("<credential>", "user:password");
-    doingConnected<[string, string]>(addauth, async ({ client, signal }, [scheme, credential]) => {
+    setConnectedAction<[string, string]>(addauth, async ({ client, signal }, [scheme, credential]) => {
       for (const auth of parseIdentities(`${scheme}:${credential}`, "addauth")) await client.addAuth(auth, { signal });
     });
-    const quit = doing(named("quit", "Close the session and exit"), async () => {
-      this.#isOver = true;
+    const quit = setAction(named("quit", "Close the session and exit"), async () => {
+      this.#hasQuit = true;
     });
     return { title: "Shell:", commands: [cd, pwd, addauth, quit].map(own) };
   }
@@ -164,7 +164,7 @@ export async function runScript({ out, signal }: Run, shell: Interpreter): Promi
   let number = 0;
   try {
     for await (const line of lines) {
-      if (isLost || shell.isOver) break;
+      if (isLost || shell.hasQuit) break;
       number++;
       const status = await shell.execute(line);
       if (status === ExitStatus.ok) continue;

@@ -2,7 +2,7 @@ import { clearScreenDown, createInterface, cursorTo } from "node:readline";
 import type { Run } from "../../cli/command.ts";
 import { messageOf } from "../../cli/output.ts";
 import { safeLine } from "../../cli/safe-text.ts";
-import { earlierLines, historyFile, keepLine, keptLines, mayBeKept } from "./history.ts";
+import { appendHistory, historyFile, isSafeToSave, loadHistory, maxHistoryLines } from "./history.ts";
 import { type Interpreter, sessionLost } from "./interpreter.ts";
 
 export interface TerminalOptions {
@@ -13,13 +13,13 @@ export interface TerminalOptions {
 }
 
 /** Reads and runs lines from a terminal until `quit`, Ctrl-D, or an abort. */
-export async function converse(run: Run, shell: Interpreter, options: TerminalOptions): Promise<void> {
+export async function runInteractive(run: Run, shell: Interpreter, options: TerminalOptions): Promise<void> {
   const terminal = createInterface({
     input: process.stdin,
     output: process.stdout,
     signal: run.signal,
-    historySize: keptLines,
-    history: options.history ? earlier(run) : [],
+    historySize: maxHistoryLines,
+    history: options.history ? tryLoadHistory(run) : [],
     removeHistoryDuplicates: true,
     completer: (line: string, done: (error: null, result: [string[], string]) => void) => {
       void shell.complete(line).then((result) => done(null, result));
@@ -45,8 +45,8 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
   };
   terminal.on("history", (history) => {
     const [newest = ""] = history;
-    if (!mayBeKept(newest)) history.shift();
-    else if (options.history) keepLine(historyFile(), newest);
+    if (!isSafeToSave(newest)) history.shift();
+    else if (options.history) appendHistory(historyFile(), newest);
   });
   terminal.on("SIGINT", () => {
     process.stdout.write("^C\n");
@@ -55,7 +55,7 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
     prompt();
   });
   try {
-    while (!shell.isOver) {
+    while (!shell.hasQuit) {
       isPrompting = true;
       prompt();
       const { value: line, done } = await lines.next();
@@ -75,9 +75,9 @@ export async function converse(run: Run, shell: Interpreter, options: TerminalOp
   }
 }
 
-function earlier({ out }: Run): string[] {
+function tryLoadHistory({ out }: Run): string[] {
   try {
-    return earlierLines(historyFile());
+    return loadHistory(historyFile());
   } catch (error) {
     out.warn(`cannot load the history: ${messageOf(error)}`);
     return [];

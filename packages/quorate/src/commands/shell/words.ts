@@ -17,7 +17,7 @@ export interface ScannedLine {
 }
 
 /** Splits a line as POSIX shells do: quotes, backslashes and comments. It expands nothing. */
-export function scanned(line: string): ScannedLine {
+export function scanLine(line: string): ScannedLine {
   const words: string[] = [];
   let text: string | undefined;
   let start = line.length;
@@ -44,13 +44,13 @@ export function scanned(line: string): ScannedLine {
 
 /** @throws UsageError */
 export function wordsOf(line: string): readonly string[] {
-  const { words, last, isOpen } = scanned(line);
+  const { words, last, isOpen } = scanLine(line);
   if (isOpen) throw new UsageError("unterminated quote or trailing backslash");
   return last.start < line.length ? [...words, last.text] : words;
 }
 
 /** Escapes a word, so that it parses back unchanged. */
-export function quoted(word: string): string {
+export function quoteWord(word: string): string {
   return word.replace(/[^\w.%+@~=,:/-]/gu, "\\$&");
 }
 
@@ -85,7 +85,7 @@ const advice: Readonly<Record<string, string>> = {
  *
  * @throws UsageError that suggests an alternative, if the command has no direct equivalent
  */
-export function translated(words: readonly string[]): readonly string[] {
+export function translateZkCli(words: readonly string[]): readonly string[] {
   const [name = "", ...rest] = words;
   if (Object.hasOwn(advice, name)) throw new UsageError(`${name} is not supported; ${advice[name]}`);
   const [known = name, ...added] = (Object.hasOwn(otherNames, name) && otherNames[name]) || [name];

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import type { Command } from "commander";
-import { doingConnected, serverCommand } from "../../cli/command.ts";
+import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { untilAborted } from "../../cli/interrupt.ts";
 import { parsePort } from "../../cli/option-values.ts";
@@ -34,21 +34,21 @@ export function ui(): Command {
         .option("--allow-changes", "allow changes from the page, each after a confirmation")
         .option("--path <path>", "show only this subtree"),
   );
-  return doingConnected<[], Options>(command, async ({ out, client, signal }, _args, options) => {
+  return setConnectedAction<[], Options>(command, async ({ out, client, signal }, _args, options) => {
     const { port, open, allowChanges, path } = options;
     const tls = await tlsOptionsOf(options);
     const { createInspector } = await import("@quorate/inspector");
-    const { OwnPage } = await import("./server.ts");
+    const { PrivateServer } = await import("./server.ts");
     await using inspector = await createInspector(client, { allowChanges, path, tls, signal });
-    await using page = await OwnPage.serve(inspector.handle, port).catch((error: unknown) => {
+    await using page = await PrivateServer.serve(inspector.handle, port).catch((error: unknown) => {
       const text = codeOf(error) === "EADDRINUSE" ? "address already in use" : codeOf(error);
       throw new CommandError(`cannot listen on port ${port}: ${text}`, ExitStatus.failed, { cause: error });
     });
     const { address } = page;
     out.event({ address }, address);
-    if (open) openBrowser(page.addressForOnce);
+    if (open) openBrowser(page.singleUseAddress);
     out.note("press Ctrl-C to stop");
-    await out.endless(untilAborted(signal));
+    await out.withoutProgress(untilAborted(signal));
   });
 }
 

@@ -10,23 +10,23 @@ const host = "127.0.0.1";
  * reach the port. The server therefore requires a cookie that only a token URL sets, and checks the Host and Origin
  * headers.
  */
-export class OwnPage implements AsyncDisposable {
+export class PrivateServer implements AsyncDisposable {
   readonly #server;
   /** A reusable token, for the URL that is printed. */
   readonly #token: string = systemRandom.uuid();
   /** A single-use token for launching the browser, because other users can see it in the process list. */
-  #tokenForOnce: string | undefined = systemRandom.uuid();
-  readonly #visitor: string = systemRandom.uuid();
+  #singleUseToken: string | undefined = systemRandom.uuid();
+  readonly #cookieValue: string = systemRandom.uuid();
 
   private constructor(page: RequestListener) {
     this.#server = createServer((request, response) => {
-      if (this.#admits(request, response)) page(request, response);
+      if (this.#authorize(request, response)) page(request, response);
     });
   }
 
   /** @throws a system error if the port is unavailable. Port 0 selects any free port. */
-  static async serve(page: RequestListener, port: number): Promise<OwnPage> {
-    const own = new OwnPage(page);
+  static async serve(page: RequestListener, port: number): Promise<PrivateServer> {
+    const own = new PrivateServer(page);
     own.#server.listen(port, host);
     await once(own.#server, "listening");
     return own;
@@ -36,8 +36,8 @@ export class OwnPage implements AsyncDisposable {
     return this.#addressWith(this.#token);
   }
 
-  get addressForOnce(): string {
-    return this.#addressWith(this.#tokenForOnce ?? "");
+  get singleUseAddress(): string {
+    return this.#addressWith(this.#singleUseToken ?? "");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -56,22 +56,22 @@ export class OwnPage implements AsyncDisposable {
   }
 
   /** Returns whether the request may proceed. If not, the response has been sent. */
-  #admits({ headers, url = "" }: IncomingMessage, response: ServerResponse): boolean {
+  #authorize({ headers, url = "" }: IncomingMessage, response: ServerResponse): boolean {
     const names = [host, "localhost", "[::1]"].map((name) => `${name}:${this.#port}`);
     const isOurs = headers.host !== undefined && names.includes(headers.host);
     if (!isOurs || (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)) {
-      refuse(response, "Forbidden: unexpected Host or Origin header.");
+      forbid(response, "Forbidden: unexpected Host or Origin header.");
       return false;
     }
     // Cookies are shared across ports, so the name includes the port.
-    const cookie = `quorate-ui-${this.#port}=${this.#visitor}`;
+    const cookie = `quorate-ui-${this.#port}=${this.#cookieValue}`;
     if (headers.cookie?.split("; ").includes(cookie) === true) return true;
     const token = /^\/\?token=([\da-f-]+)$/.exec(url)?.[1];
-    if (token === undefined || (token !== this.#token && token !== this.#tokenForOnce)) {
-      refuse(response, "Forbidden: open the URL that quorate ui printed, including its token.");
+    if (token === undefined || (token !== this.#token && token !== this.#singleUseToken)) {
+      forbid(response, "Forbidden: open the URL that quorate ui printed, including its token.");
       return false;
     }
-    if (token === this.#tokenForOnce) this.#tokenForOnce = undefined;
+    if (token === this.#singleUseToken) this.#singleUseToken = undefined;
     response.setHeader("set-cookie", `${cookie}; HttpOnly; SameSite=Strict; Path=/`);
     // Use a meta refresh: after a cross-site link, browsers do not send a SameSite=Strict cookie on an HTTP redirect.
     send(response, 200, "text/html", '<!doctype html><meta http-equiv="refresh" content="0;url=/">');
@@ -79,7 +79,7 @@ export class OwnPage implements AsyncDisposable {
   }
 }
 
-function refuse(response: ServerResponse, text: string): void {
+function forbid(response: ServerResponse, text: string): void {
   send(response, 403, "text/plain", `${text}\n`);
 }
 

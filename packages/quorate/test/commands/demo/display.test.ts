@@ -1,7 +1,7 @@
 import { createColors } from "picocolors";
 import { afterEach, expect, test, vi } from "vitest";
-import { Stage } from "../../../src/commands/demo/display.ts";
-import type { Player } from "../../../src/commands/demo/worker-pool.ts";
+import { Display } from "../../../src/commands/demo/display.ts";
+import type { DemoWorker } from "../../../src/commands/demo/worker-pool.ts";
 import { Terminal } from "../../support/terminal.ts";
 
 afterEach(() => {
@@ -10,7 +10,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-const anna: Player = {
+const anna: DemoWorker = {
   name: "anna",
   pid: 101,
   isUp: true,
@@ -26,21 +26,21 @@ test.each([80, 40])(
   (columns) => {
     vi.useFakeTimers();
     const terminal = new Terminal(columns);
-    const boris: Player = { ...anna, name: "boris", pid: 102, lock: "waits", leads: false };
+    const boris: DemoWorker = { ...anna, name: "boris", pid: 102, lock: "waits", leads: false };
     const event = vi.fn();
     const out = { isTerminal: true, isJson: false, colors: createColors(true), event };
-    const stage = new Stage(out, () => [anna, boris]);
-    stage.scene("One lock");
+    const display = new Display(out, () => [anna, boris]);
+    display.heading("One lock");
     vi.advanceTimersByTime(1000);
-    stage.say("a line that is longer than the narrower of the two terminals is wide");
+    display.log("a line that is longer than the narrower of the two terminals is wide");
     boris.end = "killed";
     vi.advanceTimersByTime(1000);
-    stage.close();
+    display.close();
     expect(vi.getTimerCount()).toBe(0);
-    const told = "  1.0 s  a line that is longer than the narrower of the two terminals is wide";
+    const logged = "  1.0 s  a line that is longer than the narrower of the two terminals is wide";
     expect(terminal.lines).toEqual([
       "One lock",
-      ...(columns === 80 ? [told] : [told.slice(0, 39), told.slice(40)]),
+      ...(columns === 80 ? [logged] : [logged.slice(0, 39), logged.slice(40)]),
       "",
       ...[
         "PROCESS  PID      LOCK                        LEADER  CONFIG",

@@ -44,9 +44,9 @@ test.skipIf(!hasIPv6)("measureClock() brackets an IPv6 address in the AdminServe
     asked.push(url);
     throw new Error("refused");
   });
-  await using nobody = await refusingPort("::1");
-  const question = { server: { host: "::1", port: nobody.port }, tls: undefined, timeoutMs: 100, signal };
-  expect(await measureClock(question, {}, 8080)).toMatchObject({ server: `[::1]:${nobody.port}` });
+  await using closedPort = await refusingPort("::1");
+  const query = { server: { host: "::1", port: closedPort.port }, tls: undefined, timeoutMs: 100, signal };
+  expect(await measureClock(query, {}, 8080)).toMatchObject({ server: `[::1]:${closedPort.port}` });
   expect(asked).toEqual(["http://[::1]:8080/commands/ruok"]);
 });
 

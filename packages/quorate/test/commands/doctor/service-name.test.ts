@@ -13,8 +13,8 @@ test("status and doctor query each server of a dns-srv:// address, and status fa
   dns.setServers([names.address]);
   try {
     const named = { connectString: "dns-srv://zk.example.com" };
-    const told = await call(["status", "--json"], named);
-    expect(JSON.parse(told.stdout)).toMatchObject({ quorum: true, servers: [{ server: `localhost:${port}` }] });
+    const result = await call(["status", "--json"], named);
+    expect(JSON.parse(result.stdout)).toMatchObject({ quorum: true, servers: [{ server: `localhost:${port}` }] });
     const examined = await call(["doctor", "--admin-port", String(port)], named);
     expect(examined).toMatchObject({ status: 0, stdout: expect.stringContaining(`localhost:${port}`) });
     const missing = await call(["status"], { connectString: "dns-srv://gone.example.com" });

@@ -1,6 +1,6 @@
 import type { LocalClusterMemberStatus } from "@quorate/testing";
 import { expect, test } from "vitest";
-import { turns, viewOfMembers } from "../../../src/commands/ensemble/cluster.ts";
+import { restartBatches, viewOfMembers } from "../../../src/commands/ensemble/cluster.ts";
 
 function member(
   id: number,
@@ -29,7 +29,7 @@ test.each([
 
 test("a rolling restart starts with the members that are down and ends with the leader", () => {
   const members = [member(1, "follower"), member(2, "leader"), member(3, "observer", "observer"), member(4, "stopped")];
-  expect(turns(members, [1, 2, 3, 4])).toEqual([[4], [1], [3], [2]]);
-  expect(turns([...members, member(5, "unreachable")], [1, 2, 4, 5])).toEqual([[4, 5], [1], [2]]);
-  expect(turns(members, [2])).toEqual([[2]]);
+  expect(restartBatches(members, [1, 2, 3, 4])).toEqual([[4], [1], [3], [2]]);
+  expect(restartBatches([...members, member(5, "unreachable")], [1, 2, 4, 5])).toEqual([[4, 5], [1], [2]]);
+  expect(restartBatches(members, [2])).toEqual([[2]]);
 });

@@ -33,13 +33,13 @@ test("watchLocks() redraws the table in place on a terminal and leaves the last 
   vi.stubEnv("NO_COLOR", "1");
   const terminal = new Terminal(80);
   const seen: (readonly string[])[] = [];
-  async function* pictures(): AsyncGenerator<readonly HeldLock[]> {
+  async function* snapshots(): AsyncGenerator<readonly HeldLock[]> {
     yield [lock("/l", "anna", "boris"), lock("/l/below", "clara")];
     await vi.waitUntil(() => terminal.lines.length > 1, 45_000);
     seen.push(terminal.lines);
     yield [lock("/l", "boris")];
   }
-  await watchLocks(terminalOutput(), "/l", pictures());
+  await watchLocks(terminalOutput(), "/l", snapshots());
   const [head, below] = ["STATE", "LOCK"].map((word) => expect.stringMatching(new RegExp(`^${word} `)) as string);
   const row = (...cells: readonly string[]): string =>
     expect.stringMatching(new RegExp(`^${cells.join(" +")}\\b`)) as string;
@@ -51,10 +51,10 @@ test("watchLocks() redraws the table in place on a terminal and leaves the last 
 
 test("watchLocks() truncates a table that is taller than the terminal", async () => {
   const terminal = new Terminal(80, 5);
-  async function* pictures(): AsyncGenerator<readonly HeldLock[]> {
+  async function* snapshots(): AsyncGenerator<readonly HeldLock[]> {
     yield ["a", "b", "c", "d", "e"].map((name) => lock(`/l/${name}`, name));
   }
-  await watchLocks(terminalOutput(), "/l", pictures());
+  await watchLocks(terminalOutput(), "/l", snapshots());
   expect(terminal.lines).toHaveLength(5);
   expect(terminal.lines.slice(-2)).toEqual(["... and 3 more", ""]);
 });

@@ -2,7 +2,7 @@ import { appendFile, chmod, mkdtemp, readFile, rm, stat } from "node:fs/promises
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { earlierLines, keepLine, keptLines, mayBeKept } from "../../../src/commands/shell/history.ts";
+import { appendHistory, isSafeToSave, loadHistory, maxHistoryLines } from "../../../src/commands/shell/history.ts";
 
 let directory: string;
 
@@ -16,10 +16,10 @@ const modeOf = async (path: string): Promise<number> => (await stat(path)).mode 
 
 test("the shell saves its history in a file that only the owner can read", async () => {
   const file = join(directory, "state", "lines");
-  expect(earlierLines(file)).toEqual([]);
-  for (const line of ["ls /", "get /a"]) keepLine(file, line);
+  expect(loadHistory(file)).toEqual([]);
+  for (const line of ["ls /", "get /a"]) appendHistory(file, line);
   expect([await modeOf(file), await modeOf(join(directory, "state"))]).toEqual([0o600, 0o700]);
-  expect(earlierLines(file)).toEqual(["get /a", "ls /"]);
+  expect(loadHistory(file)).toEqual(["get /a", "ls /"]);
 });
 
 test.each([
@@ -31,15 +31,18 @@ test.each([
   "set /db/pass x",
   "create /apiKey x",
 ])("%j may hold a secret", (line) => {
-  expect([mayBeKept(line), mayBeKept("the shell does not save %j, which may contain a secret")]).toEqual([false, true]);
+  expect([isSafeToSave(line), isSafeToSave("the shell does not save %j, which may contain a secret")]).toEqual([
+    false,
+    true,
+  ]);
 });
 
 test("earlierLines() restricts the permissions of the history file and truncates it", async () => {
   const file = join(directory, "long");
-  await appendFile(file, Array.from({ length: 2 * keptLines + 1 }, (_, index) => `get /${index}\n`).join(""));
+  await appendFile(file, Array.from({ length: 2 * maxHistoryLines + 1 }, (_, index) => `get /${index}\n`).join(""));
   await chmod(file, 0o644);
-  const lines = earlierLines(file);
-  expect([lines.length, lines[0]]).toEqual([keptLines, `get /${2 * keptLines}`]);
-  expect((await readFile(file, "utf8")).split("\n")).toHaveLength(keptLines + 1);
+  const lines = loadHistory(file);
+  expect([lines.length, lines[0]]).toEqual([maxHistoryLines, `get /${2 * maxHistoryLines}`]);
+  expect((await readFile(file, "utf8")).split("\n")).toHaveLength(maxHistoryLines + 1);
   expect(await modeOf(file)).toBe(0o600);
 });

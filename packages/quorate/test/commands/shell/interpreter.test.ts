@@ -9,7 +9,7 @@ let server: EmbeddedServer;
 /** A client separate from the shell's. */
 let client: Client;
 let shell: Interpreter;
-let told = "";
+let output = "";
 
 beforeAll(async () => {
   server = await EmbeddedServer.start();
@@ -20,10 +20,10 @@ afterAll(() => server.close());
 beforeEach(async () => {
   client = await connect(server.connectString);
   shell = new Interpreter({ connect: server.connectString }, commandGroups);
-  told = "";
+  output = "";
   for (const stream of [process.stdout, process.stderr]) {
     vi.spyOn(stream, "write").mockImplementation((part) => {
-      told += Buffer.from(part as string).toString("utf8");
+      output += Buffer.from(part as string).toString("utf8");
       return true;
     });
   }
@@ -37,16 +37,16 @@ afterEach(async () => {
 });
 
 /** Runs a line, expects status 0, and returns its output. */
-async function shown(line: string): Promise<string> {
-  told = "";
-  expect({ status: await shell.execute(line), told }).toMatchObject({ status: 0 });
-  return told;
+async function outputOf(line: string): Promise<string> {
+  output = "";
+  expect({ status: await shell.execute(line), told: output }).toMatchObject({ status: 0 });
+  return output;
 }
 
 test("the shell runs all lines in one session, which owns their ephemeral znodes", async () => {
   const { sessions } = server.stats;
-  expect(await shown("create -e /me 'a b'")).toBe("/me\nkept until the shell exits\n");
-  expect(await shown("get /me")).toBe("a b\n");
+  expect(await outputOf("create -e /me 'a b'")).toBe("/me\nkept until the shell exits\n");
+  expect(await outputOf("get /me")).toBe("a b\n");
   expect(server.stats.sessions).toBe(sessions + 1);
   await shell.close();
   expect(await client.exists("/me")).toBeUndefined();
@@ -55,58 +55,62 @@ test("the shell runs all lines in one session, which owns their ephemeral znodes
 test("the shell resolves paths against the current directory, and cd requires an existing znode", async () => {
   await client.create("/app/inner", "x", { parents: true });
   expect(await shell.execute("cd /nowhere")).toBe(3);
-  await shown("cd app");
-  expect([await shown("ls"), await shown("pwd"), await shown("get ./inner")]).toEqual(["inner\n", "/app\n", "x\n"]);
-  await shown("cd inner");
-  expect(await shown("ls -R ..")).toBe("/app\n/app/inner\n");
-  await shown("cd");
+  await outputOf("cd app");
+  expect([await outputOf("ls"), await outputOf("pwd"), await outputOf("get ./inner")]).toEqual([
+    "inner\n",
+    "/app\n",
+    "x\n",
+  ]);
+  await outputOf("cd inner");
+  expect(await outputOf("ls -R ..")).toBe("/app\n/app/inner\n");
+  await outputOf("cd");
   expect(shell.directory).toBe("/");
 });
 
 test("the shell rejects an empty path instead of using the current directory", async () => {
-  await shown("create /kept");
-  await shown("cd /kept");
+  await outputOf("create /kept");
+  await outputOf("cd /kept");
   expect(await shell.execute("delete -r ''")).toBe(2);
   expect(await client.exists("/kept")).toBeDefined();
 });
 
 test("commands in the shell use its connection and reject --connect", async () => {
   expect(await shell.execute(`ls / --connect ${server.connectString}`)).toBe(2);
-  expect(told).toContain("unknown option '--connect'");
-  expect(await shown("ls --help")).not.toContain("--connect");
-  expect(await shown("status")).toContain(server.connectString);
+  expect(output).toContain("unknown option '--connect'");
+  expect(await outputOf("ls --help")).not.toContain("--connect");
+  expect(await outputOf("status")).toContain(server.connectString);
 });
 
 test("register in the shell removes the instance when its command exits", async () => {
-  await shown("register svc --port 1 --id one -- true");
+  await outputOf("register svc --port 1 --id one -- true");
   expect(server.snapshot().znodes.map(({ path }) => path)).not.toContain("/services/svc/one");
 });
 
 test("addauth adds an identity to the shell's session", async () => {
-  await shown("addauth digest ada:s3cret");
-  await shown("create /private --acl creator");
-  expect(await shown("getAcl /private")).toMatch(/^digest:ada:.*:cdrwa\n$/);
-  expect(told).not.toContain("s3cret");
+  await outputOf("addauth digest ada:s3cret");
+  await outputOf("create /private --acl creator");
+  expect(await outputOf("getAcl /private")).toMatch(/^digest:ada:.*:cdrwa\n$/);
+  expect(output).not.toContain("s3cret");
 });
 
 test("commands in the shell cannot read stdin", async () => {
   expect(await shell.execute("import -")).toBe(2);
   expect(await shell.execute("set /me")).toBe(2);
-  expect(told).toContain("stdin is in use by the shell; specify a file");
+  expect(output).toContain("stdin is in use by the shell; specify a file");
 });
 
 test("the shell continues after an invalid line, and exits on quit", async () => {
   expect([await shell.execute("bogus"), await shell.execute("get 'x"), await shell.execute("dev")]).toEqual([2, 2, 2]);
   expect(await shell.execute("  # nothing")).toBe(0);
-  expect(shell.isOver).toBe(false);
-  await shown("quit");
-  expect(shell.isOver).toBe(true);
+  expect(shell.hasQuit).toBe(false);
+  await outputOf("quit");
+  expect(shell.hasQuit).toBe(true);
 });
 
 test("the shell completes commands, options, choices and znode paths", async () => {
   for (const path of ["/config", "/config/app", "/config/two words", "/config/\u202etxt"])
     await client.create(path, null);
-  await shown("cd /");
+  await outputOf("cd /");
   const offered = async (line: string): Promise<string[]> => (await shell.complete(line))[0];
   expect(await offered("pw")).toEqual(["pwd "]);
   expect(await offered("queue re")).toEqual(["retry "]);
@@ -129,51 +133,51 @@ describe("when the shell's session expires", () => {
     shell.onLost = () => {
       losses++;
     };
-    await shown("create -e /mine");
+    await outputOf("create -e /mine");
   });
 
-  const expireIts = async (): Promise<void> => {
+  const expireSession = async (): Promise<void> => {
     const before = losses;
     server.expireSession((await client.exists("/mine"))?.ephemeralOwner ?? 0n);
     await vi.waitUntil(() => losses > before, { timeout: 20_000 });
   };
 
   test("the loss is reported once, and the next command opens a session without the addauth identities", async () => {
-    await shown("addauth digest ada:s3cret");
-    await shown("create /hers --acl creator");
-    await expireIts();
-    expect(await shown("ls /")).not.toContain("mine");
+    await outputOf("addauth digest ada:s3cret");
+    await outputOf("create /hers --acl creator");
+    await expireSession();
+    expect(await outputOf("ls /")).not.toContain("mine");
     expect(await shell.execute("get /hers")).toBe(5);
     expect(losses).toBe(1);
-    await shown("create -e /mine");
-    await expireIts();
+    await outputOf("create -e /mine");
+    await expireSession();
     expect(losses).toBe(2);
   });
 
   test("the running command exits with status 6", async () => {
     const watching = shell.execute("watch /");
-    await vi.waitUntil(() => told.includes("watching /"), { timeout: 20_000 });
-    await expireIts();
+    await vi.waitUntil(() => output.includes("watching /"), { timeout: 20_000 });
+    await expireSession();
     expect(await watching).toBe(6);
-    expect(told).toContain("the session has expired");
+    expect(output).toContain("the session has expired");
   });
 
   test("queued requests fail instead of being sent in a new session", async () => {
-    const its = await shell.connected({ out: new Output(), signal: new AbortController().signal });
+    const shellClient = await shell.connected({ out: new Output(), signal: new AbortController().signal });
     server.freeze();
     server.dropConnections();
-    await vi.waitUntil(() => its.state !== "connected", { timeout: 20_000 });
+    await vi.waitUntil(() => shellClient.state !== "connected", { timeout: 20_000 });
     const creating = shell.execute("create -e /late");
-    await vi.waitUntil(() => /retrying|waiting for a response/.test(told), { timeout: 20_000 });
-    server.expireSession(its.session.id);
+    await vi.waitUntil(() => /retrying|waiting for a response/.test(output), { timeout: 20_000 });
+    server.expireSession(shellClient.session.id);
     server.thaw();
     expect(await creating).toBe(6);
-    await shown("ls /");
+    await outputOf("ls /");
     expect(await client.exists("/late")).toBeUndefined();
   });
 });
 
 test("the shell keeps running after the server rejects addauth credentials", async () => {
   expect(await shell.execute("addauth nonsense x")).toBe(5);
-  await shown("ls /");
+  await outputOf("ls /");
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { quoted, scanned, translated, wordsOf } from "../../../src/commands/shell/words.ts";
+import { quoteWord, scanLine, translateZkCli, wordsOf } from "../../../src/commands/shell/words.ts";
 
 test.each([
   ["", []],
@@ -23,15 +23,15 @@ test.each(["get '/a", 'get "/a\\"', "get /a\\"])("wordsOf() rejects the untermin
 
 test("a quoted word parses back unchanged", () => {
   for (const word of ["/plain-1", "two words", "it's", '"', "a\\b", "$(x)", "#x", "ä😀", "a;b&c"]) {
-    expect(wordsOf(`get ${quoted(word)} x`)).toEqual(["get", word, "x"]);
+    expect(wordsOf(`get ${quoteWord(word)} x`)).toEqual(["get", word, "x"]);
   }
-  expect(quoted("/plain-1")).toBe("/plain-1");
+  expect(quoteWord("/plain-1")).toBe("/plain-1");
 });
 
 test("scanLine() returns the last word and its position, even inside quotes", () => {
-  expect(scanned("get /co")).toMatchObject({ words: ["get"], last: { text: "/co", start: 4 } });
-  expect(scanned("get ")).toMatchObject({ words: ["get"], last: { text: "", start: 4 } });
-  expect(scanned('get "/two wo')).toMatchObject({ words: ["get"], last: { text: "/two wo", start: 4 } });
+  expect(scanLine("get /co")).toMatchObject({ words: ["get"], last: { text: "/co", start: 4 } });
+  expect(scanLine("get ")).toMatchObject({ words: ["get"], last: { text: "", start: 4 } });
+  expect(scanLine('get "/two wo')).toMatchObject({ words: ["get"], last: { text: "/two wo", start: 4 } });
 });
 
 test.each([
@@ -58,9 +58,9 @@ test.each([
   [["exit"], ["quit"]],
   [["constructor"], ["constructor"]],
 ])("the zkCli.sh command %j translates to %j", (words, here) => {
-  expect(translated(words)).toEqual(here);
+  expect(translateZkCli(words)).toEqual(here);
 });
 
 test("an unsupported zkCli.sh command is rejected with an alternative", () => {
-  expect(() => translated(["setAcl", "/a", "x"])).toThrow("setAcl is not supported; use acl <path> --set <acl>");
+  expect(() => translateZkCli(["setAcl", "/a", "x"])).toThrow("setAcl is not supported; use acl <path> --set <acl>");
 });
