@@ -234,7 +234,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     ready: (_, running) => running.says("} 1\n"),
   },
   // It only keeps a client open.
-  "docs/testing/test-kit.md#hot-reload": { ready: isConnected, continues: isConnected },
+  "docs/testing/test-runners.md#hot-reload": { ready: isConnected, continues: isConnected },
   "packages/config/README.md#quorateconfig": {
     ...reports(sets("/config/orders", '{"poolSize":9,"endpoints":["newcomer"]}'), "newcomer"),
     ready: (_, running) => running.says("[ 'a' ]"),

@@ -266,11 +266,11 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     isEndless: true,
   },
-  "docs/testing/test-kit.md#hot-reload": {
+  "docs/testing/test-runners.md#hot-reload": {
     meanwhile: ({ server }) => eventually(() => server.stats.sessions === 2),
     isEndless: true,
   },
-  "docs/testing/test-kit.md#network-faults": { shows: /ConnectionLossError/ },
+  "docs/testing/real-ensembles.md#network-faults": { shows: /ConnectionLossError/ },
   "packages/config/README.md#quorateconfig": { before: poolSize, shows: /^4\n1 \[ 'a' \]\n/, isEndless: true },
   "packages/core/README.md#quoratecore": { before: znodes("/app"), shows: /^hello \d+n\n$/ },
   "packages/leader/README.md#quorateleader": { shows: /^\d+n\n$/ },
@@ -281,6 +281,6 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "packages/shards/README.md#quorateshards": { shows: /^0 \d+n\n/, isEndless: true },
   "packages/sync/README.md#quoratesync": { meanwhile: fourMembers(1), shows: /^\[\]\n$/ },
   "docs/testing/simulation.md#in-a-test-runner": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
-  "docs/testing/test-kit.md#in-vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
-  "docs/testing/test-kit.md#in-any-other-runner": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
+  "docs/testing/test-runners.md#vitest": { by: vitest, extension: ".spec.ts", shows: /1 passed/ },
+  "docs/testing/test-runners.md#other-runners": { by: [process.execPath, "--test"], shows: /^# pass 1$/m },
 };
