@@ -109,11 +109,11 @@ export class ReconnectPlan {
     this.#nextConnectAt = connectAt;
   }
 
-  #nextCandidate({ isInFlight: isUnderWay }: AttemptStatus): Candidate | undefined {
+  #nextCandidate({ isInFlight }: AttemptStatus): Candidate | undefined {
     if (this.#isRoundOver) this.#servers.startRound();
     this.#isRoundOver = false;
     let candidate = this.#servers.next();
-    while (candidate !== undefined && isUnderWay(candidate)) candidate = this.#servers.next();
+    while (candidate !== undefined && isInFlight(candidate)) candidate = this.#servers.next();
     return candidate;
   }
 }

@@ -207,8 +207,8 @@ export class Reconnector {
     if (!this.#isRunning) return undefined;
     const { server } = attempt;
     const now = timers.performance.now();
-    const { isInFlight: isUnderWay } = this.#status(now);
-    const added = addresses.filter((address) => !isUnderWay({ server, address }));
+    const { isInFlight } = this.#status(now);
+    const added = addresses.filter((address) => !isInFlight({ server, address }));
     if (added.length === 0) {
       if (attempt.stage === "resolving") this.#dismiss(attempt);
       this.#plan.failed(now);

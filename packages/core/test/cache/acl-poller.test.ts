@@ -11,7 +11,7 @@ function cacheIn(poller: AclPoller): Pollable & { readonly counts: number[] } {
   return cache;
 }
 
-it("has few caches look at more, and of many a few in turn", () => {
+it("AclPoller checks 8 znodes per poll, rotating through the caches", () => {
   const poller = new AclPoller();
   const first = cacheIn(poller);
   vi.advanceTimersByTime(5_000);
@@ -22,7 +22,7 @@ it("has few caches look at more, and of many a few in turn", () => {
   expect(others.map(({ counts }) => counts)).toEqual(Array.from({ length: 15 }, () => [1]));
 });
 
-it("has no timer once the last cache has left", () => {
+it("AclPoller stops its timer when the last cache is removed", () => {
   const poller = new AclPoller();
   const caches = [cacheIn(poller), cacheIn(poller)];
   poller.remove(caches[0] as Pollable);
@@ -31,7 +31,7 @@ it("has no timer once the last cache has left", () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it("goes round what there is at the time, none twice in one turn", () => {
+it("RoundRobin.next() cycles through the current items and returns none twice in one call", () => {
   const there = new Set(["a", "b", "c"]);
   const turns = new RoundRobin(() => there);
   expect([...turns.next(2)]).toEqual(["a", "b"]);

@@ -19,8 +19,8 @@ function found(number: number): object {
   return { op: "getData", data: new Uint8Array([number]), stat: stat({ czxid: number }) };
 }
 
-describe("reads asked for at once", () => {
-  it("travel together, and each gets its own answer", async () => {
+describe("cacheReader()", () => {
+  it("batches concurrent reads and resolves each with its own result", async () => {
     const both = Promise.all([reads.get("/a"), reads.get("/b")]);
     await settle();
     expect(link.takeLog()).toEqual(["multiRead /app/a /app/b"]);
@@ -28,7 +28,7 @@ describe("reads asked for at once", () => {
     expect((await both).map(({ data }) => data?.[0])).toEqual([1, 2]);
   });
 
-  it("are not too many for one answer", async () => {
+  it("puts at most 32 reads into one multiRead", async () => {
     const all = Promise.all(Array.from({ length: 65 }, (_, index) => reads.get(`/${index}`)));
     await settle();
     expect(link.open.map(({ operation }) => operation)).toMatchObject([
@@ -43,7 +43,7 @@ describe("reads asked for at once", () => {
     expect((await all).map(({ data }) => data?.[0])).toEqual(Array.from({ length: 65 }, (_, index) => index));
   });
 
-  it("fail each for itself, with the application's path", async () => {
+  it("rejects only the read that failed, with the application path", async () => {
     const [missing, there] = [reads.get("/a"), reads.get("/b")];
     const failure = missing.catch((error: unknown) => error);
     await settle();
@@ -52,14 +52,14 @@ describe("reads asked for at once", () => {
     expect((await there).data?.[0]).toBe(2);
   });
 
-  it("all fail when the request does", async () => {
+  it("rejects all reads of a batch when the request fails", async () => {
     const failures = Promise.all(["/a", "/b"].map((path) => reads.get(path).catch((error: unknown) => error)));
     await settle();
     await link.answer(new ConnectionLossError("lost"));
     expect(await failures).toEqual([expect.any(ConnectionLossError), expect.any(ConnectionLossError)]);
   });
 
-  it("are made one by one where the server knows no other way, from then on", async () => {
+  it("falls back to single reads once the server has rejected multiRead", async () => {
     const both = Promise.all([reads.get("/a"), reads.get("/b")]);
     await settle();
     await link.answer(new UnsupportedError("unknown"));

@@ -15,24 +15,24 @@ const removed = (node: CachedNode): CacheChange => ({ type: "removed", path: nod
 
 describe("coalesce", () => {
   it.each([
-    ["added, updated: added", [added(one), updated(one, two)], [added(two)]],
-    ["added, removed: nothing", [added(one), removed(one)], []],
-    ["updated, updated: updated from the first", [updated(one, two), updated(two, three)], [updated(one, three)]],
-    ["updated, removed: removed", [updated(one, two), removed(two)], [removed(two)]],
-    ["removed, added: updated", [removed(one), added(two)], [updated(one, two)]],
-    ["removed, added, removed: removed", [removed(one), added(two), removed(two)], [removed(two)]],
-    ["added, removed, added: added", [added(one), removed(one), added(two)], [added(two)]],
+    ["merges added and updated into added", [added(one), updated(one, two)], [added(two)]],
+    ["drops a znode that was added and then removed", [added(one), removed(one)], []],
+    ["merges two updates into one that starts from the first state", [updated(one, two), updated(two, three)], [updated(one, three)]],
+    ["merges updated and removed into removed", [updated(one, two), removed(two)], [removed(two)]],
+    ["merges removed and added into updated", [removed(one), added(two)], [updated(one, two)]],
+    ["merges removed, added and removed into removed", [removed(one), added(two), removed(two)], [removed(two)]],
+    ["merges added, removed and added into added", [added(one), removed(one), added(two)], [added(two)]],
   ] as const)("%s", (_, changes, expected) => {
     expect(coalesce(changes)).toEqual(expected);
   });
 
-  it("keeps parents around their children", () => {
+  it("adds parents before their children and removes them afterwards", () => {
     const child = cached("/a/b");
     expect(coalesce([updated(one, two), removed(child), removed(two)])).toEqual([removed(child), removed(two)]);
     expect(coalesce([added(one), added(child), updated(one, two)])).toEqual([added(two), added(child)]);
   });
 
-  it("leads from the same state to the same state, with one change for a path, and parents around their children", () => {
+  it("reaches the same final state with one change per path, for any sequence of changes", () => {
     const paths = ["/a", "/a/b", "/a/b/c", "/d"];
     const step = fc.record({ path: fc.constantFrom(...paths), put: fc.boolean() });
     fc.assert(

@@ -10,19 +10,19 @@ beforeEach(() => {
   store = new NodeStore(({ type, path }) => seen.push(`${type} ${path}`));
 });
 
-describe("put", () => {
+describe("NodeStore.put()", () => {
   it.each([
     ["the same state", cached("/a", 5, 7), false, true],
     ["a newer state", cached("/a", 5, 8), true, true],
     ["an older state", cached("/a", 5, 6), false, false],
     ["a later znode of the same path", cached("/a", 9, 9), true, true],
     ["an earlier znode of the same path", cached("/a", 3, 8), false, false],
-  ])("of %s", (_, next, isTold, isKept) => {
+  ])("keeps the newer state when given %s", (_, next, isReported, isKept) => {
     const first = cached("/a", 5, 7);
     store.put(first);
     seen = [];
     store.put(next);
-    expect(seen).toEqual(isTold ? ["updated /a"] : []);
+    expect(seen).toEqual(isReported ? ["updated /a"] : []);
     expect(store.get("/a")).toBe(isKept ? next : first);
   });
 
@@ -30,14 +30,14 @@ describe("put", () => {
     ["an older state", cached("/a", 5, 6)],
     ["an earlier znode of the same path", cached("/a", 3, 8)],
     ["another ensemble's state with the same zxids", cached("/a", 5, 7, 1)],
-  ])("of %s that counts all the same", (_, next) => {
+  ])("accepts %s if mayBeOlder is set", (_, next) => {
     store.put(cached("/a", 5, 7));
     store.put(next, true);
     expect(seen).toEqual(["added /a", "updated /a"]);
     expect(store.get("/a")).toBe(next);
   });
 
-  it("enters the name with the parent", () => {
+  it("indexes the znode's name under its parent", () => {
     for (const path of ["/", "/a", "/a/b", "/a/c"]) store.put(cached(path));
     store.put(cached("/a/c", 2));
     expect(store.names("/")).toEqual(["a"]);
@@ -47,8 +47,8 @@ describe("put", () => {
   });
 });
 
-describe("remove", () => {
-  it("takes everything below with it, deepest first", () => {
+describe("NodeStore.remove()", () => {
+  it("removes all descendants, deepest first", () => {
     for (const path of ["/a", "/a/b", "/a/b/c", "/ab"]) store.put(cached(path));
     seen = [];
     store.remove("/a");
@@ -58,7 +58,7 @@ describe("remove", () => {
     expect(store.names("/a/b")).toEqual([]);
   });
 
-  it("takes what is below a znode that is not held", () => {
+  it("removes the descendants of a znode that is not stored itself", () => {
     store.put(cached("/a/b"));
     store.remove("/a");
     expect(store.size).toBe(0);

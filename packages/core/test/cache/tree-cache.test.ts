@@ -23,10 +23,10 @@ beforeEach(() => {
 
 afterEach(() => hub.close(new ClosedError("the test is over")));
 
-/** The server's state, from which the answers are made. */
+/** The server state from which the responses are built. */
 type Tree = Record<string, Stat>;
 
-const caller = {
+const executor = {
   chroot: chroot("/"),
   call: ((operation: Operation) => link.request(operation)) as never,
 };
@@ -50,21 +50,21 @@ function znodeIn(tree: Tree, path: string): object | undefined {
   return { data: null, stat: { ...found, numChildren: children.length }, children };
 }
 
-/** Answers the oldest request as a server with this state would. */
-async function answer(tree: Tree): Promise<void> {
+/** Responds to the oldest request like a server in this state. */
+async function respond(tree: Tree): Promise<void> {
   const operation = link.open[0]?.operation;
-  if (operation === undefined) throw new Error("nothing was asked");
+  if (operation === undefined) throw new Error("no request is pending");
   await link.answer(replyTo(operation, tree));
 }
 
-async function answerAll(tree: Tree): Promise<void> {
-  while (link.open.length > 0) await answer(tree);
+async function respondToAll(tree: Tree): Promise<void> {
+  while (link.open.length > 0) await respond(tree);
 }
 
 async function open(tree: Tree, maxDepth?: number): Promise<TreeCache> {
-  const opening = openCache(cacheReader(caller, sharedBy(hub)), "/r", { maxDepth });
+  const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r", { maxDepth });
   await settle();
-  await answerAll(tree);
+  await respondToAll(tree);
   const cache = await opening;
   const read = async (): Promise<void> => {
     for await (const { type, path, node } of cache.changes()) seen.push(`${type} ${path} ${node.stat.mzxid}`);
@@ -74,7 +74,7 @@ async function open(tree: Tree, maxDepth?: number): Promise<TreeCache> {
   return cache;
 }
 
-async function tell(type: WatchEventType, path: string): Promise<void> {
+async function dispatch(type: WatchEventType, path: string): Promise<void> {
   hub.dispatch({ type, path, zxid: -1n });
   await settle();
 }
@@ -88,36 +88,36 @@ async function reconnect(): Promise<void> {
 
 const [root, a, b] = [stat({ czxid: 1 }), stat({ czxid: 2 }), stat({ czxid: 3 })];
 
-describe("opening", () => {
-  it("reads after the watch is armed, everything of one level in one go, and lists only what has children", async () => {
-    const opening = openCache(cacheReader(caller, sharedBy(hub)), "/r");
+describe("openCache()", () => {
+  it("arms the watch first, batches the reads of each level, and lists only znodes with children", async () => {
+    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r");
     const tree = { "/r": root, "/r/a": a, "/r/b": b, "/r/b/c": b };
     expect(link.takeLog()).toEqual(["addWatch /r recursive"]);
-    await answer(tree);
+    await respond(tree);
     expect(link.takeLog()).toEqual(["getChildren2 /r"]);
-    await answer(tree);
+    await respond(tree);
     expect(link.takeLog()).toEqual(["multiRead /r /r/a /r/b"]);
-    await answer(tree);
+    await respond(tree);
     expect(link.takeLog()).toEqual(["getChildren2 /r/b"]);
-    await answerAll(tree);
+    await respondToAll(tree);
     expect([...(await opening).entries()].map(([path]) => path)).toEqual(["/r", "/r/a", "/r/b", "/r/b/c"]);
   });
 
   it("keeps no more than 512 requests in flight", async () => {
     const tree: Tree = { "/r": root };
     for (let i = 0; i < 1_000; i++) tree[`/r/${i}`] = tree[`/r/${i}/below`] = a;
-    const opening = openCache(cacheReader(caller, sharedBy(hub)), "/r");
+    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r");
     let most = 0;
     while (link.open.length > 0) {
       most = Math.max(most, link.open.length);
-      await answer(tree);
+      await respond(tree);
     }
     expect((await opening).size).toBe(2_001);
     expect(most).toBe(512);
   });
 
-  it("fails with a refusal that is not to be waited out, and takes the watch back", async () => {
-    const opening = openCache(cacheReader(caller, sharedBy(hub)), "/r");
+  it("rejects on a permanent error and removes its watch", async () => {
+    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r");
     await settle();
     await link.answer();
     const failed = expect(opening).rejects.toThrow("much");
@@ -126,8 +126,8 @@ describe("opening", () => {
     expect(link.log.at(-1)).toBe("removeWatches /r any");
   });
 
-  it("fails where the watch is refused", async () => {
-    const opening = openCache(cacheReader(caller, sharedBy(hub)), "/r");
+  it("rejects if the server rejects the watch", async () => {
+    const opening = openCache(cacheReader(executor, sharedBy(hub)), "/r");
     await settle();
     const failed = expect(opening).rejects.toThrow(NoAuthError);
     await link.answer(new NoAuthError(-102));
@@ -135,94 +135,94 @@ describe("opening", () => {
   });
 });
 
-describe("a change", () => {
-  it("is what a read sent after the event finds", async () => {
+describe("a tree cache that receives an event", () => {
+  it("stores the result of a read sent after the event", async () => {
     const cache = await open({ "/r": root });
-    await tell("created", "/r/a");
-    await tell("dataChanged", "/r");
+    await dispatch("created", "/r/a");
+    await dispatch("dataChanged", "/r");
     expect(link.takeLog()).toEqual(["getData /r/a", "getData /r"]);
-    await answerAll({ "/r": stat({ czxid: 1, mzxid: 9 }), "/r/a": a });
+    await respondToAll({ "/r": stat({ czxid: 1, mzxid: 9 }), "/r/a": a });
     expect(seen).toEqual(["added /r/a 2", "updated /r 9"]);
     expect(cache.stale).toBe(false);
   });
 
-  it("during a read leads to another one after it", async () => {
+  it("reads again if the event arrives during a read", async () => {
     const cache = await open({ "/r": root });
-    for (let i = 0; i < 3; i++) await tell("dataChanged", "/r");
+    for (let i = 0; i < 3; i++) await dispatch("dataChanged", "/r");
     expect(link.takeLog()).toEqual(["getData /r"]);
-    await answer({ "/r": stat({ czxid: 1, mzxid: 7 }) });
+    await respond({ "/r": stat({ czxid: 1, mzxid: 7 }) });
     expect(link.takeLog()).toEqual(["getData /r"]);
-    await answer({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    await respond({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     expect(link.open).toEqual([]);
     expect(seen).toEqual(["updated /r 7", "updated /r 9"]);
     expect(cache.get("/r")?.stat.mzxid).toBe(9n);
   });
 
-  it("told as a deletion after the znode has come back removes nothing", async () => {
+  it("removes nothing on a delete event if the znode has already been recreated", async () => {
     const cache = await open({ "/r": root, "/r/a": a });
-    await tell("deleted", "/r/a");
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 8 }) });
+    await dispatch("deleted", "/r/a");
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 8 }) });
     expect(seen).toEqual(["updated /r/a 8"]);
     expect(cache.children()).toEqual(["a"]);
   });
 
-  it("of an older state than the one held is none", async () => {
+  it("ignores a state that is older than the cached one", async () => {
     await open({ "/r": stat({ czxid: 1, mzxid: 9 }) });
-    await tell("dataChanged", "/r");
-    await answerAll({ "/r": stat({ czxid: 1, mzxid: 8 }) });
+    await dispatch("dataChanged", "/r");
+    await respondToAll({ "/r": stat({ czxid: 1, mzxid: 8 }) });
     expect(seen).toEqual([]);
   });
 
-  it("that removes a znode removes what is below it, deepest first", async () => {
+  it("removes a deleted znode's descendants, deepest first", async () => {
     await open({ "/r": root, "/r/a": a, "/r/a/b": b });
-    await tell("deleted", "/r/a");
-    await answerAll({ "/r": root });
+    await dispatch("deleted", "/r/a");
+    await respondToAll({ "/r": root });
     expect(seen).toEqual(["removed /r/a/b 3", "removed /r/a 2"]);
   });
 
-  it("of a znode for another of the same path compares what is below it", async () => {
+  it("compares the descendants of a recreated znode", async () => {
     await open({ "/r": root, "/r/a": a, "/r/a/old": b });
-    await tell("created", "/r/a");
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 7 }), "/r/a/new": stat({ czxid: 8 }) });
+    await dispatch("created", "/r/a");
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 7 }), "/r/a/new": stat({ czxid: 8 }) });
     expect(seen).toEqual(["updated /r/a 7", "removed /r/a/old 3", "added /r/a/new 8"]);
   });
 
-  it("adds no child before its parent", async () => {
+  it("never adds a child before its parent", async () => {
     const tree = { "/r": root, "/r/a": a, "/r/a/b": b };
     await open({ "/r": root });
-    await tell("created", "/r/a");
-    await tell("created", "/r/a");
-    await tell("created", "/r/a/b");
+    await dispatch("created", "/r/a");
+    await dispatch("created", "/r/a");
+    await dispatch("created", "/r/a/b");
     // The first read of the parent came too early.
-    await answer({ "/r": root });
-    await answerAll(tree);
+    await respond({ "/r": root });
+    await respondToAll(tree);
     expect(seen).toEqual(["added /r/a 2", "added /r/a/b 3"]);
   });
 
-  it("below the depth that is kept is none", async () => {
+  it("ignores changes below maxDepth", async () => {
     const cache = await open({ "/r": root, "/r/a": a, "/r/a/b": b }, 1);
-    await tell("dataChanged", "/r/a/b");
+    await dispatch("dataChanged", "/r/a/b");
     expect(link.open).toEqual([]);
     expect(cache.size).toBe(2);
   });
 
-  it("to a znode that may not be read any more: what was read last stays, and is stale", async () => {
+  it("keeps the last state of a znode that becomes unreadable, and reports stale", async () => {
     const tree = { "/r": root, "/r/a": a };
     const cache = await open(tree);
-    await tell("dataChanged", "/r/a");
+    await dispatch("dataChanged", "/r/a");
     await link.answer(new NoAuthError(-102));
     expect(seen).toEqual(["updated /r/a 2"]);
     expect(cache.get("/r/a")).toMatchObject({ stat: tree["/r/a"], unreadable: true });
     expect([cache.stale, cache.unreadable]).toEqual([true, ["/r/a"]]);
-    await tell("dataChanged", "/r/a");
-    await answerAll(tree);
+    await dispatch("dataChanged", "/r/a");
+    await respondToAll(tree);
     expect(seen).toEqual(["updated /r/a 2", "updated /r/a 2"]);
     expect([cache.stale, cache.unreadable]).toEqual([false, []]);
   });
 });
 
-describe("after a gap", () => {
-  it("all is compared, and only what differs is read", async () => {
+describe("a tree cache after a reconnect", () => {
+  it("compares all znodes and reads only those that differ", async () => {
     const cache = await open({ "/r": root, "/r/a": a, "/r/b": b });
     await link.disconnect();
     expect(cache.stale).toBe(true);
@@ -230,7 +230,7 @@ describe("after a gap", () => {
     hub.connected(link);
     await settle();
     const now = { "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }), "/r/c": stat({ czxid: 7 }) };
-    await answerAll(now);
+    await respondToAll(now);
     expect(link.takeLog()).toEqual([
       "sync /r",
       "getChildren2 /r",
@@ -242,60 +242,60 @@ describe("after a gap", () => {
     expect(cache.stale).toBe(false);
   });
 
-  it("the cache takes restored data at its next poll if the sync has failed", async () => {
+  it("picks up restored data at the next poll if the sync failed", async () => {
     vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
     onTestFinished(() => void vi.useRealTimers());
     const restored = { "/r": stat({ czxid: 1, mzxid: 2 }) };
     await open({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     await reconnect();
     await link.answer(new ConnectionLossError("lost"));
-    await answerAll(restored);
+    await respondToAll(restored);
     expect(seen).toEqual([]);
     vi.advanceTimersByTime(5_000);
     await settle();
-    await answerAll(restored);
+    await respondToAll(restored);
     expect(seen).toEqual(["updated /r 2"]);
   });
 
-  it("it is stale until everything was compared", async () => {
+  it("stays stale until all znodes have been compared", async () => {
     const cache = await open({ "/r": root, "/r/a": a });
     await reconnect();
     while (link.open.length > 0) {
       expect(cache.stale).toBe(true);
-      await answer({ "/r": root, "/r/a": stat({ czxid: 9 }) });
+      await respond({ "/r": root, "/r/a": stat({ czxid: 9 }) });
     }
     expect(cache.stale).toBe(false);
   });
 
-  it("a read that was lost is made again, though the caller's retries had given up", async () => {
+  it("retries a read that failed with a connection loss", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const cache = await open({ "/r": root });
-    await tell("dataChanged", "/r");
+    await dispatch("dataChanged", "/r");
     await link.answer(new ConnectionLossError("lost"));
     expect(link.open).toEqual([]);
     vi.advanceTimersByTime(500);
     await settle();
-    await answerAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    await respondToAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     expect(seen).toEqual(["updated /r 9"]);
     await cache.close();
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it("another gap during the comparison starts it anew", async () => {
+  it("restarts the comparison after another reconnect", async () => {
     const cache = await open({ "/r": root, "/r/a": a });
     await reconnect();
-    await answer({ "/r": root });
+    await respond({ "/r": root });
     await reconnect();
     expect(cache.stale).toBe(true);
-    await answerAll({ "/r": root });
+    await respondToAll({ "/r": root });
     await settle();
-    await answerAll({ "/r": root });
+    await respondToAll({ "/r": root });
     expect(seen).toEqual(["removed /r/a 2"]);
     expect(cache.stale).toBe(false);
   });
 
-  it("what a server that has synchronised holds is the truth, be it older: of an ensemble set up anew", async () => {
+  it("accepts older zxids from a synced server, as after the ensemble was recreated", async () => {
     const tree = { "/r": stat({ czxid: 50 }), "/r/a": stat({ czxid: 60, mzxid: 70 }), "/r/b": stat({ czxid: 80 }) };
     const cache = await open(tree);
     await reconnect();
@@ -304,45 +304,45 @@ describe("after a gap", () => {
       "/r/a": stat({ czxid: 3, mzxid: 4 }),
       "/r/b": { ...tree["/r/b"], mtime: 9n },
     };
-    for (let turn = 0; turn < 20 && link.open.length > 0; turn++) await answer(now);
+    for (let turn = 0; turn < 20 && link.open.length > 0; turn++) await respond(now);
     expect(link.open).toEqual([]);
     expect(Object.fromEntries([...cache.entries()].map(([path, node]) => [path, node.stat]))).toEqual(now);
     expect(seen).toEqual(["updated /r 2", "updated /r/a 4", "updated /r/b 80"]);
     expect(cache.stale).toBe(false);
   });
 
-  it("a read that a next session's server answers, before that has synchronised, takes nothing back", async () => {
+  it("ignores an older state from a new session's server that has not synced yet", async () => {
     const cache = await open({ "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }) });
     await reconnect();
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }) });
-    await tell("dataChanged", "/r/a");
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }) });
+    await dispatch("dataChanged", "/r/a");
     hub.sessionEnded();
-    await answer({ "/r/a": stat({ czxid: 2, mzxid: 5 }) });
+    await respond({ "/r/a": stat({ czxid: 2, mzxid: 5 }) });
     expect(seen).toEqual([]);
     expect(cache.get("/r/a")?.stat.mzxid).toBe(9n);
   });
 
-  it("an older state at a server that cannot synchronise is none, and looked at once", async () => {
+  it("ignores an older state from a server that cannot sync, and does not loop on it", async () => {
     const cache = await open({ "/r": root, "/r/a": stat({ czxid: 9 }) });
     await reconnect();
     await link.answer(new NoAuthError(-102));
-    for (let turn = 0; turn < 20 && link.open.length > 0; turn++) await answer({ "/r": root, "/r/a": a });
+    for (let turn = 0; turn < 20 && link.open.length > 0; turn++) await respond({ "/r": root, "/r/a": a });
     expect(link.open).toEqual([]);
     expect(seen).toEqual([]);
     expect(cache.stale).toBe(false);
   });
 
-  it("a server that cannot synchronise is compared with as it is", async () => {
+  it("completes the comparison even if the server cannot sync", async () => {
     const cache = await open({ "/r": root });
     await reconnect();
     await link.answer(new NoAuthError(-102));
-    await answerAll({ "/r": root });
+    await respondToAll({ "/r": root });
     expect(cache.stale).toBe(false);
   });
 });
 
-describe("the end", () => {
-  it("comes with the server's refusal to arm the watch in a new session: the readers of changes get it", async () => {
+describe("a tree cache that ends", () => {
+  it("makes changes() throw if the server rejects the watch in a new session", async () => {
     const cache = await open({ "/r": root });
     const changes = cache.changes();
     await link.end();
@@ -356,7 +356,7 @@ describe("the end", () => {
     expect(cache.size).toBe(1);
   });
 
-  it("finishes the changes that are being read, and those read later", async () => {
+  it("ends current and future changes() iterators on close()", async () => {
     const cache = await open({ "/r": root });
     const changes = cache.changes();
     await cache.close();
@@ -366,13 +366,13 @@ describe("the end", () => {
   });
 });
 
-describe("the changes", () => {
-  it("nobody reads are merged beyond 1024, and each reader gets its own", async () => {
+describe("changes()", () => {
+  it("merges unread changes beyond 1024, separately for each iterator", async () => {
     const cache = await open({ "/r": root });
     const slow = cache.changes();
     for (let zxid = 2; zxid <= 1_200; zxid++) {
-      await tell("dataChanged", "/r");
-      await answerAll({ "/r": stat({ czxid: 1, mzxid: zxid }) });
+      await dispatch("dataChanged", "/r");
+      await respondToAll({ "/r": stat({ czxid: 1, mzxid: zxid }) });
     }
     expect(seen).toHaveLength(1_199);
     const first = (await slow.next()).value;
@@ -383,7 +383,7 @@ describe("the changes", () => {
     });
   });
 
-  it("finish with the signal and with a break", async () => {
+  it("ends when the signal aborts or the loop breaks", async () => {
     const cache = await open({ "/r": root });
     const controller = new AbortController();
     const changes = cache.changes({ signal: controller.signal });
@@ -391,9 +391,9 @@ describe("the changes", () => {
     controller.abort();
     expect((await waiting).done).toBe(true);
     expect((await cache.changes({ signal: controller.signal }).next()).done).toBe(true);
-    await tell("dataChanged", "/r");
+    await dispatch("dataChanged", "/r");
     const broken = cache.changes();
-    await answerAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    await respondToAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     for await (const change of broken) {
       expect(change.type).toBe("updated");
       break;
@@ -402,8 +402,8 @@ describe("the changes", () => {
   });
 });
 
-describe("what is pending", () => {
-  /** Whether it has resolved, macrotasks later. */
+describe("pending and settled()", () => {
+  /** Whether the promise resolves within a few turns of the event loop. */
   async function isSettled(promise: Promise<void>): Promise<boolean> {
     let isDone = false;
     void promise.then(() => {
@@ -413,7 +413,7 @@ describe("what is pending", () => {
     return isDone;
   }
 
-  it("is settled once all that was heard of has been read, also what came together with the last answer", async () => {
+  it("settled() resolves once all reported changes are read, including one that arrives with the last response", async () => {
     const cache = await open({ "/r": root, "/r/a": a, "/r/b": b });
     expect([cache.pending, await isSettled(cache.settled())]).toEqual([false, true]);
     const changed = { "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }), "/r/b": stat({ czxid: 3, mzxid: 9 }) };
@@ -421,18 +421,18 @@ describe("what is pending", () => {
     await settle();
     const settled = cache.settled();
     expect([cache.pending, await isSettled(settled)]).toEqual([true, false]);
-    // The event of the second znode comes just before the answer for the first.
+    // The second znode's event arrives just before the response for the first.
     hub.dispatch({ type: "dataChanged", path: "/r/b", zxid: -1n });
-    await answer(changed);
+    await respond(changed);
     expect(await isSettled(settled)).toBe(false);
-    await answerAll(changed);
+    await respondToAll(changed);
     expect([await isSettled(settled), cache.pending]).toEqual([true, false]);
     expect(cache.get("/r/b")?.stat.mzxid).toBe(9n);
   });
 
-  it("stays so while no server is connected, until everything was compared", async () => {
+  it("settled() waits through a disconnect until the resync is complete", async () => {
     const cache = await open({ "/r": root, "/r/a": a });
-    await tell("dataChanged", "/r/a");
+    await dispatch("dataChanged", "/r/a");
     await link.disconnect();
     const settled = cache.settled();
     expect(await isSettled(settled)).toBe(false);
@@ -440,13 +440,13 @@ describe("what is pending", () => {
     hub.connected(link);
     await settle();
     expect(await isSettled(settled)).toBe(false);
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }) });
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 2, mzxid: 9 }) });
     expect(await isSettled(settled)).toBe(true);
   });
 
-  it("is nothing any more at the end", async () => {
+  it("close() clears pending and resolves settled()", async () => {
     const cache = await open({ "/r": root });
-    await tell("dataChanged", "/r");
+    await dispatch("dataChanged", "/r");
     const settled = cache.settled();
     await cache.close();
     expect([cache.pending, await isSettled(settled)]).toEqual([false, true]);

@@ -2,14 +2,14 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { WorkQueue } from "../../src/cache/work-queue.ts";
 import { settle } from "../watch/fake-link.ts";
 
-let begun: string[];
+let started: string[];
 let rounds: number;
 let idle: number;
 let open: Map<string, { finish(): Promise<void>; fail(): Promise<void> }>;
 let queue: WorkQueue<"read" | "list">;
 
 function make(concurrency = 2): void {
-  begun = [];
+  started = [];
   rounds = 0;
   idle = 0;
   open = new Map();
@@ -20,7 +20,7 @@ function make(concurrency = 2): void {
     idle: () => idle++,
     work: (kind, path) =>
       new Promise((resolve, reject) => {
-        begun.push(`${kind} ${path}`);
+        started.push(`${kind} ${path}`);
         open.set(path, {
           finish: () => (resolve(), settle()),
           fail: () => (reject(new Error("no")), settle()),
@@ -34,15 +34,15 @@ beforeEach(() => make());
 const finish = (path: string) => open.get(path)?.finish();
 const fail = (path: string) => open.get(path)?.fail();
 
-describe("a work queue", () => {
-  it("begins in order, at once, no more than its concurrency", async () => {
+describe("WorkQueue", () => {
+  it("starts work immediately and in order, up to its concurrency limit", async () => {
     for (const path of ["/a", "/b", "/c", "/d"]) queue.add("read", path, false);
-    expect(begun).toEqual(["read /a", "read /b"]);
+    expect(started).toEqual(["read /a", "read /b"]);
     await finish("/b");
-    expect(begun).toEqual(["read /a", "read /b", "read /c"]);
+    expect(started).toEqual(["read /a", "read /b", "read /c"]);
   });
 
-  it("does what is asked for again while it waits once, while it runs once more", async () => {
+  it("deduplicates queued work, and reruns work that is added again while running", async () => {
     make(1);
     queue.add("read", "/a", false);
     for (let i = 0; i < 3; i++) queue.add("read", "/a", false);
@@ -51,17 +51,17 @@ describe("a work queue", () => {
     await finish("/b");
     await finish("/a");
     await settle();
-    expect(begun).toEqual(["read /a", "read /b", "read /a"]);
+    expect(started).toEqual(["read /a", "read /b", "read /a"]);
     expect(queue.has("read", "/a")).toBe(false);
   });
 
-  it("keeps different work on one path apart", () => {
+  it("treats different kinds of work on one path separately", () => {
     queue.add("read", "/a", false);
     queue.add("list", "/a", false);
-    expect(begun).toEqual(["read /a", "list /a"]);
+    expect(started).toEqual(["read /a", "list /a"]);
   });
 
-  it("tells of a round when all of it is done, however much else there is", async () => {
+  it("calls roundDone() when the round's work is done, regardless of other work", async () => {
     make(10);
     queue.add("list", "/a", true);
     queue.add("read", "/other", false);
@@ -70,7 +70,7 @@ describe("a work queue", () => {
     await finish("/a");
     expect(rounds).toBe(0);
     await finish("/b");
-    // The run that had begun when the round asked does not count.
+    // A run that had already started when the round added the work does not count.
     expect(rounds).toBe(0);
     await finish("/b");
     expect(rounds).toBe(1);
@@ -80,36 +80,36 @@ describe("a work queue", () => {
     expect(rounds).toBe(2);
   });
 
-  it("tries what failed again after a while, and the round waits for it", async () => {
+  it("retries failed work after the delay, and the round waits for it", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     queue.add("read", "/a", true);
     queue.add("read", "/a", true);
     await fail("/a");
-    expect([begun.length, rounds]).toEqual([1, 0]);
+    expect([started.length, rounds]).toEqual([1, 0]);
     vi.advanceTimersByTime(100);
-    expect(begun).toEqual(["read /a", "read /a"]);
+    expect(started).toEqual(["read /a", "read /a"]);
     await finish("/a");
     expect(rounds).toBe(1);
     vi.advanceTimersByTime(1_000);
-    expect(begun).toHaveLength(2);
+    expect(started).toHaveLength(2);
   });
 
-  it("tries what failed again when told to, or when it is asked for", async () => {
+  it("retries failed work immediately on retryNow() or when it is added again", async () => {
     for (const path of ["/a", "/b"]) {
       queue.add("read", path, true);
       await fail(path);
     }
     queue.add("read", "/a", false);
-    expect(begun.slice(2)).toEqual(["read /a"]);
+    expect(started.slice(2)).toEqual(["read /a"]);
     queue.retryNow();
-    expect(begun.slice(3)).toEqual(["read /b"]);
+    expect(started.slice(3)).toEqual(["read /b"]);
     await finish("/a");
     await finish("/b");
     expect(rounds).toBe(1);
   });
 
-  it("does nothing after close", async () => {
+  it("starts no work after close()", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     for (const path of ["/a", "/b", "/c"]) queue.add("read", path, true);
@@ -119,11 +119,11 @@ describe("a work queue", () => {
     await finish("/b");
     await fail("/c");
     vi.advanceTimersByTime(1_000);
-    expect(begun).toEqual(["read /a", "read /b", "read /c"]);
+    expect(started).toEqual(["read /a", "read /b", "read /c"]);
     expect([rounds, vi.getTimerCount()]).toEqual([0, 0]);
   });
 
-  it("is idle when nothing waits, runs, or is to be tried again", async () => {
+  it("is idle only when no work is queued, running or waiting for a retry", async () => {
     expect(queue.isIdle).toBe(true);
     queue.add("read", "/a", false);
     queue.add("read", "/b", true);

@@ -33,16 +33,16 @@ async function listening(server: Server, host: string = "127.0.0.1"): Promise<nu
 
 interface Dialled {
   readonly stream: ByteStream;
-  readonly told: string[];
-  /** What the server sent. */
+  readonly eventLog: string[];
+  /** The data that the server sent. */
   readonly received: () => string;
-  /** Settles with the stream's first word: `open`, or why it was closed. */
+  /** Resolves with the stream's first event: `open`, or the cause of the close. */
   readonly outcome: Promise<"open" | Error>;
   readonly closed: Promise<Error>;
 }
 
 function dial(port: number, options: { host?: string; address?: string; tls?: TlsOptions } = {}): Dialled {
-  const told: string[] = [];
+  const eventLog: string[] = [];
   const chunks: Uint8Array[] = [];
   let settle: (outcome: "open" | Error) => void = () => {};
   let settleClosed: (cause: Error) => void = () => {};
@@ -54,24 +54,24 @@ function dial(port: number, options: { host?: string; address?: string; tls?: Tl
   });
   const events: StreamEvents = {
     open: () => {
-      told.push("open");
+      eventLog.push("open");
       settle("open");
     },
     data: (chunk) => {
-      told.push("data");
+      eventLog.push("data");
       chunks.push(chunk);
     },
     close: (cause) => {
-      told.push("close");
+      eventLog.push("close");
       settle(cause);
       settleClosed(cause);
     },
   };
   const { address = "127.0.0.1", host = address, tls } = options;
   const stream = netTransport.connect({ host, address, port, tls }, events);
-  expect(told).toEqual([]);
+  expect(eventLog).toEqual([]);
   cleanups.push(() => stream.destroy());
-  return { stream, told, outcome, closed, received: () => Buffer.concat(chunks).toString() };
+  return { stream, eventLog, outcome, closed, received: () => Buffer.concat(chunks).toString() };
 }
 
 async function until(condition: () => boolean): Promise<void> {
@@ -83,8 +83,8 @@ function echo(socket: Socket): void {
   socket.pipe(socket);
 }
 
-describe("the TCP transport", () => {
-  it("carries bytes both ways, over IPv4, and IPv6 where the machine has it", async () => {
+describe("netTransport over TCP", () => {
+  it("sends and receives bytes over IPv4, and over IPv6 if available", async () => {
     const hasIpv6 = Object.values(networkInterfaces()).some((found) => found?.some(({ address }) => address === "::1"));
     for (const address of hasIpv6 ? ["127.0.0.1", "::1"] : ["127.0.0.1"]) {
       const dialled = dial(await listening(createServer(echo), address), { address });
@@ -94,16 +94,16 @@ describe("the TCP transport", () => {
     }
   });
 
-  it("tells why a connection was refused", async () => {
+  it("reports ECONNREFUSED for a closed port", async () => {
     const server = createServer();
     const port = await listening(server);
     await new Promise((resolve) => server.close(resolve));
-    const { outcome, told } = dial(port);
+    const { outcome, eventLog } = dial(port);
     expect(await outcome).toMatchObject({ code: "ECONNREFUSED" });
-    expect(told).toEqual(["close"]);
+    expect(eventLog).toEqual(["close"]);
   });
 
-  it("tells that the server has hung up, and how", async () => {
+  it("reports whether the server closed or reset the connection", async () => {
     const ending = dial(await listening(createServer((socket) => socket.end("bye"))));
     expect((await ending.closed).message).toBe("the server closed the connection");
     expect(ending.received()).toBe("bye");
@@ -111,7 +111,7 @@ describe("the TCP transport", () => {
     expect(await resetting.closed).toMatchObject({ code: "ECONNRESET" });
   });
 
-  it("tells so even while bytes wait for a server that does not read", async () => {
+  it("reports the close even while unsent bytes are queued", async () => {
     let socket: Socket | undefined;
     const port = await listening(
       createServer({ pauseOnConnect: true }, (accepted) => {
@@ -126,28 +126,28 @@ describe("the TCP transport", () => {
     expect((await closed).message).toBe("the server closed the connection");
   });
 
-  it("says nothing more once it is destroyed", async () => {
+  it("emits no events after destroy()", async () => {
     const port = await listening(createServer(echo));
-    const { stream, outcome, told } = dial(port);
+    const { stream, outcome, eventLog } = dial(port);
     await outcome;
     stream.write(Buffer.from("hello"));
     stream.destroy();
     stream.destroy();
     stream.write(Buffer.from("too late"));
-    const unborn = dial(port);
-    unborn.stream.destroy();
+    const unopened = dial(port);
+    unopened.stream.destroy();
     const other = dial(port);
     await other.outcome;
     await new Promise((resolve) => setTimeout(resolve, 20));
-    expect(told).toEqual(["open"]);
-    expect(unborn.told).toEqual([]);
+    expect(eventLog).toEqual(["open"]);
+    expect(unopened.eventLog).toEqual([]);
   });
 });
 
-describe("the TLS transport", () => {
+describe("netTransport over TLS", () => {
   const secureServer = (): Server => createTlsServer({ cert, key }, echo);
 
-  it("verifies the host of the connect string, whatever address it has", async () => {
+  it("verifies the certificate against the connect string's host, not its address", async () => {
     const port = await listening(secureServer());
     for (const host of ["localhost", "127.0.0.1"]) {
       const dialled = dial(port, { host, tls: { ca: cert } });
@@ -157,13 +157,13 @@ describe("the TLS transport", () => {
     }
   });
 
-  it("leaves out the dot at the end of a fully qualified name, in SNI and in what it verifies", async () => {
-    const asked: string[] = [];
+  it("strips the trailing dot of a fully qualified name for SNI and verification", async () => {
+    const sniNames: string[] = [];
     const server = createTlsServer({
       cert,
       key,
       SNICallback: (name, done) => {
-        asked.push(name);
+        sniNames.push(name);
         done(null);
       },
     });
@@ -171,26 +171,26 @@ describe("the TLS transport", () => {
     expect(await dial(port, { host: "localhost.", tls: { ca: cert } }).outcome).toBe("open");
     const tls = { ca: cert, servername: "localhost." };
     expect(await dial(port, { host: "zk.test", tls }).outcome).toBe("open");
-    expect(asked).toEqual(["localhost", "localhost"]);
+    expect(sniNames).toEqual(["localhost", "localhost"]);
   });
 
   it.each<[string, string, TlsOptions, object]>([
     ["an unknown authority", "localhost", {}, { code: "DEPTH_ZERO_SELF_SIGNED_CERT" }],
     ["another host", "zk.test", { ca: cert }, { code: "ERR_TLS_CERT_ALTNAME_INVALID" }],
     [
-      "another name asked for",
+      "a host other than servername",
       "localhost",
       { ca: cert, servername: "zk.test" },
       { code: "ERR_TLS_CERT_ALTNAME_INVALID" },
     ],
-  ])("refuses a certificate of %s", async (_, host, tls, failure) => {
+  ])("rejects a certificate of %s", async (_, host, tls, failure) => {
     const port = await listening(secureServer());
-    const { outcome, told } = dial(port, { host, tls });
+    const { outcome, eventLog } = dial(port, { host, tls });
     expect(await outcome).toMatchObject(failure);
-    expect(told).toEqual(["close"]);
+    expect(eventLog).toEqual(["close"]);
   });
 
-  it("does so whatever the environment says, unless told otherwise in code", async () => {
+  it("ignores NODE_TLS_REJECT_UNAUTHORIZED but honours the TLS options", async () => {
     const port = await listening(secureServer());
     const before = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
     process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
@@ -211,18 +211,18 @@ describe("the TLS transport", () => {
     await until(() => dialled.received() === "hello");
   });
 
-  it("fails against a server that speaks plain TCP and hangs up", async () => {
+  it("fails against a plaintext server that closes the connection", async () => {
     const port = await listening(createServer((socket) => socket.on("data", () => socket.end())));
     expect(await dial(port, { host: "localhost", tls: { ca: cert } }).outcome).toBeInstanceOf(Error);
   });
 
-  it("refuses a broken certificate at once", () => {
+  it("throws synchronously on a malformed certificate", () => {
     expect(() => dial(1, { tls: { cert: "nonsense", key } })).toThrow(/PEM/);
   });
 });
 
-describe("resolving", () => {
-  it("gives every address of a name, and IP addresses as they are", async () => {
+describe("netTransport.resolve()", () => {
+  it("returns all addresses of a name, and IP addresses unchanged", async () => {
     const addresses = await netTransport.resolve("localhost");
     expect(addresses.length).toBeGreaterThan(0);
     for (const address of addresses) expect(["127.0.0.1", "::1"]).toContain(address);

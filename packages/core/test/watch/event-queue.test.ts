@@ -18,8 +18,8 @@ function make(limit = 3, compact = (items: readonly number[]) => items.filter((i
 const end = { done: true, value: undefined };
 const item = (value: number) => ({ done: false, value });
 
-describe("an event queue", () => {
-  it("gives items in order to readers who come before and after them", async () => {
+describe("EventQueue", () => {
+  it("delivers items in order, whether next() is called before or after push()", async () => {
     const { queue, taken } = make();
     const early = [queue.next(), queue.next()];
     for (const value of [1, 2, 3]) queue.push(value);
@@ -28,14 +28,14 @@ describe("an event queue", () => {
     expect(taken).toEqual([1, 2, 3]);
   });
 
-  it("makes what waits smaller beyond its limit, and not at every item where that saves little", () => {
+  it("compacts beyond its limit, and less often if compacting saves little", () => {
     const { queue, compacted } = make(3, (items) => [...items]);
     for (let value = 1; value <= 30; value++) queue.push(value);
     expect(compacted).toEqual([4, 9, 19]);
     expect(queue.waiting).toHaveLength(30);
   });
 
-  it("goes back to its limit when it was emptied", async () => {
+  it("resets its compaction threshold once it is empty", async () => {
     const { queue, compacted } = make(3, (items) => [...items]);
     for (let value = 1; value <= 8; value++) queue.push(value);
     for (let value = 1; value <= 8; value++) await queue.next();
@@ -43,7 +43,7 @@ describe("an event queue", () => {
     expect(compacted).toEqual([4, 4]);
   });
 
-  it("ends at once, dropping what waits", async () => {
+  it("end() drops queued items and ends the iteration immediately", async () => {
     const { queue } = make();
     queue.push(1);
     queue.end();
@@ -55,7 +55,7 @@ describe("an event queue", () => {
     expect(await waiting).toEqual(end);
   });
 
-  it("fails after what waits, once", async () => {
+  it("fail() rejects one next() after the queued items", async () => {
     const { queue } = make();
     queue.push(1);
     queue.fail(new Error("refused"));
@@ -64,7 +64,7 @@ describe("an event queue", () => {
     expect(await queue.next()).toEqual(end);
   });
 
-  it("fails one waiting reader and ends the others", async () => {
+  it("fail() rejects one waiting consumer and ends the others", async () => {
     const { queue } = make();
     const readers = [queue.next(), queue.next()];
     queue.fail(new Error("refused"));
@@ -74,7 +74,7 @@ describe("an event queue", () => {
     expect(await queue.next()).toEqual(end);
   });
 
-  it("can be ended after a failure nobody read", async () => {
+  it("end() discards an unread failure", async () => {
     const { queue } = make();
     queue.fail(new Error("refused"));
     queue.end();

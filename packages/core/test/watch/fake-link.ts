@@ -4,18 +4,18 @@ import type { Capability } from "../../src/driver/capability.ts";
 import { ConnectionLossError, SessionExpiredError } from "../../src/errors/client-errors.ts";
 import type { SessionLink } from "../../src/watch/session-link.ts";
 
-interface Asked {
+interface PendingRequest {
   readonly operation: Operation;
   resolve(reply: never): void;
   reject(error: Error): void;
 }
 
-/** A session whose server is the test: it sees every request and gives each answer. */
+/** A session in which the test plays the server: it sees every request and supplies each response. */
 export class FakeLink implements SessionLink {
   readonly #controller = new AbortController();
   readonly #waiting: (() => void)[] = [];
-  readonly open: Asked[] = [];
-  /** Everything ever asked, as `op path detail`. */
+  readonly open: PendingRequest[] = [];
+  /** All requests so far, as `op path detail`. */
   readonly log: string[] = [];
   connected = true;
   capabilities: ReadonlySet<Capability> = allCapabilities;
@@ -37,12 +37,12 @@ export class FakeLink implements SessionLink {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Answers the oldest open request; an Error refuses it. */
+  /** Resolves the oldest pending request, or rejects it if given an Error. */
   async answer(reply: object = {}): Promise<void> {
-    const asked = this.open.shift();
-    if (asked === undefined) throw new Error("nothing was asked");
-    if (reply instanceof Error) asked.reject(reply);
-    else asked.resolve(reply as never);
+    const pending = this.open.shift();
+    if (pending === undefined) throw new Error("no request is pending");
+    if (reply instanceof Error) pending.reject(reply);
+    else pending.resolve(reply as never);
     await settle();
   }
 
@@ -52,7 +52,7 @@ export class FakeLink implements SessionLink {
     await settle();
   }
 
-  /** The hub is to be told by the test. */
+  /** The test must notify the hub itself. */
   connect(): void {
     this.connected = true;
     for (const resolve of this.#waiting.splice(0)) resolve();
@@ -66,7 +66,7 @@ export class FakeLink implements SessionLink {
     await settle();
   }
 
-  /** What was asked since the last look. */
+  /** Returns the requests since the last call. */
   takeLog(): string[] {
     return this.log.splice(0);
   }
@@ -90,7 +90,7 @@ function describeOperation(operation: Operation): string {
   }
 }
 
-/** Lets everything that needs no I/O happen. */
+/** Resolves after all pending microtasks have run. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -20,10 +20,10 @@ beforeEach(() => {
   hub.connected(link);
 });
 
-/** The server's state, from which the answers are made. */
+/** The server state from which the responses are built. */
 type Tree = Record<string, Stat>;
 
-async function answer(tree: Tree): Promise<void> {
+async function respond(tree: Tree): Promise<void> {
   const operation = link.open[0]?.operation as Operation & { path: string };
   if (operation.op === "addWatch") return link.answer(new UnsupportedError("unknown"));
   if (operation.op === "removeWatches") return link.answer();
@@ -35,8 +35,8 @@ async function answer(tree: Tree): Promise<void> {
   return link.answer({ data: null, stat: found, children: names });
 }
 
-async function answerAll(tree: Tree): Promise<void> {
-  while (link.open.length > 0) await answer(tree);
+async function respondToAll(tree: Tree): Promise<void> {
+  while (link.open.length > 0) await respond(tree);
 }
 
 async function open(mode: WatchMode, tree: Tree): Promise<Watch> {
@@ -45,13 +45,13 @@ async function open(mode: WatchMode, tree: Tree): Promise<Watch> {
     for await (const event of watch) seen.push(`${event.type} ${event.path}${"zxid" in event ? ` ${event.zxid}` : ""}`);
   };
   read().catch((error: Error) => seen.push(error.name));
-  await answerAll(tree);
+  await respondToAll(tree);
   await watch.ready;
   link.takeLog();
   return watch;
 }
 
-async function tell(type: WatchEventType, path: string): Promise<void> {
+async function dispatch(type: WatchEventType, path: string): Promise<void> {
   hub.dispatch({ type, path, zxid: -1n });
   await settle();
 }
@@ -59,12 +59,12 @@ async function tell(type: WatchEventType, path: string): Promise<void> {
 const [root, a, b] = [stat({ czxid: 1 }), stat({ czxid: 2 }), stat({ czxid: 3 })];
 const whole = { "/r": root, "/r/a": a, "/r/a/b": b };
 
-describe("where the server knows no persistent watches", () => {
-  it("one-shot watches are left instead, and it is not asked again in this session", async () => {
+describe("watch() on a server without persistent watches", () => {
+  it("falls back to one-shot watches and sends no more addWatch in that session", async () => {
     const watch = hub.watch("/r");
-    await answer({});
+    await respond({});
     expect(link.takeLog()).toEqual(["addWatch /r persistent", "exists /r watch"]);
-    await answer({ "/r": root });
+    await respond({ "/r": root });
     await watch.ready;
     hub.watch("/x", { mode: "children" });
     expect(link.takeLog()).toEqual(["getChildren2 /x watch"]);
@@ -74,7 +74,7 @@ describe("where the server knows no persistent watches", () => {
     expect(link.takeLog()).toEqual(["addWatch /r persistent", "addWatch /x persistent"]);
   });
 
-  it("readers of one mode share them, and the last one takes them away", async () => {
+  it("shares one-shot watches within a mode, and removes them when the last subscriber closes", async () => {
     const first = await open("node", { "/r": root });
     const second = hub.watch("/r");
     await second.ready;
@@ -85,97 +85,97 @@ describe("where the server knows no persistent watches", () => {
     expect(link.takeLog()).toEqual(["removeWatches /r data"]);
   });
 
-  it("what relied on the persistent watch asked for gets a watch of its own", async () => {
+  it("sets a server-side watch for a once() that relied on the rejected persistent watch", async () => {
     hub.watch("/r");
-    const told: string[] = [];
-    hub.once(link, { kind: "data", path: "/r" }, ({ type }) => told.push(type));
-    await answerAll({ "/r": root });
+    const received: string[] = [];
+    hub.once(link, { kind: "data", path: "/r" }, ({ type }) => received.push(type));
+    await respondToAll({ "/r": root });
     expect(link.takeLog()).toEqual(["addWatch /r persistent", "getData /r", "exists /r watch", "getData /r watch"]);
-    await tell("dataChanged", "/r");
-    expect(told).toEqual(["dataChanged"]);
+    await dispatch("dataChanged", "/r");
+    expect(received).toEqual(["dataChanged"]);
   });
 
-  it("a lost connection is told, and what happened meanwhile as the driver finds it", async () => {
+  it("emits resync after a reconnect, followed by the missed change", async () => {
     await open("node", { "/r": root });
     await link.disconnect();
     link.connect();
     hub.connected(link);
-    await tell("dataChanged", "/r");
-    await answerAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    await dispatch("dataChanged", "/r");
+    await respondToAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     expect(seen).toEqual(["resync /r", "dataChanged /r 9"]);
   });
 
-  it("a read lost with the connection is made again", async () => {
+  it("retries a read that was lost with the connection", async () => {
     await open("node", { "/r": root });
-    await tell("dataChanged", "/r");
+    await dispatch("dataChanged", "/r");
     await link.disconnect();
     link.takeLog();
     link.connect();
     hub.connected(link);
     await settle();
     expect(link.takeLog()).toEqual(["exists /r watch"]);
-    await answerAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
+    await respondToAll({ "/r": stat({ czxid: 1, mzxid: 9 }) });
     expect(seen).toEqual(["resync /r", "dataChanged /r 9"]);
   });
 
-  it("a refusal ends the watch", async () => {
+  it("ends with the error if the server rejects a read", async () => {
     const watch = await open("children", { "/r": root });
-    await tell("childrenChanged", "/r");
+    await dispatch("childrenChanged", "/r");
     await link.answer(new NoAuthError(-102));
     expect(seen).toEqual(["NoAuthError"]);
     expect(watch.current).toBe(false);
   });
 });
 
-describe("mode node", () => {
+describe("one-shot fallback in node mode", () => {
   it.each([
     ["dataChanged", stat({ czxid: 1, mzxid: 9 }), ["dataChanged /r 9"]],
     ["deleted", undefined, ["deleted /r -1"]],
     ["deleted", stat({ czxid: 8 }), ["deleted /r -1", "created /r 8"]],
     ["dataChanged", undefined, ["deleted /r -1"]],
-  ] as const)("after the event %s compares with what is there now", async (type, now, expected) => {
+  ] as const)("derives the changes from the current state after a %s event", async (type, now, expected) => {
     await open("node", { "/r": root });
-    await tell(type, "/r");
-    await answerAll(now === undefined ? {} : { "/r": now });
+    await dispatch(type, "/r");
+    await respondToAll(now === undefined ? {} : { "/r": now });
     expect(seen).toEqual(expected);
   });
 
-  it("does not lose a znode that came and went", async () => {
+  it("reports a znode that was created and deleted before it could be read", async () => {
     await open("node", {});
-    await tell("created", "/r");
-    await answerAll({});
+    await dispatch("created", "/r");
+    await respondToAll({});
     expect(seen).toEqual(["created /r -1", "deleted /r -1"]);
   });
 });
 
-describe("mode children", () => {
-  it("waits for a missing znode, then lists it", async () => {
+describe("one-shot fallback in children mode", () => {
+  it("waits for a missing znode to be created, then lists it", async () => {
     await open("children", {});
-    await tell("created", "/r");
-    await answerAll({ "/r": stat({ czxid: 1, pzxid: 2 }) });
+    await dispatch("created", "/r");
+    await respondToAll({ "/r": stat({ czxid: 1, pzxid: 2 }) });
     expect(seen).toEqual(["created /r 1", "childrenChanged /r 2"]);
-    await tell("deleted", "/r");
-    await answerAll({});
-    await tell("created", "/r");
-    await answerAll({ "/r": stat({ czxid: 5 }) });
+    await dispatch("deleted", "/r");
+    await respondToAll({});
+    await dispatch("created", "/r");
+    await respondToAll({ "/r": stat({ czxid: 5 }) });
     expect(seen.slice(2)).toEqual(["deleted /r -1", "created /r 5"]);
   });
 
-  it("finds the znode that came between the two questions", async () => {
+  it("finds a znode that is created between getChildren and exists", async () => {
     const watch = hub.watch("/r", { mode: "children" });
-    await answer({});
-    await answer({});
-    await answer({ "/r": root });
+    await respond({});
+    await respond({});
+    await respond({ "/r": root });
     expect(link.takeLog().slice(-2)).toEqual(["removeWatches /r data", "getChildren2 /r watch"]);
-    await answerAll({ "/r": root });
+    await respondToAll({ "/r": root });
     await watch.ready;
   });
 });
 
-describe("mode recursive", () => {
-  it("watches each znode and its list", async () => {
+describe("one-shot fallback in recursive mode", () => {
+  it("watches the data and the children of every znode", async () => {
     const watch = hub.watch("/r", { mode: "recursive" });
-    await answerAll(whole);
+    await respondToAll(whole);
     await watch.ready;
     expect(link.takeLog()).toEqual(
       ["addWatch /r recursive"].concat(
@@ -184,20 +184,20 @@ describe("mode recursive", () => {
     );
   });
 
-  it("finds new znodes with what is below them", async () => {
+  it("reports a new znode and its descendants", async () => {
     await open("recursive", { "/r": root });
-    await tell("childrenChanged", "/r");
-    await answerAll(whole);
+    await dispatch("childrenChanged", "/r");
+    await respondToAll(whole);
     expect(seen).toEqual(["created /r/a 2", "created /r/a/b 3"]);
   });
 
-  it("finds those that are gone, deepest first, and leaves nothing watched", async () => {
+  it("reports deleted znodes deepest first and removes their watches", async () => {
     await open("recursive", whole);
-    for (const path of ["/r/a/b", "/r/a"]) await tell("deleted", path);
-    await tell("childrenChanged", "/r");
-    await answerAll({ "/r": root });
+    for (const path of ["/r/a/b", "/r/a"]) await dispatch("deleted", path);
+    await dispatch("childrenChanged", "/r");
+    await respondToAll({ "/r": root });
     expect(seen).toEqual(["deleted /r/a/b -1", "deleted /r/a -1"]);
-    // The questions for what is gone left watches for its return.
+    // The `exists` reads of the deleted znodes set watches for their recreation.
     expect(link.takeLog()).toEqual([
       ...["/r/a/b", "/r/a"].flatMap((path) => [`exists ${path} watch`, `getChildren2 ${path} watch`]),
       "getChildren2 /r watch",
@@ -206,78 +206,78 @@ describe("mode recursive", () => {
     ]);
   });
 
-  it("reads the list again of a znode that was replaced, even if it had listed the new one already", async () => {
+  it("lists a recreated znode again, even if it has already listed the new one", async () => {
     const watch = hub.watch("/r", { mode: "recursive" });
-    await answer({});
-    await answer({ "/r": root });
+    await respond({});
+    await respond({ "/r": root });
     await link.disconnect();
     link.connect();
     hub.connected(link);
     await settle();
     const now = { "/r": stat({ czxid: 8 }), "/r/a": stat({ czxid: 9 }) };
-    await answerAll(now);
+    await respondToAll(now);
     await watch.ready;
     const read = async (): Promise<void> => {
       for await (const { type, path } of watch) seen.push(`${type} ${path}`);
     };
     void read();
-    // How the driver learns of the replacement when it arms the watch of the first answer again.
-    await tell("dataChanged", "/r");
-    await answerAll(now);
+    // The server reports the recreation this way when the driver rearms the first watch.
+    await dispatch("dataChanged", "/r");
+    await respondToAll(now);
     expect(seen).toEqual(["deleted /r/a", "deleted /r", "created /r", "created /r/a"]);
-    await tell("dataChanged", "/r/a");
-    await answerAll({ ...now, "/r/a": stat({ czxid: 9, mzxid: 11 }) });
+    await dispatch("dataChanged", "/r/a");
+    await respondToAll({ ...now, "/r/a": stat({ czxid: 9, mzxid: 11 }) });
     expect(seen.at(-1)).toBe("dataChanged /r/a");
   });
 
-  it("finds one that came back before its parent was listed", async () => {
+  it("reports a znode that is recreated before its parent is listed", async () => {
     await open("recursive", whole);
-    await tell("deleted", "/r/a");
-    await answer({ "/r": root });
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 8 }), "/r/a/c": stat({ czxid: 9 }) });
-    await tell("childrenChanged", "/r");
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 8 }), "/r/a/c": stat({ czxid: 9 }) });
-    await tell("created", "/r/a");
-    await answerAll({ "/r": root, "/r/a": stat({ czxid: 8 }), "/r/a/c": stat({ czxid: 9 }) });
+    await dispatch("deleted", "/r/a");
+    await respond({ "/r": root });
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 8 }), "/r/a/c": stat({ czxid: 9 }) });
+    await dispatch("childrenChanged", "/r");
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 8 }), "/r/a/c": stat({ czxid: 9 }) });
+    await dispatch("created", "/r/a");
+    await respondToAll({ "/r": root, "/r/a": stat({ czxid: 8 }), "/r/a/c": stat({ czxid: 9 }) });
     expect(seen.slice(0, 2)).toEqual(["deleted /r/a/b -1", "deleted /r/a -1"]);
     expect(seen.slice(2).sort()).toEqual(["created /r/a 8", "created /r/a/c 9"]);
   });
 
-  it("asks nothing more once it has ended", async () => {
+  it("sends no more reads after close()", async () => {
     const watch = hub.watch("/r", { mode: "recursive" });
-    await answer({});
+    await respond({});
     link.takeLog();
     await watch.close();
-    await answerAll(whole);
+    await respondToAll(whole);
     expect(link.takeLog()).toEqual(["removeWatches /r data", "removeWatches /r children"]);
   });
 
-  it("does not look below what it may not list", async () => {
+  it("skips the descendants of a znode that it may not list", async () => {
     const watch = hub.watch("/r", { mode: "recursive" });
     for (const step of [{}, { "/r": root, "/r/a": a }, { "/r": root, "/r/a": a }, { "/r": root, "/r/a": a }])
-      await answer(step);
+      await respond(step);
     expect(link.takeLog().at(-1)).toBe("getChildren2 /r/a watch");
     await link.answer(new NoAuthError(-102));
     await watch.ready;
   });
 
-  it("what it finds on its first walk is no news", async () => {
+  it("emits no events for the znodes found in the initial traversal", async () => {
     const watch = hub.watch("/r", { mode: "recursive" });
     const read = async (): Promise<void> => {
       for await (const { type, path } of watch) seen.push(`${type} ${path}`);
     };
     void read();
-    await answer({});
-    await answer({ "/r": root });
-    await answer(whole);
-    await tell("childrenChanged", "/r");
-    await answerAll({ ...whole, "/r/new": stat({ czxid: 7 }) });
+    await respond({});
+    await respond({ "/r": root });
+    await respond(whole);
+    await dispatch("childrenChanged", "/r");
+    await respondToAll({ ...whole, "/r/new": stat({ czxid: 7 }) });
     await watch.ready;
     expect(seen).toEqual(["created /r/new"]);
   });
 });
 
-describe("where the session moves between servers with persistent watches and without", () => {
+describe("moving between servers with and without persistent watches", () => {
   async function moveTo(capabilities: ReadonlySet<Capability>): Promise<void> {
     await link.disconnect();
     link.capabilities = capabilities;
@@ -286,7 +286,7 @@ describe("where the session moves between servers with persistent watches and wi
     await settle();
   }
 
-  it.each<WatchMode>(["node", "children", "recursive"])("a %s watch lives on, and tells of the gap", async (mode) => {
+  it.each<WatchMode>(["node", "children", "recursive"])("keeps a %s watch working and emits resync", async (mode) => {
     const old = new Set(
       [...allCapabilities].filter((each) => !["persistent-watches", "remove-watches"].includes(each)),
     );
@@ -301,11 +301,11 @@ describe("where the session moves between servers with persistent watches and wi
 
     await moveTo(old);
     expect(link.takeLog().every((request) => request.endsWith(" watch"))).toBe(true);
-    await answerAll({ "/r": root });
+    await respondToAll({ "/r": root });
     expect(seen).toEqual(["resync"]);
     const changed = { "/r": stat({ czxid: 1, mzxid: 5, pzxid: 5 }) };
     hub.dispatch({ type: mode === "children" ? "childrenChanged" : "dataChanged", path: "/r", zxid: -1n });
-    await answerAll(changed);
+    await respondToAll(changed);
     await settle();
     expect(seen).toEqual(["resync", mode === "children" ? "childrenChanged" : "dataChanged"]);
 

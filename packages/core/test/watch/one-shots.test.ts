@@ -8,21 +8,21 @@ import { FakeLink, settle } from "./fake-link.ts";
 
 let hub: WatchHub;
 let link: FakeLink;
-let told: string[];
+let received: string[];
 
 beforeEach(() => {
   hub = new WatchHub();
   link = new FakeLink();
-  told = [];
+  received = [];
   hub.connected(link);
 });
 
-function tell(type: WatchEventType, path: string): void {
+function dispatch(type: WatchEventType, path: string): void {
   hub.dispatch({ type, path, zxid: -1n });
 }
 
 function once(kind: OneShotKind, path = "/a") {
-  return hub.once(link, { kind, path }, ({ type, path: where }) => told.push(`${kind}: ${type} ${where}`));
+  return hub.once(link, { kind, path }, ({ type, path: where }) => received.push(`${kind}: ${type} ${where}`));
 }
 
 const found = { data: null, children: [], stat: stat({ czxid: 1, mzxid: 5, pzxid: 6 }) };
@@ -34,8 +34,8 @@ async function reconnect(): Promise<void> {
   hub.connected(link);
 }
 
-describe("a one-shot watch", () => {
-  it("is left by the read, sent before once() returns", async () => {
+describe("once()", () => {
+  it("sends the read with a watch before it returns", async () => {
     const data = once("data");
     const exists = once("exists");
     const children = once("children");
@@ -52,87 +52,87 @@ describe("a one-shot watch", () => {
     ["exists", "deleted"],
     ["children", "childrenChanged"],
     ["children", "deleted"],
-  ] as const)("left by %s tells once of %s", async (kind, type) => {
+  ] as const)("with a %s read fires once on %s", async (kind, type) => {
     once(kind);
     await link.answer(found);
-    tell(type, "/b");
-    tell(kind === "children" ? "dataChanged" : "childrenChanged", "/a");
-    expect(told).toEqual([]);
-    tell(type, "/a");
-    tell(type, "/a");
-    expect(told).toEqual([`${kind}: ${type} /a`]);
+    dispatch(type, "/b");
+    dispatch(kind === "children" ? "dataChanged" : "childrenChanged", "/a");
+    expect(received).toEqual([]);
+    dispatch(type, "/a");
+    dispatch(type, "/a");
+    expect(received).toEqual([`${kind}: ${type} /a`]);
     expect(link.log).toHaveLength(1);
   });
 
-  it("left by exists waits for a znode that is not there", async () => {
+  it("with an exists read waits for a missing znode to be created", async () => {
     const { reply } = once("exists");
     await link.answer(noNode());
     expect(await reply).toBeUndefined();
-    tell("created", "/a");
-    expect(told).toEqual(["exists: created /a"]);
+    dispatch("created", "/a");
+    expect(received).toEqual(["exists: created /a"]);
   });
 
-  it("is not there when the read fails", async () => {
+  it("never fires if the read fails", async () => {
     const { reply } = once("data");
     const rejected = expect(reply).rejects.toThrow(NoNodeError);
-    tell("created", "/a");
+    dispatch("created", "/a");
     await link.answer(noNode());
     await rejected;
-    tell("created", "/a");
-    expect(told).toEqual([]);
+    dispatch("created", "/a");
+    expect(received).toEqual([]);
   });
 
-  it("does not tell of an event before the read has succeeded, but does not lose it", async () => {
+  it("holds back an early event until the read has succeeded", async () => {
     once("data");
-    tell("dataChanged", "/a");
-    expect(told).toEqual([]);
+    dispatch("dataChanged", "/a");
+    expect(received).toEqual([]);
     await link.answer(found);
-    expect(told).toEqual(["data: dataChanged /a"]);
+    expect(received).toEqual(["data: dataChanged /a"]);
   });
 
-  it("tells nothing after the session ended", async () => {
+  it("never fires after the session has ended", async () => {
     once("exists");
     await link.answer(found);
     await link.end();
     hub.sessionEnded();
     hub.connected(new FakeLink());
-    tell("deleted", "/a");
-    expect(told).toEqual([]);
+    dispatch("deleted", "/a");
+    expect(received).toEqual([]);
   });
 
-  it("may ask for the next one in its listener", async () => {
+  it("can be called again from its own listener", async () => {
     hub.once(link, { kind: "exists", path: "/a" }, () => once("exists"));
     await link.answer(found);
-    tell("dataChanged", "/a");
+    dispatch("dataChanged", "/a");
     await link.answer(found);
-    tell("deleted", "/a");
-    expect(told).toEqual(["exists: deleted /a"]);
+    dispatch("deleted", "/a");
+    expect(received).toEqual(["exists: deleted /a"]);
   });
 
-  it("keeps a listener that throws to itself", async () => {
+  it("still calls other listeners if one throws", async () => {
     hub.once(link, { kind: "exists", path: "/a" }, () => {
       throw new Error("faulty");
     });
     once("exists");
     await link.answer(found);
     await link.answer(found);
-    tell("deleted", "/a");
-    expect(told).toEqual(["exists: deleted /a"]);
+    dispatch("deleted", "/a");
+    expect(received).toEqual(["exists: deleted /a"]);
   });
 });
 
-describe("cancel()", () => {
-  it("silences the listener and takes the watch from the server", async () => {
+describe("cancel() of a one-shot watch", () => {
+  it("unregisters the listener and removes the watch from the server", async () => {
     const shot = once("exists");
     await link.answer(found);
     shot.cancel();
     shot.cancel();
-    tell("deleted", "/a");
-    expect(told).toEqual([]);
+    dispatch("deleted", "/a");
+    expect(received).toEqual([]);
     expect(link.log).toEqual(["exists /a watch", "removeWatches /a data"]);
   });
 
-  it("leaves the watch to another listener of its kind", async () => {
+  it("keeps the server-side watch while another listener needs it", async () => {
     const [data, exists, children] = [once("data"), once("exists"), once("children")];
     link.takeLog();
     data.cancel();
@@ -143,20 +143,20 @@ describe("cancel()", () => {
     expect(link.takeLog()).toEqual(["removeWatches /a data"]);
   });
 
-  it("before the answer leaves no unhandled rejection", async () => {
+  it("causes no unhandled rejection if called before the response", async () => {
     once("data").cancel();
     await link.answer(noNode());
   });
 
-  it("after the event does nothing", async () => {
+  it("does nothing after the event", async () => {
     const shot = once("exists");
     await link.answer(found);
-    tell("deleted", "/a");
+    dispatch("deleted", "/a");
     shot.cancel();
     expect(link.log).toEqual(["exists /a watch"]);
   });
 
-  it("while the connection is away is told to the server later", async () => {
+  it("removes the watch after the reconnect if called while disconnected", async () => {
     const [gone, kept] = [once("exists", "/gone"), once("exists", "/kept")];
     await link.answer(found);
     await link.answer(found);
@@ -171,21 +171,21 @@ describe("cancel()", () => {
   });
 });
 
-/** Up to 3.8 a one-shot request on a path with a persistent watch makes that a one-shot watch (ZOOKEEPER-4466). */
-describe("beside a persistent watch of the same path", () => {
-  it("a read asks for no watch of its own and is served all the same", async () => {
+/** Up to 3.8, a one-shot watch downgrades a persistent watch on the same path (ZOOKEEPER-4466). */
+describe("once() on a path with a persistent watch", () => {
+  it("sets no watch of its own and still receives events", async () => {
     const watch = hub.watch("/a");
     once("exists");
     once("children");
     expect(link.takeLog()).toEqual(["addWatch /a persistent", "exists /a", "getChildren2 /a"]);
     for (const reply of [{}, found, found]) await link.answer(reply);
-    tell("dataChanged", "/a");
-    tell("childrenChanged", "/a");
-    expect(told).toEqual(["exists: dataChanged /a", "children: childrenChanged /a"]);
+    dispatch("dataChanged", "/a");
+    dispatch("childrenChanged", "/a");
+    expect(received).toEqual(["exists: dataChanged /a", "children: childrenChanged /a"]);
     expect(watch.current).toBe(true);
   });
 
-  it("which is recursive, a list of children has a watch of its own: closed children tell nothing", async () => {
+  it("sets its own child watch next to a recursive watch, which does not report unreadable children", async () => {
     hub.watch("/a", { mode: "recursive" });
     await link.answer();
     link.takeLog();
@@ -193,38 +193,38 @@ describe("beside a persistent watch of the same path", () => {
     once("data");
     expect(link.takeLog()).toEqual(["getChildren2 /a watch", "getData /a"]);
     await link.answer(found);
-    tell("created", "/a/b");
-    expect(told).toEqual([]);
-    tell("childrenChanged", "/a");
-    expect(told).toEqual(["children: childrenChanged /a"]);
+    dispatch("created", "/a/b");
+    expect(received).toEqual([]);
+    dispatch("childrenChanged", "/a");
+    expect(received).toEqual(["children: childrenChanged /a"]);
   });
 
-  it("which becomes recursive, a list's watch may be gone: it is read and watched again", async () => {
+  it("sets its child watch again when the persistent watch becomes recursive", async () => {
     once("children");
     await link.answer(found);
     hub.watch("/a", { mode: "recursive" });
     await link.answer();
     expect(link.takeLog().at(-1)).toBe("getChildren2 /a watch");
     await link.answer({ ...found, stat: stat({ czxid: 1, pzxid: 9 }) });
-    expect(told).toEqual(["children: childrenChanged /a"]);
+    expect(received).toEqual(["children: childrenChanged /a"]);
   });
 
-  it("the persistent watch stays until the last listener has gone", async () => {
+  it("keeps the persistent watch until the last listener is gone", async () => {
     const watch = hub.watch("/a");
     await link.answer();
     const [fired, cancelled] = [once("exists"), once("children")];
     await link.answer(found);
     await link.answer(found);
     await watch.close();
-    tell("dataChanged", "/a");
-    expect(told).toEqual(["exists: dataChanged /a"]);
+    dispatch("dataChanged", "/a");
+    expect(received).toEqual(["exists: dataChanged /a"]);
     expect(link.takeLog()).not.toContain("removeWatches /a any");
     fired.cancel();
     cancelled.cancel();
     expect(link.takeLog()).toEqual(["removeWatches /a any"]);
   });
 
-  it("a cancelled listener leaves the persistent watch alone", async () => {
+  it("does not remove the persistent watch when cancelled", async () => {
     once("exists").cancel();
     hub.watch("/a");
     once("data").cancel();
@@ -240,7 +240,7 @@ describe("beside a persistent watch of the same path", () => {
     ["children", stat({ czxid: 1, mzxid: 7, pzxid: 6 }), []],
     ["children", stat({ czxid: 1, mzxid: 5, pzxid: 9 }), ["children: childrenChanged /a"]],
     ["children", undefined, ["children: deleted /a"]],
-  ] as const)("what %s missed while the connection was away is found", async (kind, now, expected) => {
+  ] as const)("detects the changes that a %s watch missed while disconnected", async (kind, now, expected) => {
     hub.watch("/a");
     await link.answer();
     once(kind);
@@ -249,25 +249,25 @@ describe("beside a persistent watch of the same path", () => {
     await reconnect();
     expect(link.log).toHaveLength(1);
     await link.answer(now === undefined ? noNode() : { ...found, stat: now });
-    expect(told).toEqual(expected);
-    tell("deleted", "/a");
-    expect(told).toHaveLength(1);
+    expect(received).toEqual(expected);
+    dispatch("deleted", "/a");
+    expect(received).toHaveLength(1);
   });
 
   it.each([
     [undefined, []],
     [stat({ czxid: 7 }), ["exists: created /a"]],
-  ])("so is that a missing znode has come", async (now, expected) => {
+  ])("detects whether a missing znode was created while disconnected", async (now, expected) => {
     hub.watch("/a");
     await link.answer();
     once("exists");
     await link.answer(noNode());
     await reconnect();
     await link.answer(now === undefined ? noNode() : { stat: now });
-    expect(told).toEqual(expected);
+    expect(received).toEqual(expected);
   });
 
-  it("which the server refuses, each gets a watch of its own and what happened meanwhile is found", async () => {
+  it("sets its own watch and detects missed changes if the server rejects the persistent watch", async () => {
     const watch = hub.watch("/a");
     once("exists");
     once("children");
@@ -278,9 +278,9 @@ describe("beside a persistent watch of the same path", () => {
     expect(link.takeLog().slice(3)).toEqual(["exists /a watch", "getChildren2 /a watch"]);
     await link.answer({ stat: stat({ czxid: 1, mzxid: 8 }) });
     await link.answer(found);
-    expect(told).toEqual(["exists: dataChanged /a"]);
-    tell("childrenChanged", "/a");
+    expect(received).toEqual(["exists: dataChanged /a"]);
+    dispatch("childrenChanged", "/a");
     await settle();
-    expect(told).toEqual(["exists: dataChanged /a", "children: childrenChanged /a"]);
+    expect(received).toEqual(["exists: dataChanged /a", "children: childrenChanged /a"]);
   });
 });

@@ -19,6 +19,6 @@ it.each([
   ["children", old, stat({ czxid: 1, mzxid: 9, pzxid: 6 }), []],
   ["children", old, stat({ czxid: 1, mzxid: 5, pzxid: 9 }), ["childrenChanged 9"]],
   ["children", old, stat({ czxid: 8, pzxid: 9 }), ["deleted -1", "created 8", "childrenChanged 9"]],
-] as const)("%s from %o to %o", (about, before, after, expected) => {
+] as const)("changesBetween() derives the %s events from %o to %o", (about, before, after, expected) => {
   expect(changesBetween(about, before, after).map(({ type, zxid }) => `${type} ${zxid}`)).toEqual(expected);
 });

@@ -18,11 +18,11 @@ beforeEach(() => {
   hub.connected(link);
 });
 
-function tell(type: WatchEventType, path: string): void {
+function dispatch(type: WatchEventType, path: string): void {
   hub.dispatch({ type, path, zxid: -1n });
 }
 
-/** Collects what a watch tells, as `type path`. */
+/** Collects a watch's events as `type path`. */
 function collect(watch: Watch): string[] {
   const seen: string[] = [];
   const read = async (): Promise<void> => {
@@ -40,13 +40,13 @@ async function reconnect(): Promise<void> {
   await settle();
 }
 
-describe("arming", () => {
-  it("sends the request before watch() returns", () => {
+describe("watch()", () => {
+  it("sends addWatch before it returns", () => {
     hub.watch("/a");
     expect(link.log).toEqual(["addWatch /a persistent"]);
   });
 
-  it("is ready when the server has answered", async () => {
+  it("resolves ready when the server has responded", async () => {
     const watch = hub.watch("/a");
     let ready = false;
     void watch.ready.then(() => {
@@ -60,7 +60,7 @@ describe("arming", () => {
     expect(watch.current).toBe(true);
   });
 
-  it("shares one watch of the server among all who follow a path", async () => {
+  it("shares one server-side watch among all subscribers of a path", async () => {
     const node = hub.watch("/a");
     const children = hub.watch("/a", { mode: "children" });
     await link.answer();
@@ -70,7 +70,7 @@ describe("arming", () => {
     expect(link.log).toEqual(["addWatch /a persistent"]);
   });
 
-  it("widens to recursive once and serves the others from that, but for lists of children", async () => {
+  it("widens the watch to recursive once, which then serves every mode except children", async () => {
     const node = hub.watch("/a");
     hub.watch("/a", { mode: "recursive" });
     const late = hub.watch("/a", { mode: "children" });
@@ -83,7 +83,7 @@ describe("arming", () => {
     await late.ready;
   });
 
-  it("waits for a connection where there is none", async () => {
+  it("waits for a connection before sending addWatch", async () => {
     await link.disconnect();
     const watch = hub.watch("/a");
     expect(link.log).toEqual([]);
@@ -95,7 +95,7 @@ describe("arming", () => {
     expect(collect(watch)).toEqual([]);
   });
 
-  it("asks again when the answer was lost with the connection", async () => {
+  it("resends addWatch if the response was lost with the connection", async () => {
     const watch = hub.watch("/a");
     await reconnect();
     expect(link.log).toEqual(["addWatch /a persistent", "addWatch /a persistent"]);
@@ -103,7 +103,7 @@ describe("arming", () => {
     await watch.ready;
   });
 
-  it("throws the server's refusal to the reader and rejects ready", async () => {
+  it("throws the server's error from the iterator and rejects ready", async () => {
     const watch = hub.watch("/a");
     const seen = collect(watch);
     await link.answer(new NoAuthError(-102));
@@ -111,24 +111,24 @@ describe("arming", () => {
     expect(seen).toEqual(["NoAuthError"]);
   });
 
-  it("refuses only those who need the wider watch when that is refused", async () => {
+  it("fails only the recursive subscribers if the server rejects widening the watch", async () => {
     const node = hub.watch("/a");
     const nodeSeen = collect(node);
     await link.answer();
     const treeSeen = collect(hub.watch("/a", { mode: "recursive" }));
     await link.answer(new NoAuthError(-102));
-    tell("dataChanged", "/a");
+    dispatch("dataChanged", "/a");
     await settle();
     expect([nodeSeen, treeSeen]).toEqual([["dataChanged /a"], ["NoAuthError"]]);
   });
 
-  it.each([0, -1, 1.5, Number.NaN])("refuses the buffer size %s", (bufferSize) => {
+  it.each([0, -1, 1.5, Number.NaN])("rejects bufferSize %s", (bufferSize) => {
     expect(() => hub.watch("/a", { bufferSize })).toThrow(/bufferSize/);
   });
 });
 
-describe("events", () => {
-  const told: readonly (readonly [WatchEventType, string])[] = [
+describe("watch events", () => {
+  const received: readonly (readonly [WatchEventType, string])[] = [
     ["created", "/a"],
     ["dataChanged", "/a"],
     ["childrenChanged", "/a"],
@@ -144,77 +144,77 @@ describe("events", () => {
     ["node", ["created /a", "dataChanged /a", "deleted /a"]],
     ["children", ["created /a", "childrenChanged /a", "deleted /a"]],
     ["recursive", ["created /a", "dataChanged /a", "created /a/b", "dataChanged /a/b", "deleted /a/b/c", "deleted /a"]],
-  ] as const)("in mode %s are those of that mode", async (mode, expected) => {
+  ] as const)("a watch in %s mode reports only the events of that mode", async (mode, expected) => {
     const seen = collect(hub.watch("/a", { mode }));
     await link.answer();
-    for (const [type, path] of told) tell(type, path);
+    for (const [type, path] of received) dispatch(type, path);
     await settle();
     expect(seen).toEqual(expected);
   });
 
-  /** The servers tell nothing of children that the session may not read, and all of their parent's list. */
-  it("of a list of children come from the list itself, also beside a recursive watch", async () => {
+  /** The server sends no events for unreadable children, but does report every change to their parent's child list. */
+  it("a children watch uses the child list's own events, even next to a recursive watch", async () => {
     hub.watch("/a", { mode: "recursive" });
     await link.answer();
     const children = collect(hub.watch("/a", { mode: "children" }));
     await link.answer(listed(1));
-    tell("created", "/a/b");
-    tell("dataChanged", "/a/b");
+    dispatch("created", "/a/b");
+    dispatch("dataChanged", "/a/b");
     await settle();
     expect(children).toEqual([]);
     for (const pzxid of [2, 3]) {
-      tell("childrenChanged", "/a");
+      dispatch("childrenChanged", "/a");
       await link.answer(listed(pzxid));
     }
     expect(children).toEqual(["childrenChanged /a", "childrenChanged /a"]);
   });
 
-  it("of a list of children are not lost while the watch widens", async () => {
+  it("a children watch loses no events while the shared watch widens", async () => {
     const children = collect(hub.watch("/a", { mode: "children" }));
     await link.answer();
     hub.watch("/a", { mode: "recursive" });
-    tell("childrenChanged", "/a");
+    dispatch("childrenChanged", "/a");
     await settle();
     expect(children).toEqual(["childrenChanged /a"]);
     await link.answer();
-    // What changed between the two watches neither told.
+    // Neither watch reported the change that happened between them.
     await link.answer(listed(2));
     expect(children).toEqual(["childrenChanged /a", "childrenChanged /a"]);
   });
 
-  it("of the root reach a recursive watch on it", async () => {
+  it("a recursive watch on / receives the events of the root and its children", async () => {
     const seen = collect(hub.watch("/", { mode: "recursive" }));
     await link.answer();
-    tell("created", "/a");
-    tell("dataChanged", "/");
+    dispatch("created", "/a");
+    dispatch("dataChanged", "/");
     await settle();
     expect(seen).toEqual(["created /a", "dataChanged /"]);
   });
 
-  it("are told in the paths of the application", async () => {
+  it("events carry application paths", async () => {
     const watch = hub.watch("/app/a", { toClient: (path) => path.slice("/app".length) });
     const seen = collect(watch);
     await link.answer();
-    tell("created", "/app/a");
+    dispatch("created", "/app/a");
     await reconnect();
     expect(watch.path).toBe("/a");
     expect(seen).toEqual(["created /a", "resync /a"]);
   });
 });
 
-describe("gaps", () => {
-  it("are told once after a reconnect", async () => {
+describe("resync", () => {
+  it("is emitted once after a reconnect", async () => {
     const seen = collect(hub.watch("/a"));
     await link.answer();
-    tell("created", "/a");
+    dispatch("created", "/a");
     await reconnect();
     expect(link.takeLog()).toEqual(["addWatch /a persistent"]);
-    tell("dataChanged", "/a");
+    dispatch("dataChanged", "/a");
     await settle();
     expect(seen).toEqual(["created /a", "resync /a", "dataChanged /a"]);
   });
 
-  it("are told in a new session once the watch is armed there", async () => {
+  it("is emitted in a new session once the watch is armed again", async () => {
     const watch = hub.watch("/a", { mode: "recursive" });
     const seen = collect(watch);
     await link.answer();
@@ -224,19 +224,19 @@ describe("gaps", () => {
     link = new FakeLink();
     hub.connected(link);
     expect(link.log).toEqual(["addWatch /a recursive"]);
-    tell("created", "/a/too-early");
+    dispatch("created", "/a/too-early");
     await reconnect();
     expect(seen).toEqual([]);
     expect(watch.current).toBe(false);
     await link.answer();
     expect(seen).toEqual(["resync /a"]);
     expect(watch.current).toBe(true);
-    tell("created", "/a/b");
+    dispatch("created", "/a/b");
     await settle();
     expect(seen).toEqual(["resync /a", "created /a/b"]);
   });
 
-  it("follow each other as one for a reader who has not read the first", async () => {
+  it("is emitted once for consecutive gaps if the first is still unread", async () => {
     const watch = hub.watch("/a");
     await link.answer();
     await reconnect();
@@ -246,7 +246,7 @@ describe("gaps", () => {
     expect(seen).toEqual(["resync /a"]);
   });
 
-  it("ignore the answer of a session that has ended", async () => {
+  it("a response from an ended session does not arm the watch", async () => {
     const old = link;
     const watch = hub.watch("/a");
     hub.sessionEnded();
@@ -258,7 +258,7 @@ describe("gaps", () => {
     expect(watch.current).toBe(true);
   });
 
-  it("end when the reader comes back for more after the resync", async () => {
+  it("current becomes true when the consumer requests the event after resync", async () => {
     const watch = hub.watch("/a");
     await link.answer();
     const events = watch[Symbol.asyncIterator]();
@@ -273,10 +273,10 @@ describe("gaps", () => {
     expect(watch.current).toBe(true);
   });
 
-  it("come of a reader too slow for its buffer", async () => {
+  it("replaces the buffered events when a slow consumer overflows the buffer", async () => {
     const watch = hub.watch("/a", { mode: "recursive", bufferSize: 3 });
     await link.answer();
-    for (let i = 1; i <= 9; i++) tell("created", `/a/${i}`);
+    for (let i = 1; i <= 9; i++) dispatch("created", `/a/${i}`);
     expect(watch.current).toBe(false);
     const seen = collect(watch);
     await settle();
@@ -285,8 +285,8 @@ describe("gaps", () => {
   });
 });
 
-describe("the end", () => {
-  it("of the last reader takes the watch from the server", async () => {
+describe("closing a watch", () => {
+  it("removes the server-side watch when the last subscriber closes", async () => {
     const first = hub.watch("/a");
     const second = hub.watch("/a", { mode: "children" });
     await link.answer();
@@ -298,10 +298,10 @@ describe("the end", () => {
     expect(link.takeLog()).toEqual(["removeWatches /a any"]);
   });
 
-  it("comes with a break out of the loop", async () => {
+  it("breaking out of the loop closes the watch", async () => {
     const watch = hub.watch("/a");
     await link.answer();
-    tell("created", "/a");
+    dispatch("created", "/a");
     for await (const event of watch) {
       expect(event.type).toBe("created");
       break;
@@ -312,7 +312,7 @@ describe("the end", () => {
     expect(left).toEqual([]);
   });
 
-  it("comes with `await using`", async () => {
+  it("`await using` closes the watch", async () => {
     {
       await using watch = hub.watch("/a");
       void watch;
@@ -320,7 +320,7 @@ describe("the end", () => {
     expect(link.log).toEqual(["addWatch /a persistent", "removeWatches /a any"]);
   });
 
-  it("comes with the signal: the loop finishes", async () => {
+  it("aborting the signal closes the watch and ends the loop", async () => {
     const controller = new AbortController();
     const watch = hub.watch("/a", { signal: controller.signal });
     const seen = collect(watch);
@@ -331,7 +331,7 @@ describe("the end", () => {
     await expect(watch.ready).rejects.toMatchObject({ code: "ABORTED" });
   });
 
-  it("is there from the start with a signal that has aborted", async () => {
+  it("a watch with an already aborted signal ends without sending a request", async () => {
     const watch = hub.watch("/a", { signal: AbortSignal.abort() });
     const seen = collect(watch);
     await settle();
@@ -339,7 +339,7 @@ describe("the end", () => {
     expect(link.log).toEqual([]);
   });
 
-  it("comes with the client's end, and for good", async () => {
+  it("closing the client ends current and future watches", async () => {
     const watch = hub.watch("/a");
     const seen = collect(watch);
     hub.close(new ClosedError("closed"));
@@ -352,7 +352,7 @@ describe("the end", () => {
     expect(link.log).toEqual(["addWatch /a persistent"]);
   });
 
-  it("while the connection is away is told to the server later, unless the watch is wanted again", async () => {
+  it("removes the server-side watch after a reconnect, unless the path is watched again", async () => {
     const gone = hub.watch("/gone");
     const again = hub.watch("/again");
     await link.answer();
@@ -367,7 +367,7 @@ describe("the end", () => {
     expect(link.takeLog()).toEqual(["removeWatches /gone any", "addWatch /again persistent"]);
   });
 
-  it("is told to the server again when the connection broke on the way", async () => {
+  it("resends removeWatches if the connection broke before the response", async () => {
     const watch = hub.watch("/a");
     await link.answer();
     await watch.close();
@@ -379,7 +379,7 @@ describe("the end", () => {
     expect(link.takeLog()).toEqual([]);
   });
 
-  it("arms anew for who comes after it", async () => {
+  it("a new watch on the same path is armed again", async () => {
     await hub.watch("/a").close();
     const watch = hub.watch("/a");
     expect(link.takeLog()).toEqual(["addWatch /a persistent", "removeWatches /a any", "addWatch /a persistent"]);
@@ -392,18 +392,18 @@ describe("the end", () => {
 });
 
 describe("watchAt", () => {
-  it("one watch at the server serves many below, each told of its own alone", async () => {
+  it("serves many paths with one server-side watch, and gives each only its own events", async () => {
     const seen = ["/s/a", "/s/ab", "/s/c/d"].map((path) =>
       collect(hub.watch(path, { mode: "recursive", watchAt: "/s" })),
     );
     await link.answer();
     expect(link.log).toEqual(["addWatch /s recursive"]);
-    for (const path of ["/s", "/s/a", "/s/a/1", "/s/ab", "/s/c", "/s/c/d/e/f"]) tell("created", path);
+    for (const path of ["/s", "/s/a", "/s/a/1", "/s/ab", "/s/c", "/s/c/d/e/f"]) dispatch("created", path);
     await settle();
     expect(seen).toEqual([["created /s/a", "created /s/a/1"], ["created /s/ab"], ["created /s/c/d/e/f"]]);
   });
 
-  it("every reader is told of a gap by its own path; the watch goes with the last", async () => {
+  it("emits resync with each subscriber's own path, and removes the watch with the last subscriber", async () => {
     const watches = ["/s/a", "/s/b"].map((path) => hub.watch(path, { mode: "recursive", watchAt: "/s" }));
     const seen = watches.map(collect);
     await link.answer();
@@ -416,7 +416,7 @@ describe("watchAt", () => {
     expect(link.log).toEqual([expect.stringContaining("removeWatches /s ")]);
   });
 
-  it("is the path or above it, in mode recursive", () => {
+  it("must be the path itself or, in recursive mode, an ancestor", () => {
     for (const watchAt of ["/s/a/b", "/t", "/s/ab"]) {
       expect(() => hub.watch("/s/a", { mode: "recursive", watchAt })).toThrow(InvalidArgumentError);
     }

@@ -4,8 +4,8 @@ import { MemoryNetwork } from "./support/memory-network.ts";
 import { advance, type Opened, open } from "./support/open-session.ts";
 import { ScriptedServer } from "./support/scripted-server.ts";
 
-/** Any answer may carry an error that is about more than what it answers. */
-describe("an error in the answer", () => {
+/** Any response may carry an error that affects the whole session or connection. */
+describe("errors in responses to control frames", () => {
   let network: MemoryNetwork;
   let server: ScriptedServer;
   let opened: Opened;
@@ -26,7 +26,9 @@ describe("an error in the answer", () => {
     vi.useRealTimers();
   });
 
-  /** Answers the driver's own frames with this xid so, and hangs up as servers do. */
+  /**
+   * Makes the server fail the control frames with this xid and, by default, close the connection as real servers do.
+   */
   function refuse(refused: number, errorCode: number, hangUp = true): void {
     server.onRequest = ({ xid }, connection) => {
       if (xid !== refused) return false;
@@ -43,7 +45,7 @@ describe("an error in the answer", () => {
     await advance(100);
   }
 
-  it("to a ping tells that the servers want authentication, and the client stays away", async () => {
+  it("a ping that fails because SASL is required emits authFailed, without reconnecting", async () => {
     refuse(Xid.ping, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH);
     await advance(20_000);
     expect(opened.events.names).toEqual(["connected", "authFailed"]);
@@ -53,7 +55,7 @@ describe("an error in the answer", () => {
     expect(network.dialled).toHaveLength(1);
   });
 
-  it("to the watches of a reconnect tells the same", async () => {
+  it("a setWatches that fails because SASL is required emits authFailed", async () => {
     refuse(Xid.setWatches, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH);
     await reconnectWithWatch();
     await advance(20_000);
@@ -61,16 +63,16 @@ describe("an error in the answer", () => {
     expect(network.dialled).toHaveLength(2);
   });
 
-  it.each(["SESSION_EXPIRED", "UNKNOWN_SESSION"] as const)("to a ping ends the session: %s", async (name) => {
+  it.each(["SESSION_EXPIRED", "UNKNOWN_SESSION"] as const)("a ping that fails with %s ends the session", async (name) => {
     refuse(Xid.ping, ErrorCode[name]);
     const { acknowledgedAt } = opened.session;
     await advance(1000);
     expect(opened.events.names).toEqual(["connected", "expired"]);
-    // It is no sign of life.
+    // The failed ping does not count as an acknowledgement.
     expect(opened.session.acknowledgedAt).toBe(acknowledgedAt);
   });
 
-  it("to a ping makes the client connect anew where the session has moved", async () => {
+  it("a ping that fails with SESSION_MOVED causes a reconnect", async () => {
     refuse(Xid.ping, ErrorCode.SESSION_MOVED, false);
     await advance(1000);
     server.onRequest = () => false;
@@ -78,14 +80,14 @@ describe("an error in the answer", () => {
     expect(opened.events.names).toEqual(["connected", "disconnected", "connected"]);
   });
 
-  it("to a ping, from an overloaded server, is a sign of life", async () => {
+  it("a throttled ping still confirms the session", async () => {
     refuse(Xid.ping, ErrorCode.THROTTLED_OP, false);
     await advance(20_000);
     expect(opened.events.names).toEqual(["connected"]);
     expect(opened.session.acknowledgedAt).toBeGreaterThan(performance.now() - 2000);
   });
 
-  it("to watches, from an overloaded server, has them sent again over the same connection", async () => {
+  it("a throttled setWatches is retried on the same connection", async () => {
     void opened.session.request({ op: "sync", path: "/" });
     await advance(0);
     const { zxid } = server.connection;
@@ -93,23 +95,23 @@ describe("an error in the answer", () => {
     await reconnectWithWatch();
     void opened.session.request({ op: "sync", path: "/" });
     await advance(600);
-    const refusals = server.connection.rearmed.length;
-    expect(refusals).toBeGreaterThan(1);
+    const rejections = server.connection.rearmed.length;
+    expect(rejections).toBeGreaterThan(1);
     expect(opened.events.names).toEqual(["connected", "disconnected", "connected"]);
     server.onRequest = () => false;
     await advance(600);
-    // Those who watch hear that they have to read again.
+    // The second "connected" event makes watch consumers resync.
     expect(opened.events.names).toEqual(["connected", "disconnected", "connected", "connected"]);
-    expect(server.connection.rearmed).toHaveLength(refusals + 1);
-    // What changed meanwhile is asked for too, though newer answers have come.
+    expect(server.connection.rearmed).toHaveLength(rejections + 1);
+    // Every retry asks for the changes since the original zxid, although newer responses have arrived.
     const since = server.connection.rearmed.map(({ relativeZxid }) => relativeZxid);
     expect(new Set(since)).toEqual(new Set([zxid + 1n]));
     expect(network.dialled).toHaveLength(2);
   });
 
-  it("to a credential, from an overloaded server, has it presented again", async () => {
-    let refusals = 2;
-    server.onAuth = () => (refusals-- > 0 ? ErrorCode.THROTTLED_OP : 0);
+  it("a throttled credential is sent again", async () => {
+    let rejections = 2;
+    server.onAuth = () => (rejections-- > 0 ? ErrorCode.THROTTLED_OP : 0);
     const added = opened.session.addCredential({ scheme: "digest", credential: Buffer.from("a:1") });
     await advance(2000);
     await added;

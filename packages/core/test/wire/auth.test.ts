@@ -20,23 +20,23 @@ describe("credentials", () => {
     server = new ScriptedServer(network);
   });
 
-  const presented = (): string[] => server.connection.auths.map(({ auth }) => Buffer.from(auth ?? []).toString());
+  const sentCredentials = (): string[] => server.connection.auths.map(({ auth }) => Buffer.from(auth ?? []).toString());
 
-  it("are presented at every connect, in order, before everything else", async () => {
+  it("are sent first and in order on every connection", async () => {
     const { session, events } = await openConnected(network, { credentials: [digest("a:1"), digest("b:2")] });
     expect(server.connection.auths[0]).toMatchObject({ type: 0, scheme: "digest" });
-    expect(presented()).toEqual(["a:1", "b:2"]);
+    expect(sentCredentials()).toEqual(["a:1", "b:2"]);
     await session.addCredential(digest("c:3"));
     await session.request({ op: "getData", path: "/a", watch: true });
     server.connection.peer.close();
     await until(() => events.all("connected").length === 2);
     await session.request({ op: "sync", path: "/" });
-    expect(presented()).toEqual(["a:1", "b:2", "c:3"]);
+    expect(sentCredentials()).toEqual(["a:1", "b:2", "c:3"]);
     expect(server.connection.log).toEqual(["auth", "auth", "auth", "setWatches", "sync"]);
     await session.close();
   });
 
-  it("that are refused end the session", async () => {
+  it("a rejected credential ends the session", async () => {
     server.onAuth = ({ auth }) => (Buffer.from(auth ?? []).toString() === "b:2" ? ErrorCode.AUTH_FAILED : 0);
     const { session, events } = open(network, { credentials: [digest("a:1"), digest("b:2")] });
     await until(() => events.names.includes("authFailed"));
@@ -51,7 +51,7 @@ describe("credentials", () => {
     await session.close();
   });
 
-  it("added later and refused reject and end the session", async () => {
+  it("addCredential() rejects and ends the session if the server rejects the credential", async () => {
     const { session, events } = await openConnected(network);
     server.onAuth = () => ErrorCode.AUTH_FAILED;
     const inFlight = rejection(session.request({ op: "sync", path: "/" }));
@@ -62,17 +62,17 @@ describe("credentials", () => {
     expect(network.open).toBe(0);
   });
 
-  it("added while there is no connection are presented at the next one", async () => {
+  it("addCredential() while disconnected sends the credential on the next connection", async () => {
     server.reachable = "refuse";
     const { session } = open(network);
     const added = session.addCredential(digest("c:3"));
     server.reachable = "open";
     await added;
-    expect(presented()).toEqual(["c:3"]);
+    expect(sentCredentials()).toEqual(["c:3"]);
     await session.close();
   });
 
-  it("added while others are being judged are presented over the same connection", async () => {
+  it("addCredential() during the handshake uses the same connection", async () => {
     let opened: Opened | undefined;
     let added: Promise<void> | undefined;
     server.onAuth = () => {
@@ -83,11 +83,11 @@ describe("credentials", () => {
     await until(() => added !== undefined);
     await added;
     expect(server.connections).toHaveLength(1);
-    expect(presented()).toEqual(["a:1", "c:3"]);
+    expect(sentCredentials()).toEqual(["a:1", "c:3"]);
     await opened.session.close();
   });
 
-  it("do not count as a sign of life of the session, and take a ping along that does", async () => {
+  it("addCredential() sends a ping too, because an auth response does not confirm the session", async () => {
     const { session } = await openConnected(network);
     const before = session.acknowledgedAt;
     let pong = (): void => {};
@@ -107,17 +107,17 @@ describe("credentials", () => {
     await session.close();
   });
 
-  it("added and lost with the connection are presented again", async () => {
+  it("addCredential() resends the credential if the connection breaks", async () => {
     const { session } = await openConnected(network);
     const added = session.addCredential(digest("c:3"));
     server.connection.peer.close();
     await added;
     expect(server.connections.length).toBeGreaterThan(1);
-    expect(presented()).toEqual(["c:3"]);
+    expect(sentCredentials()).toEqual(["c:3"]);
     await session.close();
   });
 
-  it("still waiting when the session is closed reject", async () => {
+  it("a pending addCredential() rejects when the session is closed", async () => {
     server.reachable = "refuse";
     const { session } = open(network);
     const added = rejection(session.addCredential(digest("c:3")));
@@ -129,7 +129,7 @@ describe("credentials", () => {
 const password = "sécret";
 const digestUri = "zookeeper/zk-sasl-md5";
 
-/** A server's side of DIGEST-MD5. */
+/** Scripts the server side of DIGEST-MD5. */
 function saslServer(server: ScriptedServer, challenge: string, rspauth?: string): void {
   server.onRequest = ({ operation, xid }, connection) => {
     if (operation?.op !== "sasl") return false;
@@ -138,17 +138,17 @@ function saslServer(server: ScriptedServer, challenge: string, rspauth?: string)
       connection.reply(xid, "sasl", { token: Buffer.from(challenge) }, 0n);
       return true;
     }
-    const answer = parseDirectives(token);
+    const directives = parseDirectives(token);
     const { response, rspauth: proof } = digestMd5({
-      username: answer.get("username") ?? "",
+      username: directives.get("username") ?? "",
       password,
       realm: "zk-sasl-md5",
       nonce: "n0nce",
-      cnonce: answer.get("cnonce") ?? "",
+      cnonce: directives.get("cnonce") ?? "",
       digestUri,
     });
     const isRight =
-      answer.get("response") === response && answer.get("nc") === "00000001" && answer.get("qop") === "auth";
+      directives.get("response") === response && directives.get("nc") === "00000001" && directives.get("qop") === "auth";
     if (isRight) connection.reply(xid, "sasl", { token: Buffer.from(`rspauth=${rspauth ?? proof}`) }, 0n);
     else connection.fail(xid, ErrorCode.AUTH_FAILED, 0n);
     return true;
@@ -166,7 +166,7 @@ describe("SASL DIGEST-MD5", () => {
     server = new ScriptedServer(network);
   });
 
-  it("comes behind the credentials and before everything else", async () => {
+  it("runs after the credentials and before any request", async () => {
     saslServer(server, challengeText);
     const sasl = { username: 'o"neil', password };
     const { session, events } = await openConnected(network, { sasl, credentials: [digest("a:1")] });
@@ -180,11 +180,11 @@ describe("SASL DIGEST-MD5", () => {
   it.each([
     ["a wrong password", challengeText, undefined, "wrong"],
     ["a server that does not know the password itself", challengeText, "0".repeat(32), password],
-    ["a server that ends the conversation with nothing", challengeText, "", password],
+    ["an empty proof from the server", challengeText, "", password],
     ["another mechanism", "hello", undefined, password],
-    ["no nonce", 'realm="zk-sasl-md5",algorithm=md5-sess', undefined, password],
-    ["a demand for integrity only", `${challengeText},qop="auth-int"`, undefined, password],
-  ])("ends the session over %s", async (_, challenge, rspauth, given) => {
+    ["a challenge without a nonce", 'realm="zk-sasl-md5",algorithm=md5-sess', undefined, password],
+    ["a server that requires an integrity layer", `${challengeText},qop="auth-int"`, undefined, password],
+  ])("ends the session on %s", async (_, challenge, rspauth, given) => {
     saslServer(server, challenge, rspauth);
     const { session, events } = open(network, { sasl: { username: "bob", password: given } });
     await until(() => events.names.includes("authFailed"));
@@ -195,7 +195,7 @@ describe("SASL DIGEST-MD5", () => {
     await session.close();
   });
 
-  it("ends the session over a server without SASL, which answers with nothing", async () => {
+  it("ends the session if the server has no SASL and returns a null token", async () => {
     server.onRequest = ({ xid }, connection) => {
       connection.reply(xid, "sasl", { token: null }, 0n);
       return true;
@@ -206,7 +206,7 @@ describe("SASL DIGEST-MD5", () => {
     await session.close();
   });
 
-  it("refused before the server has seen a user names the setting that refuses it", async () => {
+  it("names zookeeper.fips-mode in the error if the server rejects the first token", async () => {
     server.onRequest = ({ xid }, connection) => {
       connection.fail(xid, ErrorCode.AUTH_FAILED, 0n);
       connection.peer.close();
@@ -219,7 +219,7 @@ describe("SASL DIGEST-MD5", () => {
     await session.close();
   });
 
-  it("demanded by a server from a client without a user ends the session", async () => {
+  it("ends the session if the server requires SASL and the client has no SASL credentials", async () => {
     const { session, events } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       connection.fail(xid, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH);
@@ -250,11 +250,11 @@ describe("digestMd5", () => {
     });
   });
 
-  // Computed by another implementation, of which a ZooKeeper 3.8.0 server accepts these names and passwords.
+  // Computed by another implementation, with which a ZooKeeper 3.8.0 server accepts these names and passwords.
   it.each([
     ["jörg", "pässwörd", "f2038c08bc36c2ad57a46130e2639d19", "881223b2a912ff5e7f6c5fec96196e12"],
     ["kim", "密碼", "1f7355a72d412da9dac47f547c2019cf", "0927b9d3396b35ae3f5311d47b1df012"],
-  ])("hashes what fits ISO 8859-1 in that encoding, and else UTF-8: %s", (username, secret, response, rspauth) => {
+  ])("hashes in ISO 8859-1 if possible, and otherwise in UTF-8: %s", (username, secret, response, rspauth) => {
     const nonces = { nonce: "OA6MG9tEQGm2hh", cnonce: "OA6MHXh6VqTrRk" };
     const proof = digestMd5({ username, password: secret, realm: "zk-sasl-md5", ...nonces, digestUri });
     expect(proof).toEqual({ response, rspauth });
@@ -262,7 +262,7 @@ describe("digestMd5", () => {
 });
 
 describe("parseDirectives", () => {
-  it("reads quoted, escaped, plain and odd values", () => {
+  it("parses quoted, escaped, unquoted, empty and repeated values", () => {
     const text = 'realm="a, \\"b\\" \\\\", nonce=abc ,QOP="auth,auth-int",empty="",realm="second"';
     expect([...parseDirectives(text)]).toEqual([
       ["realm", 'a, "b" \\'],

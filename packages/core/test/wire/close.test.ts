@@ -5,7 +5,7 @@ import { MemoryNetwork } from "./support/memory-network.ts";
 import { advance, oneServer, open, rejection } from "./support/open-session.ts";
 import { ScriptedServer } from "./support/scripted-server.ts";
 
-describe("close", () => {
+describe("DriverSession.close()", () => {
   let network: MemoryNetwork;
   let server: ScriptedServer;
 
@@ -21,7 +21,7 @@ describe("close", () => {
     vi.useRealTimers();
   });
 
-  it("ends the session at the server, behind everything that was asked before", async () => {
+  it("closes the session on the server after all earlier requests", async () => {
     const { session, events } = open(network);
     await advance(0);
     const replies = [session.request({ op: "sync", path: "/a" }), session.request({ op: "sync", path: "/b" })];
@@ -35,7 +35,7 @@ describe("close", () => {
     expect(events.names).toEqual(["connected"]);
   });
 
-  it("is the same however often it is called", async () => {
+  it("is idempotent", async () => {
     const { session } = open(network);
     await advance(0);
     await Promise.all([session.close(), session.close({ timeoutMs: 1 })]);
@@ -43,7 +43,7 @@ describe("close", () => {
     expect(server.connection.log).toEqual(["closeSession"]);
   });
 
-  it("waits for a server that does not answer for 2 s, and rejects what is in flight then", async () => {
+  it("waits 2 s for an unresponsive server, then rejects the requests in flight", async () => {
     const { session, events } = open(network, { sessionTimeoutMs: 60_000 });
     server.timeOut = 60_000;
     await advance(0);
@@ -62,7 +62,7 @@ describe("close", () => {
     expect(events.names).toEqual(["connected"]);
   });
 
-  it("lets no event through, not even one that is on its way", async () => {
+  it("suppresses all events, including those already scheduled", async () => {
     const { session, events } = open(network);
     await advance(0);
     server.onRequest = (_received, connection) => {
@@ -76,7 +76,7 @@ describe("close", () => {
     expect(events.names).toEqual(["connected"]);
   });
 
-  it("rejects with the reason it is given", async () => {
+  it("rejects pending requests with the given reason", async () => {
     const { session } = open(network);
     await advance(0);
     server.onRequest = () => true;
@@ -88,7 +88,7 @@ describe("close", () => {
     expect(await inFlight).toBe(reason);
   });
 
-  it("does not wait for a server that hangs up", async () => {
+  it("resolves as soon as the server closes the connection", async () => {
     const { session } = open(network);
     await advance(0);
     server.onRequest = (_received, connection) => {
@@ -101,7 +101,7 @@ describe("close", () => {
   });
 
   it.each<[string | undefined, (server: ScriptedServer, network: MemoryNetwork) => void]>([
-    // The first stage of an attempt, the name's lookup.
+    // The first stage of an attempt: the DNS lookup.
     [undefined, (_, { names }) => names.set("zk.test", "hangs")],
     [
       "connecting",
@@ -131,7 +131,7 @@ describe("close", () => {
         };
       },
     ],
-  ])("lets go of everything at once, the newest attempt being at the stage %s", async (stage, script) => {
+  ])("releases everything immediately when the latest attempt is in stage %s", async (stage, script) => {
     network.names.set("zk.test", ["10.0.0.1"]);
     script(server, network);
     const stages: string[] = [];
@@ -146,22 +146,22 @@ describe("close", () => {
     const { session, events } = open(network, { servers, logger, credentials });
     await advance(0);
     expect(stages.at(-1)).toBe(stage);
-    const before = events.told.length;
+    const before = events.log.length;
     await session.close();
     await session.close();
     expect(network.open).toBe(0);
     await advance(10_000);
-    expect(events.told).toHaveLength(before);
+    expect(events.log).toHaveLength(before);
     expect(await rejection(session.request({ op: "sync", path: "/" }))).toBeInstanceOf(ClosedError);
     session.setServers(oneServer);
     await advance(10_000);
-    expect(events.told).toHaveLength(before);
+    expect(events.log).toHaveLength(before);
   });
 
-  describe("seeking a server", () => {
+  describe("with seek: true", () => {
     const seek = { seek: true, timeoutMs: 2_000 };
 
-    /** Suspended, no server to be had. */
+    /** Opens a session and then makes its server unreachable. */
     async function suspend(servers = oneServer): Promise<DriverSession> {
       const { session } = open(network, { servers });
       await advance(0);
@@ -171,8 +171,8 @@ describe("close", () => {
       return session;
     }
 
-    /** What has become of a promise, and when. */
-    function followed(promise: Promise<void>): { tookMs: number | undefined } {
+    /** Records how long the promise takes to resolve. */
+    function timed(promise: Promise<void>): { tookMs: number | undefined } {
       const startedAt = performance.now();
       const seen: { tookMs: number | undefined } = { tookMs: undefined };
       void promise.then(() => {
@@ -181,10 +181,10 @@ describe("close", () => {
       return seen;
     }
 
-    it("ends the session at the first one that can be reached, in time", async () => {
+    it("closes the session on the first server that becomes reachable", async () => {
       const session = await suspend();
       const id = [...server.sessions.passwords.keys()];
-      const closing = followed(session.close(seek));
+      const closing = timed(session.close(seek));
       const refused = await rejection(session.request({ op: "sync", path: "/a" }));
       expect(refused).toMatchObject({ code: "CLOSED", outcome: "not-applied" });
       expect(
@@ -201,7 +201,7 @@ describe("close", () => {
       expect(server.connection.log).toEqual(["closeSession"]);
     });
 
-    it("turns to the next when the connection breaks before the answer", async () => {
+    it("tries the next server if the connection breaks before the response", async () => {
       const other = new ScriptedServer(network, { address: "10.0.0.2:2181", sessions: server.sessions });
       const { session } = open(network, { servers: [...oneServer, { host: "10.0.0.2", port: 2181 }] });
       await advance(0);
@@ -211,36 +211,36 @@ describe("close", () => {
         return true;
       };
       const inFlight = rejection(session.request({ op: "sync", path: "/a" }));
-      const closing = followed(session.close(seek));
+      const closing = timed(session.close(seek));
       await advance(100);
       expect(closing.tookMs).toBeLessThan(100);
       expect(second.connection.log).toEqual(["closeSession"]);
       expect(await inFlight).toMatchObject({ code: "CLOSED", outcome: "unknown" });
     });
 
-    it("gives up when the time is up", async () => {
+    it("gives up at the timeout", async () => {
       const session = await suspend();
-      const closing = followed(session.close(seek));
+      const closing = timed(session.close(seek));
       await advance(1_999);
       expect(closing.tookMs).toBeUndefined();
       await advance(1);
       expect(closing.tookMs).toBe(2_000);
     });
 
-    it("has nothing more to do when the session has expired meanwhile", async () => {
+    it("resolves early if the session has already expired", async () => {
       const session = await suspend();
       server.sessions.passwords.clear();
-      const closing = followed(session.close(seek));
+      const closing = timed(session.close(seek));
       server.reachable = "open";
       await advance(1_000);
       expect(closing.tookMs).toBeLessThan(1_000);
     });
 
-    it("awaits the answer that opens the session, and no other server's", async () => {
+    it("waits for an outstanding ConnectResponse but tries no other server", async () => {
       server.onHandshake = () => true;
       const { session } = open(network);
       await advance(0);
-      const closing = followed(session.close(seek));
+      const closing = timed(session.close(seek));
       await advance(500);
       expect(closing.tookMs).toBeUndefined();
       server.connection.openSession();
@@ -251,15 +251,15 @@ describe("close", () => {
       const { session: unlucky } = open(network);
       await advance(0);
       const dialled = network.dialled.length;
-      const inVain = followed(unlucky.close(seek));
+      const abandoned = timed(unlucky.close(seek));
       server.connection.peer.close();
       await advance(0);
-      expect(inVain.tookMs).toBe(0);
+      expect(abandoned.tookMs).toBe(0);
       await advance(5_000);
       expect(network.dialled).toHaveLength(dialled);
     });
 
-    it("is over at once where no session was ever asked for, or no time is given", async () => {
+    it("resolves immediately if no session was requested or timeoutMs is 0", async () => {
       server.reachable = "refuse";
       const { session } = open(network);
       await advance(100);
@@ -269,7 +269,7 @@ describe("close", () => {
     });
   });
 
-  it("right after open leads nowhere", async () => {
+  it("makes no connection if called right after open()", async () => {
     const { session, events } = open(network);
     await session.close();
     await advance(5000);
@@ -277,7 +277,7 @@ describe("close", () => {
     expect(network.dialled).toEqual([]);
   });
 
-  it("after the session has expired is quiet", async () => {
+  it("resolves without error after the session has expired", async () => {
     const { session, events } = open(network);
     await advance(0);
     server.sessions.passwords.clear();

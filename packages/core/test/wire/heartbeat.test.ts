@@ -4,18 +4,18 @@ import { MemoryNetwork } from "./support/memory-network.ts";
 import { advance, type Opened, open, rejection } from "./support/open-session.ts";
 import { frameBytes, header, ScriptedServer } from "./support/scripted-server.ts";
 
-/** Divides without remainder by 4, 6 and 12. */
+/** Divisible by 4, 6 and 12. */
 const timeoutMs = 1200;
 
-describe("the time for an answer", () => {
+describe("responseTimeoutMs()", () => {
   it.each([
     ["the default timeout", 10_000, undefined, 3_833],
-    ["a long one", 60_000, undefined, 33_000],
-    ["the shortest that servers grant by default", 4_000, undefined, 1_167],
-    ["one that is given up long before the servers do", 40_000, 20_000, 11_333],
-    ["one that lasts hardly longer than a ping's turn", 4_000, 1_000, 167],
-  ])("of %s leaves enough to find another server", (_, sessionTimeoutMs, lastsMs, expected) => {
-    expect(Math.round(responseTimeoutMs(sessionTimeoutMs, lastsMs))).toBe(expected);
+    ["a long timeout", 60_000, undefined, 33_000],
+    ["the servers' default minimum timeout", 4_000, undefined, 1_167],
+    ["a large safety margin", 40_000, 20_000, 11_333],
+    ["a lifetime barely longer than the ping interval", 4_000, 1_000, 167],
+  ])("leaves time for a failover with %s", (_, sessionTimeoutMs, lifetimeMs, expected) => {
+    expect(Math.round(responseTimeoutMs(sessionTimeoutMs, lifetimeMs))).toBe(expected);
   });
 });
 
@@ -42,7 +42,7 @@ describe("the heartbeat", () => {
 
   const pings = (): number => server.connection.log.filter((entry) => entry === "ping").length;
 
-  it("pings once nothing was sent for a sixth of the timeout", async () => {
+  it("pings after nothing has been sent for a sixth of the session timeout", async () => {
     const { session } = await connected();
     await advance(timeoutMs / 6 - 1);
     expect(pings()).toBe(0);
@@ -53,7 +53,7 @@ describe("the heartbeat", () => {
     await session.close();
   });
 
-  it("does not ping a connection in use", async () => {
+  it("does not ping a busy connection", async () => {
     const { session } = await connected();
     for (let count = 0; count < 20; count++) {
       await session.request({ op: "sync", path: "/" });
@@ -63,7 +63,7 @@ describe("the heartbeat", () => {
     await session.close();
   });
 
-  it("counts the handshake, pings and every answer as acknowledged, from the moment each was sent", async () => {
+  it("sets acknowledgedAt to the send time of the handshake, each ping and each request", async () => {
     const openedAt = performance.now();
     const opened = open(network, { sessionTimeoutMs: timeoutMs });
     expect(opened.session.acknowledgedAt).toBeUndefined();
@@ -72,14 +72,14 @@ describe("the heartbeat", () => {
       return true;
     };
     server.isNew = false;
-    let answerQuestion = (): void => {};
+    let respondToProbe = (): void => {};
     server.onRequest = ({ xid }, connection) => {
-      answerQuestion = () => connection.reply(xid, "whoAmI", { clientInfo: [] });
+      respondToProbe = () => connection.reply(xid, "whoAmI", { clientInfo: [] });
       return true;
     };
     await advance(100);
     expect(opened.session.acknowledgedAt).toBe(openedAt);
-    answerQuestion();
+    respondToProbe();
     await advance(0);
     expect(opened.events.names).toEqual(["connected"]);
     expect(opened.session.acknowledgedAt).toBe(openedAt + 100);
@@ -102,7 +102,7 @@ describe("the heartbeat", () => {
     await opened.session.close();
   });
 
-  it("gives a silent server up in time to find another before the session's deadline", async () => {
+  it("drops a silent server early enough to fail over before the session's deadline", async () => {
     const { session, events } = await connected();
     server.onRequest = () => true;
     let disconnectedAt = 0;
@@ -115,12 +115,12 @@ describe("the heartbeat", () => {
     server.onRequest = () => false;
     expect(message).toMatch(/^no response for 35\d ms$/);
     const deadline = (session.acknowledgedAt as number) + (3 / 4) * timeoutMs;
-    // The last look into the socket takes one turn of the event loop, which is a millisecond of fake time.
+    // The final poll of the socket takes one turn of the event loop, which is one millisecond of fake time.
     expect(deadline - disconnectedAt).toBeGreaterThanOrEqual(responseTimeoutMs(timeoutMs) - 1);
     await session.close();
   });
 
-  it("does so too when requests go on being sent", async () => {
+  it("drops a silent server even while new requests are being sent", async () => {
     const { session, events } = await connected();
     await session.request({ op: "sync", path: "/" });
     server.onRequest = () => true;
@@ -140,14 +140,14 @@ describe("the heartbeat", () => {
     await session.close();
   });
 
-  it("takes the parts of a large reply for signs of life", async () => {
+  it("keeps the connection while a large reply is still arriving", async () => {
     const { session, events } = await connected();
     const askedAt = performance.now();
-    // The number a TLS alert starts with: to be taken for one only at the start of the stream.
+    // The first byte of a TLS alert. It must be treated as one only at the start of the stream.
     const data = new Uint8Array(8).fill(0x15);
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op !== "getData") {
-        // Frames are not mixed: whatever else is asked is answered behind the large reply.
+        // Frames cannot interleave, so all other responses come after the large reply.
         const pong = frameBytes((writer) => header(writer, xid, 1n, 0));
         setTimeout(() => connection.peer.send(pong), 11.3 * timeoutMs - performance.now() + askedAt);
         return true;
@@ -170,20 +170,20 @@ describe("the heartbeat", () => {
     await session.close();
   });
 
-  it("looks into the socket once more after this process was held up", async () => {
+  it("polls the socket once more after the process was stalled", async () => {
     const { session, events } = await connected();
-    let answer: (() => void) | undefined;
+    let respond: (() => void) | undefined;
     server.onRequest = ({ xid }, connection) => {
       if (xid !== -2) return false;
-      answer = () => connection.frame((writer) => header(writer, xid, 1n, 0));
+      respond = () => connection.frame((writer) => header(writer, xid, 1n, 0));
       return true;
     };
     await advance(timeoutMs / 6);
-    expect(answer).toBeDefined();
-    // The answer came long ago, but the event loop reads it only after the timers that are overdue.
+    expect(respond).toBeDefined();
+    // The response arrived long ago, but the event loop runs overdue timers before it reads the socket.
     const overdue = setImmediate;
     vi.stubGlobal("setImmediate", (callback: () => void) => {
-      answer?.();
+      respond?.();
       return overdue(callback);
     });
     await advance(responseTimeoutMs(timeoutMs));
@@ -195,12 +195,12 @@ describe("the heartbeat", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it("stops with the connection", async () => {
+  it("stops when the connection closes", async () => {
     const { session } = await connected();
     server.connection.peer.close();
     server.reachable = "silent";
     await advance(0);
-    // What is left is the timer of the attempt.
+    // Only the timer of the reconnect attempt remains.
     expect(vi.getTimerCount()).toBe(1);
     await session.close();
     expect(vi.getTimerCount()).toBe(0);

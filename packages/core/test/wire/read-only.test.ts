@@ -27,7 +27,7 @@ describe("read-only servers", () => {
     vi.useRealTimers();
   });
 
-  it("are refused by a client that writes", async () => {
+  it("a client without readOnly rejects a read-only server", async () => {
     const { session, events } = open(network, { servers });
     await advance(100);
     expect(readOnly.connection.handshake?.readOnly).toBe(false);
@@ -41,7 +41,7 @@ describe("read-only servers", () => {
     await session.close();
   });
 
-  it("serve a client that allows it until a server of the quorum is found", async () => {
+  it("a client with readOnly uses a read-only server until it finds a quorum member", async () => {
     const { session, events } = open(network, { servers, readOnly: true });
     await advance(100);
     expect(events.all("connected")).toMatchObject([{ server: servers[0], readOnly: true }]);
@@ -57,14 +57,14 @@ describe("read-only servers", () => {
     expect(events.names.slice(-2)).toEqual(["disconnected", "connected"]);
     const [, moved] = events.all("connected");
     expect(moved).toMatchObject({ server: servers[1], readOnly: false });
-    // Nobody but the read-only server knows its session, so that the quorum opens another one.
+    // Only the read-only server knows its session, so the quorum creates a new one.
     expect(other.connection.handshake?.sessionId).toBe(0n);
     expect(moved?.sessionId).not.toBe(localId);
     expect(other.connection.rearmed).toMatchObject([{ dataWatches: ["/a"] }]);
     await session.close();
   });
 
-  it("are left for the very server that was found", async () => {
+  it("the client reconnects to the read-write server that the probe found", async () => {
     const third = { host: "10.0.0.3", port: 2181 };
     other.reachable = "silent";
     const { session, events } = open(network, { servers: [...servers, third], readOnly: true });
@@ -72,12 +72,12 @@ describe("read-only servers", () => {
     await advance(20_000);
     expect(events.names).toEqual(["connected", "disconnected", "connected"]);
     expect(events.all("connected")[1]).toMatchObject({ server: third, readOnly: false });
-    // Asked, and then connected to.
+    // One connection for the probe, and one for the session.
     expect(network.dialled.slice(-2)).toEqual(["10.0.0.3:2181", "10.0.0.3:2181"]);
     await session.close();
   });
 
-  it("resume a session that the quorum knows", async () => {
+  it("a read-only server resumes a session that the quorum created", async () => {
     readOnly.reachable = "refuse";
     other.reachable = "open";
     const { session, events } = open(network, { servers, readOnly: true });
@@ -95,7 +95,7 @@ describe("read-only servers", () => {
     await session.close();
   });
 
-  it("that open no sessions are reported as such", async () => {
+  it("attemptFailed reports NOT_READ_ONLY if a read-only server cannot create sessions", async () => {
     readOnly.onHandshake = ({ connection }) => {
       connection.fail(0, ErrorCode.NOT_READ_ONLY, 7n);
       return true;
@@ -106,7 +106,7 @@ describe("read-only servers", () => {
     await session.close();
   });
 
-  it("are asked with growing pauses", async () => {
+  it("probes for a read-write server back off exponentially", async () => {
     const { session } = open(network, { servers, readOnly: true });
     await advance(100);
     const before = network.dialled.length;
@@ -117,7 +117,7 @@ describe("read-only servers", () => {
     await session.close();
   });
 
-  it("are left by the search that has to stop, whatever it is waiting for", async () => {
+  it("close() stops the probes, even during a hanging lookup or connect", async () => {
     network.names.set("slow.test", "hangs");
     const slow = { host: "slow.test", port: 2181 };
     const { session } = open(network, { servers: [servers[0] as ServerAddress], readOnly: true });

@@ -6,7 +6,7 @@ import { ServerList } from "../../src/wire/server-list.ts";
 import { steadyRandom } from "./support/open-session.ts";
 
 const servers = ["a", "b", "c"].map((host) => ({ host, port: 2181 }));
-const nobody: AttemptStatus = { isReady: false, turnEndsAt: Number.NEGATIVE_INFINITY, isInFlight: () => false };
+const noAttempts: AttemptStatus = { isReady: false, turnEndsAt: Number.NEGATIVE_INFINITY, isInFlight: () => false };
 const pace = { staggerMs: 100, turnMs: 200, duplicateAfterMs: 1_000 };
 
 function begin(): ReconnectPlan {
@@ -15,15 +15,15 @@ function begin(): ReconnectPlan {
   return plan;
 }
 
-function told(step: Step): string {
+function describeStep(step: Step): string {
   if (step.name === "connect") return `call ${step.candidate.server.host}`;
   return step.name === "wait" ? `wait until ${Math.ceil(step.untilMs)}` : step.name;
 }
 
-describe("the plan of a search", () => {
-  it("calls one server after the other, each a short while after the last, and pauses behind the last", () => {
+describe("ReconnectPlan", () => {
+  it("staggers the connection attempts and backs off after the last server", () => {
     const plan = begin();
-    const steps = [0, 0, 99, 100, 200, 299, 300, 324, 325].map((now) => told(plan.next(now, nobody)));
+    const steps = [0, 0, 99, 100, 200, 299, 300, 324, 325].map((now) => describeStep(plan.next(now, noAttempts)));
     expect(steps).toEqual([
       "call a",
       "wait until 100",
@@ -35,56 +35,56 @@ describe("the plan of a search", () => {
       "wait until 326",
       "wait until 326",
     ]);
-    expect(told(plan.next(326, nobody))).toBe("call a");
+    expect(describeStep(plan.next(326, noAttempts))).toBe("call a");
   });
 
-  it("does not wait for an attempt that has failed, but does for the pause between rounds", () => {
+  it("skips the stagger delay after a failed attempt, but not the backoff between rounds", () => {
     const plan = begin();
     const steps = servers.map(() => {
-      const step = told(plan.next(0, nobody));
+      const step = describeStep(plan.next(0, noAttempts));
       plan.failed(0);
       return step;
     });
     expect(steps).toEqual(["call a", "call b", "call c"]);
-    expect(told(plan.next(0, nobody))).toBe("wait until 26");
+    expect(describeStep(plan.next(0, noAttempts))).toBe("wait until 26");
     plan.failed(1);
-    expect(told(plan.next(1, nobody))).toBe("wait until 26");
+    expect(describeStep(plan.next(1, noAttempts))).toBe("wait until 26");
   });
 
-  it("ends the pause when there is more to call, as a slow lookup was answered", () => {
+  it("ends the backoff early when a slow DNS lookup returns addresses", () => {
     const list = new ServerList(servers.slice(0, 1), steadyRandom);
     const plan = new ReconnectPlan(list, steadyRandom);
     plan.begin(0, pace, 60_000);
-    expect([0, 100].map((now) => told(plan.next(now, nobody)))).toEqual(["call a", "wait until 126"]);
+    expect([0, 100].map((now) => describeStep(plan.next(now, noAttempts)))).toEqual(["call a", "wait until 126"]);
     list.resolved(servers[0] as ServerAddress, ["10.0.0.1"]);
     plan.serversAdded(110);
-    expect([109, 110].map((now) => told(plan.next(now, nobody)))).toEqual(["wait until 110", "call a"]);
+    expect([109, 110].map((now) => describeStep(plan.next(now, noAttempts)))).toEqual(["wait until 110", "call a"]);
   });
 
-  it("passes over what is being called already", () => {
+  it("skips servers that already have an attempt in flight", () => {
     const plan = begin();
-    const scene = { ...nobody, isInFlight: ({ server }: { server: { host: string } }) => server.host !== "c" };
-    expect(told(plan.next(0, scene))).toBe("call c");
+    const status = { ...noAttempts, isInFlight: ({ server }: { server: { host: string } }) => server.host !== "c" };
+    expect(describeStep(plan.next(0, status))).toBe("call c");
   });
 
-  it("lets one server alone be asked for the session until its turn is over", () => {
+  it("allows only one ConnectRequest until that server's turn is over", () => {
     const plan = begin();
-    expect(told(plan.next(0, { ...nobody, isReady: true }))).toBe("request");
-    plan.next(0, nobody);
-    const asked = { ...nobody, isReady: true, turnEndsAt: 70 };
-    expect([0, 69, 70].map((now) => told(plan.next(now, asked)))).toEqual(["wait until 70", "wait until 70", "request"]);
+    expect(describeStep(plan.next(0, { ...noAttempts, isReady: true }))).toBe("request");
+    plan.next(0, noAttempts);
+    const asked = { ...noAttempts, isReady: true, turnEndsAt: 70 };
+    expect([0, 69, 70].map((now) => describeStep(plan.next(now, asked)))).toEqual(["wait until 70", "wait until 70", "request"]);
   });
 });
 
-describe("the pace of a search", () => {
-  it("is that of RFC 8305 where there is time", () => {
+describe("paceOf()", () => {
+  it("uses the delay of RFC 8305 when there is enough time", () => {
     expect(paceOf(15_000, 3)).toEqual({ staggerMs: 250, turnMs: 500, duplicateAfterMs: 3_000 });
   });
 
-  it("lets every server be called and asked within the time that is left, whatever it is", () => {
+  it("fits an attempt and a ConnectRequest for every server into any remaining time", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 60_000 }), fc.integer({ min: 1, max: 50 }), (leftMs, addresses) => {
-        const { staggerMs, turnMs, duplicateAfterMs: duplicateAfterMs } = paceOf(leftMs, addresses);
+        const { staggerMs, turnMs, duplicateAfterMs } = paceOf(leftMs, addresses);
         expect(staggerMs * addresses).toBeLessThanOrEqual(leftMs / 4 + 1e-6);
         expect(turnMs * addresses).toBeLessThanOrEqual(leftMs / 2 + 1e-6);
         expect(duplicateAfterMs).toBeLessThanOrEqual(leftMs / 3);

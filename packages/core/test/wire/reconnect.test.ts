@@ -19,7 +19,7 @@ describe("reconnecting", () => {
     network = new MemoryNetwork();
   });
 
-  it("resumes the session at another server, with its password and the last zxid of a reply", async () => {
+  it("resumes the session on another server with its password and last zxid", async () => {
     const servers = ensemble(network);
     const { session, events } = await openConnected(network, { servers: three });
     const first = servers.find(({ connections }) => connections.length === 1) as ScriptedServer;
@@ -48,7 +48,7 @@ describe("reconnecting", () => {
     await session.close();
   });
 
-  it("rejects what is in flight before it tells that the connection is gone", async () => {
+  it("rejects the requests in flight before it emits disconnected", async () => {
     const [server] = ensemble(network);
     const { session, events } = await openConnected(network);
     (server as ScriptedServer).onRequest = () => true;
@@ -66,7 +66,7 @@ describe("reconnecting", () => {
     await session.close();
   });
 
-  it("tries every server once before it pauses, and tells why each could not be had", async () => {
+  it("tries every server once before backing off, and reports each failure", async () => {
     const { session, events } = open(network, { servers: three });
     await until(() => events.all("attemptFailed").length >= 3);
     const tried = network.dialled.slice(0, 3);
@@ -75,7 +75,7 @@ describe("reconnecting", () => {
     await session.close();
   });
 
-  it("goes on to the next server when one hangs up during the handshake, as one behind this client does", async () => {
+  it("tries the next server when one closes the connection during the handshake", async () => {
     const servers = ensemble(network);
     for (const server of servers.slice(0, 2)) {
       server.onHandshake = ({ connection }) => {
@@ -89,7 +89,7 @@ describe("reconnecting", () => {
     await session.close();
   });
 
-  it("is over when the server says that the session has expired", async () => {
+  it("stops when the server reports that the session has expired", async () => {
     const servers = ensemble(network);
     const { session, events } = await openConnected(network, { servers: three });
     for (const server of servers) server.sessions.passwords.clear();
@@ -105,7 +105,7 @@ describe("reconnecting", () => {
     await session.close();
   });
 
-  it("is over when a server opens a new session in its place, which is ended unused", async () => {
+  it("emits expired and closes the new session if a server creates one instead of resuming", async () => {
     const [server] = ensemble(network);
     const { session, events } = await openConnected(network);
     (server as ScriptedServer).onHandshake = ({ connection }) => {
@@ -122,11 +122,11 @@ describe("reconnecting", () => {
     await session.close();
   });
 
-  it("tries again when a server opens no session at all", async () => {
+  it("retries when a server creates no session", async () => {
     const [server] = ensemble(network);
-    let refusals = 2;
+    let rejections = 2;
     (server as ScriptedServer).onHandshake = ({ connection }) => {
-      if (refusals-- <= 0) return false;
+      if (rejections-- <= 0) return false;
       connection.openSession({ timeOut: 0, sessionId: 0n });
       return true;
     };
@@ -140,7 +140,7 @@ describe("reconnecting", () => {
     ["garbage", Buffer.from([0, 0, 0, 3, 1, 2, 3]), "early"],
     ["a TLS alert", Buffer.from([0x15, 3, 3, 0, 2, 2, 80]), "expects TLS"],
     ["HTTP", Buffer.from("HTTP/1.1 400 Bad Request\r\n"), "frame length"],
-  ])("survives %s in place of a handshake", async (_, bytes, message) => {
+  ])("reports a protocol error and retries on %s instead of a ConnectResponse", async (_, bytes, message) => {
     const [server] = ensemble(network);
     (server as ScriptedServer).onHandshake = ({ connection }) => {
       connection.peer.send(bytes.subarray(0, 1));
@@ -156,7 +156,7 @@ describe("reconnecting", () => {
   });
 });
 
-describe("reconnecting in time", () => {
+describe("reconnect timing", () => {
   let network: MemoryNetwork;
 
   beforeEach(() => {
@@ -168,7 +168,7 @@ describe("reconnecting in time", () => {
     vi.useRealTimers();
   });
 
-  it("pauses only after a full round, ever longer, at most a second", async () => {
+  it("backs off exponentially after each full round, up to one second", async () => {
     const { session } = open(network, { servers: three, sessionTimeoutMs: 60_000 });
     const rounds: number[] = [];
     let seen = 0;
@@ -180,14 +180,14 @@ describe("reconnecting in time", () => {
       seen = network.dialled.length;
       rounds.push(performance.now() - startedAt);
     }
-    // The random source of the tests always takes off one half.
+    // The tests' random source always halves the delay.
     const pauses = rounds.slice(1).map((at, index) => at - (rounds[index] as number));
     expect(pauses).toEqual([25, 50, 100, 200, 400, 500, 500, 500].map((ms) => expect.closeTo(ms, -1)));
     await session.close();
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it("never pauses for more than a tenth of the session timeout", async () => {
+  it("never backs off for more than a tenth of the session timeout", async () => {
     const { session } = open(network, { sessionTimeoutMs: 1000 });
     await advance(5000);
     expect(network.dialled.length).toBeGreaterThan(40);
@@ -195,7 +195,7 @@ describe("reconnecting in time", () => {
     await session.close();
   });
 
-  it("pauses between calls of a server that hangs up right after each handshake", async () => {
+  it("backs off from a server that closes the connection right after each handshake", async () => {
     const server = new ScriptedServer(network);
     server.onHandshake = ({ connection }) => {
       connection.openSession();
@@ -209,7 +209,7 @@ describe("reconnecting in time", () => {
     await session.close();
   });
 
-  it("starts without a pause after a connection that had lasted", async () => {
+  it("reconnects without backoff after a stable connection breaks", async () => {
     const server = new ScriptedServer(network);
     const { session, events } = open(network);
     await advance(0);
@@ -222,7 +222,7 @@ describe("reconnecting in time", () => {
     await session.close();
   });
 
-  it("turns to another server first when a connection that had lasted breaks", async () => {
+  it("tries a different server first after a stable connection breaks", async () => {
     const servers = ensemble(network);
     const { session, events } = open(network, { servers: three });
     await advance(0);
@@ -236,7 +236,7 @@ describe("reconnecting in time", () => {
     await session.close();
   });
 
-  it("forgets earlier failures once a connection had lasted", async () => {
+  it("resets the backoff after a stable connection", async () => {
     const server = new ScriptedServer(network);
     server.reachable = "refuse";
     const { session } = open(network, { sessionTimeoutMs: 60_000 });
@@ -247,12 +247,12 @@ describe("reconnecting in time", () => {
     const before = network.dialled.length;
     server.connection.peer.close();
     await advance(180);
-    // At once, and after 25, 50 and 100 ms.
+    // Immediately, and after delays of 25, 50 and 100 ms.
     expect(network.dialled.length - before).toBe(4);
     await session.close();
   });
 
-  it("asks DNS anew for each round and tries all addresses of a name", async () => {
+  it("resolves a host name again in each round and tries all its addresses", async () => {
     network.names.set("zk.test", ["10.0.0.1", "10.0.0.2"]);
     const { session } = open(network, { servers: [{ host: "zk.test", port: 2181 }] });
     await advance(0);
@@ -265,7 +265,7 @@ describe("reconnecting in time", () => {
     await session.close();
   });
 
-  it("leaves a name that DNS does not answer for after the attempt's time, and asks only once meanwhile", async () => {
+  it("times out the attempts at a name whose lookup hangs, without starting a second lookup", async () => {
     network.names.set("slow.test", "hangs");
     const servers = [{ host: "slow.test", port: 2181 }];
     const { session, events } = open(network, { servers, attemptTimeoutMs: 1000 });
@@ -293,7 +293,7 @@ describe("reconnecting in time", () => {
     await session.close();
   });
 
-  it.each(["connecting", "handshaking"])("gives up %s after the attempt's time", async (phase) => {
+  it.each(["connecting", "handshaking"])("times out an attempt that is still %s after attemptTimeoutMs", async (phase) => {
     const server = new ScriptedServer(network);
     if (phase === "connecting") server.reachable = "silent";
     server.onHandshake = () => true;
@@ -302,13 +302,13 @@ describe("reconnecting in time", () => {
     expect(events.names).toEqual([]);
     await advance(1);
     expect(events.all("attemptFailed")[0]?.cause).toMatchObject({ code: "TIMEOUT" });
-    // A server that may open a new session is heard out.
+    // The connection stays open if the server may still create a session.
     expect(network.open).toBe(phase === "connecting" ? 0 : 1);
     await session.close();
     expect(network.open).toBe(0);
   });
 
-  it("bounds DNS, connection and handshake together", async () => {
+  it("applies attemptTimeoutMs to DNS, connect and handshake together", async () => {
     network.names.set("slow.test", ["10.0.0.1"]);
     const resolve = network.resolve.bind(network);
     network.resolve = async (host) => {

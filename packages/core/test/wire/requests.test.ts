@@ -11,7 +11,7 @@ function get(path: string): Operation<"getData"> {
   return { op: "getData", path, watch: false };
 }
 
-describe("requests of the wire driver", () => {
+describe("request() of the wire driver", () => {
   let network: MemoryNetwork;
   let server: ScriptedServer;
 
@@ -20,7 +20,7 @@ describe("requests of the wire driver", () => {
     server = new ScriptedServer(network);
   });
 
-  it("are sent in one write for each tick, in order", async () => {
+  it("sends the requests of one tick in one write, in order", async () => {
     const { session } = await openConnected(network);
     const before = server.connection.peer.writes.length;
     const replies = ["/a", "/b", "/c"].map((path) => session.request(get(path)));
@@ -31,7 +31,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("share a write when replies of one chunk lead to them, through several awaits", async () => {
+  it("batches the requests that follow from one chunk of replies, even across several awaits", async () => {
     const { session } = await openConnected(network);
     const held: number[] = [];
     server.onRequest = ({ xid, operation }, connection) => {
@@ -42,18 +42,18 @@ describe("requests of the wire driver", () => {
       connection.peer.send(Buffer.concat(held.map(reply)));
       return true;
     };
-    const ask = async (path: string): Promise<unknown> => {
+    const send = async (path: string): Promise<unknown> => {
       await rejection(session.request({ op: "exists", path, watch: false }));
       await Promise.resolve();
       return await session.request(get(path));
     };
     const before = server.connection.peer.writes.length;
-    await Promise.all(["/a", "/b", "/c"].map(ask));
+    await Promise.all(["/a", "/b", "/c"].map(send));
     expect(server.connection.peer.writes).toHaveLength(before + 2);
     await session.close();
   });
 
-  it("keep the connection and settle in order if a server rejects a forbidden write early", async () => {
+  it("keeps the connection and settles in order if the server rejects a forbidden write early", async () => {
     const { session, events } = await openConnected(network);
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op !== "delete") return true;
@@ -69,7 +69,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("get the reply of their place in the row", async () => {
+  it("matches replies to requests in order", async () => {
     const { session } = await openConnected(network);
     const replies = await Promise.all(["/a", "/b"].map((path) => session.request(get(path))));
     expect(replies.map(({ data }) => Buffer.from(data ?? []).toString())).toEqual(["/a", "/b"]);
@@ -78,10 +78,10 @@ describe("requests of the wire driver", () => {
 
   it.each([
     ["the xid of another request", (xid: number) => xid + 1],
-    ["a negative xid that means nothing", () => -9],
-    ["a ping's xid, where no ping was sent", () => -2],
-    ["the xid of a credential, where none was presented", () => -4],
-  ])("answered with %s break the connection, and the session is resumed", async (_, wrongXid) => {
+    ["an unknown negative xid", () => -9],
+    ["the ping xid although no ping was sent", () => -2],
+    ["the auth xid although no credential was sent", () => -4],
+  ])("rejects and resumes the session if the response has %s", async (_, wrongXid) => {
     const { session, events } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       connection.fail(wrongXid(xid), ErrorCode.NO_NODE);
@@ -107,11 +107,11 @@ describe("requests of the wire driver", () => {
   });
 
   it.each([
-    ["a reply that ends early", Buffer.from([0, 0, 0, 2, 0, 0])],
-    ["a frame longer than any reply", Buffer.from([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0])],
+    ["a truncated reply", Buffer.from([0, 0, 0, 2, 0, 0])],
+    ["an oversized frame", Buffer.from([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0])],
     ["a negative frame length", Buffer.from([0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0])],
     ["text", Buffer.from("HTTP/1.1 400 Bad Request\r\n\r\n")],
-  ])("answered with %s are rejected, and the driver reconnects", async (_, garbage) => {
+  ])("rejects and reconnects if the server sends %s", async (_, garbage) => {
     const { session, events } = await openConnected(network);
     server.onRequest = (_received, connection) => {
       connection.peer.send(garbage);
@@ -124,7 +124,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("are rejected when the reply's body does not parse, like all behind them", async () => {
+  it("rejects with a connection loss if the reply's body cannot be parsed", async () => {
     const { session } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       connection.frame((writer) => {
@@ -138,7 +138,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("fail with the class of the server's error code", async () => {
+  it("rejects with the error class for the server's error code", async () => {
     const { session } = await openConnected(network);
     const codes = [ErrorCode.NO_NODE, -4711, ErrorCode.UNIMPLEMENTED];
     server.onRequest = ({ xid }, connection) => {
@@ -155,7 +155,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("of a transaction fail with the error of the operation that failed", async () => {
+  it("rejects a transaction with the error of the failed operation", async () => {
     const { session } = await openConnected(network);
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op !== "multi") return false;
@@ -178,7 +178,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("of a transaction fail with the error that is no consequence of another one", async () => {
+  it("rejects a transaction with the original error, not RUNTIME_INCONSISTENCY", async () => {
     const { session } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       const codes = [ErrorCode.RUNTIME_INCONSISTENCY, ErrorCode.NO_NODE];
@@ -192,7 +192,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("over the servers' limit are refused before anything is sent, and their neighbours are not", async () => {
+  it("rejects an oversized request before sending it, without affecting other requests", async () => {
     const { session, events } = await openConnected(network, { maxRequestBytes: 1000 });
     const write = (size: number): Operation<"setData"> => ({
       op: "setData",
@@ -203,20 +203,20 @@ describe("requests of the wire driver", () => {
     // xid, operation code, path, data and version, each with its length.
     const room = 1000 - (4 + 4 + 6 + 4 + 4);
     const before = server.connection.peer.writes.length;
-    const [fits, tooLarge, behind] = [write(room), write(room + 1), get("/b")].map((operation) =>
+    const [fits, tooLarge, following] = [write(room), write(room + 1), get("/b")].map((operation) =>
       session.request(operation),
     );
     const error = await rejection(tooLarge as Promise<unknown>);
     expect(error).toBeInstanceOf(TooLargeError);
     expect(error).toMatchObject({ path: "/a", op: "setData" });
-    await Promise.all([fits, behind]);
+    await Promise.all([fits, following]);
     const bytes = server.connection.peer.writes.slice(before).reduce((sum, { length }) => sum + length, 0);
     expect(bytes).toBe(4 + 1000 + 4 + 4 + 4 + 6 + 1);
     expect(events.names).toEqual(["connected"]);
     await session.close();
   });
 
-  it("with values that do not fit their type are refused before anything is sent", async () => {
+  it("rejects a value that cannot be encoded before sending anything", async () => {
     const { session, events } = await openConnected(network);
     const error = await rejection(session.request({ op: "delete", path: "/a", version: 2 ** 40 }));
     expect(error).toMatchObject({ code: "ENCODING" });
@@ -226,7 +226,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("answered with SESSION_MOVED are known not to be applied, and the driver reconnects", async () => {
+  it("rejects with outcome not-applied and reconnects on SESSION_MOVED", async () => {
     const { session, events } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       connection.fail(xid, ErrorCode.SESSION_MOVED);
@@ -240,7 +240,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("end the connection for good: what the server sent behind is not read", async () => {
+  it("ignores the frames that follow a SESSION_MOVED response", async () => {
     const { session, events } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       const moved = frameBytes((writer) => header(writer, xid, 1n, ErrorCode.SESSION_MOVED));
@@ -260,7 +260,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("answered with SESSION_EXPIRED end the session", async () => {
+  it("ends the session on SESSION_EXPIRED", async () => {
     const { session, events } = await openConnected(network);
     server.onRequest = ({ xid }, connection) => {
       connection.fail(xid, ErrorCode.SESSION_EXPIRED);
@@ -278,7 +278,7 @@ describe("requests of the wire driver", () => {
     expect(network.open).toBe(0);
   });
 
-  it("are refused while there is no connection", async () => {
+  it("rejects with outcome not-applied while disconnected", async () => {
     const { session, events } = await openConnected(network);
     server.reachable = "refuse";
     server.connection.peer.close();
@@ -288,7 +288,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("are refused when a server does not read, once 64 MiB are waiting for it", async () => {
+  it("rejects once 64 MiB are buffered for a server that is not reading", async () => {
     const { session } = await openConnected(network);
     server.connection.peer.stalled = true;
     const before = server.connection.peer.writes.length;
@@ -312,7 +312,7 @@ describe("requests of the wire driver", () => {
     expect(settled.filter((outcome) => outcome === "not-applied")).toHaveLength(32);
   });
 
-  it("are the server's to answer in order, thousands at once", async () => {
+  it("resolves 5,000 concurrent requests in order", async () => {
     const { session } = await openConnected(network);
     const paths = Array.from({ length: 5000 }, (_, index) => `/node-${index}`);
     const replies = await Promise.all(paths.map((path) => session.request(get(path))));
@@ -320,7 +320,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("wait once a thousand are without an answer, so that each answer proves a later moment", async () => {
+  it("keeps at most 1,000 requests in flight, so that responses keep confirming the session", async () => {
     const { session } = await openConnected(network);
     const { connection } = server;
     const held: number[] = [];
@@ -332,12 +332,12 @@ describe("requests of the wire driver", () => {
     await until(() => held.length === 1000);
     const confirmedAt = session.acknowledgedAt ?? Number.NaN;
     await new Promise((resolve) => setTimeout(resolve, 5));
-    const answerHeld = (): void => {
+    const respondToHeld = (): void => {
       for (const xid of held.splice(0)) connection.reply(xid, "getData", { data: null, stat: noStat });
     };
     for (let rounds = 0; rounds < 3; rounds++) {
       await until(() => held.length === (rounds < 2 ? 1000 : 500));
-      answerHeld();
+      respondToHeld();
     }
     await Promise.all(replies);
     expect(session.acknowledgedAt).toBeGreaterThan(confirmedAt);
@@ -346,7 +346,7 @@ describe("requests of the wire driver", () => {
     await session.close();
   });
 
-  it("that waited when the connection broke are known not to be applied", async () => {
+  it("rejects unsent requests with outcome not-applied when the connection breaks", async () => {
     const { session } = await openConnected(network);
     server.onRequest = () => true;
     const failures = Promise.all(
@@ -365,7 +365,7 @@ describe("requests of the wire driver", () => {
 });
 
 describe("nextXid", () => {
-  it("starts over at 1, never touching 0 and the negative numbers", () => {
+  it("wraps around to 1, skipping 0 and negative numbers", () => {
     expect(nextXid(0)).toBe(1);
     expect(nextXid(0x7fff_fffe)).toBe(0x7fff_ffff);
     expect(nextXid(0x7fff_ffff)).toBe(1);

@@ -19,7 +19,7 @@ function round(list: ServerList): string[] {
 }
 
 describe("ServerList", () => {
-  it("gives every server once for each round, shuffled anew", () => {
+  it("returns each server once per round, in a new random order", () => {
     const numbers = [0, 0, 0.5, 0.99];
     const random = { ...steadyRandom, float: () => numbers.shift() ?? 0 };
     const list = new ServerList([a, b, c], random);
@@ -29,13 +29,13 @@ describe("ServerList", () => {
     expect(round(list)).toEqual(["a", "c", "b"]);
   });
 
-  it("turns to the server that has just failed last", () => {
+  it("puts the server that has just failed last", () => {
     const list = new ServerList([a, b, c], steadyRandom);
     list.startRound({ ...a });
     expect(round(list)).toEqual(["b", "c", "a"]);
   });
 
-  it("tries the addresses of a name, and what is preferred, before the rest", () => {
+  it("puts resolved addresses and preferred candidates first", () => {
     const list = new ServerList([a, b], steadyRandom);
     expect(list.next()?.server).toEqual(a);
     list.resolved(a, ["10.0.0.1", "10.0.0.2"]);
@@ -43,7 +43,7 @@ describe("ServerList", () => {
     expect(round(list)).toEqual(["10.0.0.3", "10.0.0.1", "10.0.0.2", "b"]);
   });
 
-  it("forgets what is no longer listed", () => {
+  it("replace() drops the servers that are no longer listed", () => {
     const list = new ServerList([a, b], steadyRandom);
     list.replace([c]);
     expect(round(list)).toEqual(["c"]);
@@ -60,7 +60,7 @@ describe("roundBackoffMs", () => {
     ]);
   });
 
-  it("takes off up to one half", () => {
+  it("shortens the delay by up to half for jitter", () => {
     expect(roundBackoffMs(1, 60_000, { ...without, float: () => 0.5 })).toBe(37.5);
   });
 
@@ -120,8 +120,8 @@ describe("setServers", () => {
   it.each<[string, (server: ScriptedServer) => void]>([
     ["waiting", (server) => void (server.reachable = "refuse")],
     ["connecting", (server) => void (server.reachable = "silent")],
-    ["asking for a session", (server) => void (server.onHandshake = () => true)],
-  ])("is heeded at once while %s", async (_, script) => {
+    ["requesting a session", (server) => void (server.onHandshake = () => true)],
+  ])("takes effect immediately while the driver is %s", async (_, script) => {
     script(first);
     const { session, events } = open(network, { servers: [listed[0]], attemptTimeoutMs: 60_000 });
     await advance(0);
@@ -129,7 +129,7 @@ describe("setServers", () => {
     session.setServers([listed[1]]);
     await advance(0);
     expect(events.all("connected")).toMatchObject([{ server: listed[1] }]);
-    // A session that the first one may open all the same is ended.
+    // If the first server still creates a session, the driver closes it.
     for (const asked of first.connections.filter(({ handshake }) => handshake !== undefined)) {
       asked.openSession();
       await advance(0);
@@ -139,7 +139,7 @@ describe("setServers", () => {
     await session.close();
   });
 
-  it("lets an attempt at a server that is still listed go on", async () => {
+  it("does not interrupt an attempt at a server that is still listed", async () => {
     first.reachable = "silent";
     const { session } = open(network, { servers: [listed[0]], attemptTimeoutMs: 60_000 });
     await advance(0);

@@ -8,7 +8,7 @@ let network: MemoryNetwork;
 let sessions: Sessions;
 
 beforeEach(() => {
-  // A server that took long in real time would be asked twice.
+  // With real timers, a slow test run could cause a second attempt at the same server.
   vi.useFakeTimers();
   network = new MemoryNetwork();
   sessions = new Sessions();
@@ -29,7 +29,10 @@ async function openConnected(overrides: Parameters<typeof open>[1] = {}): Promis
 
 const since: Partial<Record<string, number>> = { create2: 5, addWatch: 6, getEphemerals: 6, whoAmI: 7 };
 
-/** A server of 3.`minor`, which hangs up on what it does not know, in silence if it is `mute`. */
+/**
+ * A server of version 3.`minor` that closes the connection on an unknown request, without an error code if `mute` is
+ * set.
+ */
 function serverOf(minor: number, { address, mute = false }: { address?: string; mute?: boolean } = {}): ScriptedServer {
   const server = new ScriptedServer(network, { sessions, ...(address === undefined ? {} : { address }) });
   server.isNew = false;
@@ -37,7 +40,7 @@ function serverOf(minor: number, { address, mute = false }: { address?: string; 
     const op = operation?.op ?? "";
     if ((since[op] ?? 0) > minor) {
       if (!mute) connection.fail(xid, ErrorCode.UNIMPLEMENTED);
-      // As over a network: the end comes by itself.
+      // As on a real network, the close arrives separately from the response.
       setImmediate(() => connection.peer.close());
     } else if (operation?.op === "exists" && operation.path === "/zookeeper/config" && minor < 5) {
       connection.fail(xid, ErrorCode.NO_NODE);
@@ -59,7 +62,7 @@ it.each([
   [6, "3.6", 2],
   [7, "3.7", 1],
 ])(
-  "finds a server of 3.%i out before the session counts as connected, in the same session",
+  "the driver detects a 3.%i server within one session, before it emits connected",
   async (minor, version, connections) => {
     const server = serverOf(minor);
     const { session, events } = await openConnected();
@@ -71,22 +74,22 @@ it.each([
   },
 );
 
-it("takes a server that hangs up without a word, again and again, for one that does not know the question", async () => {
+it("the driver treats repeated disconnects during a version probe as an older server", async () => {
   serverOf(4, { mute: true });
   const { session, events } = await openConnected();
   expect(events.all("connected")[0]?.serverVersion).toBe("3.4");
   await session.close();
 });
 
-it("asks a new server one question in a connection's life, whoever connects to it", async () => {
+it("sessions of one process share a single version probe per server", async () => {
   const server = serverOf(7);
   const opened = [await openConnected(), await openConnected(), await openConnected()];
-  const questions = server.connections.map(({ log }) => log.filter((op) => op !== "ping"));
-  expect(questions).toEqual([["whoAmI"], [], []]);
+  const probes = server.connections.map(({ log }) => log.filter((op) => op !== "ping"));
+  expect(probes).toEqual([["whoAmI"], [], []]);
   for (const { session } of opened) await session.close();
 });
 
-it("does not arm persistent watches at a server that has none", async () => {
+it("the driver does not rearm persistent watches on a server without them", async () => {
   const newer = serverOf(8);
   const older = serverOf(4, { address: "10.0.0.2:2181" });
   newer.reachable = "open";
@@ -105,7 +108,7 @@ it("does not arm persistent watches at a server that has none", async () => {
   await session.close();
 });
 
-it("leaves a program without an identity the time to present one to a server that insists on it", async () => {
+it("the driver connects to a server that requires authentication, so that addAuth() can follow", async () => {
   const server = serverOf(8);
   server.onRequest = ({ operation, xid }: Received, connection: ServerConnection) => {
     if (operation?.op !== "whoAmI") return false;

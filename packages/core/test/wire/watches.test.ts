@@ -18,7 +18,7 @@ const nothing = {
   persistentRecursiveWatches: [],
 };
 
-describe("watches", () => {
+describe("watches in the wire driver", () => {
   let network: MemoryNetwork;
   let server: ScriptedServer;
 
@@ -35,11 +35,11 @@ describe("watches", () => {
     return server.connection;
   }
 
-  async function ask({ session }: Opened, ...operations: Operation[]): Promise<void> {
+  async function send({ session }: Opened, ...operations: Operation[]): Promise<void> {
     await Promise.all(operations.map((operation) => session.request(operation).catch(() => {})));
   }
 
-  it("are told in the order of the stream, between the replies", async () => {
+  it("events and replies are delivered in arrival order", async () => {
     const { session, events } = await openConnected(network);
     const order: string[] = [];
     events.watch = ({ type, path }) => void order.push(`${type} ${path}`);
@@ -66,7 +66,7 @@ describe("watches", () => {
     await session.close();
   });
 
-  it("carry the zxid of servers that tell it", async () => {
+  it("an event carries the zxid if the server sends one", async () => {
     const { session, events } = await openConnected(network);
     server.connection.notify(created, "/old");
     server.connection.notify(deleted, "/new", 12n);
@@ -78,7 +78,7 @@ describe("watches", () => {
     await session.close();
   });
 
-  it("of unknown types are logged and passed over", async () => {
+  it("an event of an unknown type is logged and ignored", async () => {
     const warnings: unknown[] = [];
     const logger = { ...silentLogger, warn: (...parts: unknown[]) => void warnings.push(parts) };
     const { session, events } = await openConnected(network, { logger });
@@ -90,7 +90,7 @@ describe("watches", () => {
     await session.close();
   });
 
-  it("survive a listener that throws", async () => {
+  it("a listener that throws does not stop later events", async () => {
     const errors: unknown[] = [];
     const logger = { ...silentLogger, error: (...parts: unknown[]) => void errors.push(parts) };
     const { session, events } = await openConnected(network, { logger });
@@ -107,14 +107,14 @@ describe("watches", () => {
     await session.close();
   });
 
-  it("are re-armed at the next server before anything else, from the last zxid on", async () => {
+  it("watches are rearmed first after a reconnect, from the last zxid", async () => {
     const opened = await openConnected(network);
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op !== "exists" || operation.path !== "/missing") return false;
       connection.fail(xid, ErrorCode.NO_NODE, 40n);
       return true;
     };
-    await ask(
+    await send(
       opened,
       { op: "getData", path: "/data", watch: true },
       { op: "getData", path: "/unwatched", watch: false },
@@ -124,14 +124,14 @@ describe("watches", () => {
       { op: "getChildren2", path: "/children2", watch: true },
     );
     server.connection.zxid = 50n;
-    await ask(opened, { op: "sync", path: "/" });
-    let isTold = false;
+    await send(opened, { op: "sync", path: "/" });
+    let isConnected = false;
     opened.events.connected = () => {
-      isTold = true;
+      isConnected = true;
       void opened.session.request({ op: "sync", path: "/" });
     };
     server.connection.peer.close();
-    await until(() => isTold && server.connection.log.length === 2);
+    await until(() => isConnected && server.connection.log.length === 2);
     expect(server.connection.log).toEqual(["setWatches", "sync"]);
     expect(server.connection.rearmed[0]).toMatchObject({
       type: OpCode.setWatches,
@@ -143,9 +143,9 @@ describe("watches", () => {
     await opened.session.close();
   });
 
-  it("that persist are re-armed by setWatches2", async () => {
+  it("persistent watches are rearmed with setWatches2", async () => {
     const opened = await openConnected(network);
-    await ask(
+    await send(
       opened,
       { op: "addWatch", path: "/p", mode: AddWatchMode.persistent },
       { op: "addWatch", path: "/r", mode: AddWatchMode.persistentRecursive },
@@ -161,14 +161,14 @@ describe("watches", () => {
     await opened.session.close();
   });
 
-  it("asked for in vain are not re-armed", async () => {
+  it("the watches of failed requests are not rearmed", async () => {
     const opened = await openConnected(network);
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op === "sync") return false;
       connection.fail(xid, ErrorCode.NO_AUTH);
       return true;
     };
-    await ask(
+    await send(
       opened,
       { op: "getData", path: "/a", watch: true },
       { op: "exists", path: "/b", watch: true },
@@ -180,7 +180,7 @@ describe("watches", () => {
     await opened.session.close();
   });
 
-  it("of 10,000 znodes are split into frames the servers accept", async () => {
+  it("10,000 watches are rearmed in frames of at most 128 KiB", async () => {
     const opened = await openConnected(network);
     const paths = Array.from({ length: 10_000 }, (_, index) => `/watched/ä-${index}-${"x".repeat(50)}`);
     await Promise.all(paths.map((path) => opened.session.request({ op: "getData", path, watch: true })));
@@ -192,12 +192,12 @@ describe("watches", () => {
     await opened.session.close();
   });
 
-  it("that a server refuses to re-arm make the driver turn to another one", async () => {
+  it("the driver reconnects if the server rejects setWatches", async () => {
     const opened = await openConnected(network);
-    await ask(opened, { op: "getData", path: "/a", watch: true });
-    let refusals = 1;
+    await send(opened, { op: "getData", path: "/a", watch: true });
+    let rejections = 1;
     server.onRequest = ({ xid, type }, connection) => {
-      if (type !== OpCode.setWatches || refusals-- <= 0) return false;
+      if (type !== OpCode.setWatches || rejections-- <= 0) return false;
       connection.fail(xid, ErrorCode.MARSHALLING_ERROR);
       return true;
     };
@@ -208,7 +208,7 @@ describe("watches", () => {
     await opened.session.close();
   });
 
-  it("left by reads of a multiRead are booked too", async () => {
+  it("watches set by a multiRead are rearmed too", async () => {
     const opened = await openConnected(network);
     server.onRequest = ({ xid, operation }, connection) => {
       if (operation?.op !== "multiRead") return false;
@@ -221,7 +221,7 @@ describe("watches", () => {
       });
       return true;
     };
-    await ask(opened, {
+    await send(opened, {
       op: "multiRead",
       operations: [
         { op: "getData", path: "/a", watch: true },
@@ -235,7 +235,7 @@ describe("watches", () => {
     await opened.session.close();
   });
 
-  it("lost with the reply are not booked", async () => {
+  it("a watch whose reply was lost is not rearmed", async () => {
     const opened = await openConnected(network);
     server.onRequest = (_received, connection) => {
       connection.peer.close();
@@ -250,16 +250,16 @@ describe("watches", () => {
   });
 });
 
-describe("WatchBook", () => {
-  function booked(): WatchRegistry {
-    const book = new WatchRegistry();
-    book.answered({ op: "getData", path: "/a", watch: true }, 0, undefined);
-    book.answered({ op: "exists", path: "/a", watch: true }, ErrorCode.NO_NODE, undefined);
-    book.answered({ op: "getChildren", path: "/a", watch: true }, 0, undefined);
-    book.answered({ op: "addWatch", path: "/a", mode: AddWatchMode.persistent }, 0, undefined);
-    book.answered({ op: "addWatch", path: "/a", mode: AddWatchMode.persistentRecursive }, 0, undefined);
-    expect(book.size).toBe(5);
-    return book;
+describe("WatchRegistry", () => {
+  function fullRegistry(): WatchRegistry {
+    const registry = new WatchRegistry();
+    registry.answered({ op: "getData", path: "/a", watch: true }, 0, undefined);
+    registry.answered({ op: "exists", path: "/a", watch: true }, ErrorCode.NO_NODE, undefined);
+    registry.answered({ op: "getChildren", path: "/a", watch: true }, 0, undefined);
+    registry.answered({ op: "addWatch", path: "/a", mode: AddWatchMode.persistent }, 0, undefined);
+    registry.answered({ op: "addWatch", path: "/a", mode: AddWatchMode.persistentRecursive }, 0, undefined);
+    expect(registry.size).toBe(5);
+    return registry;
   }
 
   it.each([
@@ -267,38 +267,38 @@ describe("WatchBook", () => {
     ["dataChanged", 3],
     ["childrenChanged", 4],
     ["deleted", 2],
-  ] as const)("forgets the one-shot watches that %s uses up", (type, left) => {
-    const book = booked();
-    book.fired(type, "/a/b");
-    expect(book.size).toBe(5);
-    book.fired(type, "/a");
-    expect(book.size).toBe(left);
+  ] as const)("forgets the one-shot watches that a %s event triggers", (type, left) => {
+    const registry = fullRegistry();
+    registry.fired(type, "/a/b");
+    expect(registry.size).toBe(5);
+    registry.fired(type, "/a");
+    expect(registry.size).toBe(left);
   });
 
   it.each([
-    ["children", WatcherType.children, 0, 4],
-    ["data", WatcherType.data, 0, 3],
-    ["all", WatcherType.any, 0, 0],
-    ["all that a server does not know of", WatcherType.any, ErrorCode.NO_WATCHER, 0],
-    ["none when the server fails", WatcherType.any, ErrorCode.SYSTEM_ERROR, 5],
-    ["none of a type this version does not know", 17, 0, 5],
+    ["the child watch", WatcherType.children, 0, 4],
+    ["the data watches", WatcherType.data, 0, 3],
+    ["all watches", WatcherType.any, 0, 0],
+    ["all watches after NO_WATCHER", WatcherType.any, ErrorCode.NO_WATCHER, 0],
+    ["no watches after a server error", WatcherType.any, ErrorCode.SYSTEM_ERROR, 5],
+    ["no watches for an unknown watcher type", 17, 0, 5],
   ])("forgets %s on removeWatches", (_, type, errorCode, left) => {
-    const book = booked();
-    book.answered({ op: "removeWatches", path: "/a", type }, errorCode, undefined);
-    expect(book.size).toBe(left);
+    const registry = fullRegistry();
+    registry.answered({ op: "removeWatches", path: "/a", type }, errorCode, undefined);
+    expect(registry.size).toBe(left);
   });
 
-  it("keeps each frame under the limit given, and a path longer than that in a frame of its own", () => {
-    const book = new WatchRegistry();
+  it("keeps each frame within the size limit, and gives an oversized path its own frame", () => {
+    const registry = new WatchRegistry();
     const paths = ["/1234567", "/1234568", `/${"x".repeat(100)}`, "/1234569"];
-    for (const path of paths) book.answered({ op: "getData", path, watch: true }, 0, undefined);
-    const sizes = book.frames(0n, 36 + 24).map((frame) => frameBytes((writer) => frame.write(writer)).length);
+    for (const path of paths) registry.answered({ op: "getData", path, watch: true }, 0, undefined);
+    const sizes = registry.frames(0n, 36 + 24).map((frame) => frameBytes((writer) => frame.write(writer)).length);
     // Each: prefix, zxid, three counts, and the paths with their lengths.
     const empty = 4 + 8 + 12;
     expect(sizes).toEqual([empty + 24, empty + 105, empty + 12]);
   });
 
-  it("makes no frame out of nothing", () => {
+  it("returns no frames if there are no watches", () => {
     expect(new WatchRegistry().frames(0n, 1000)).toEqual([]);
   });
 });

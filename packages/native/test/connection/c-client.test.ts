@@ -3,7 +3,10 @@ import { expect, test } from "vitest";
 import type { Binding, Handle, InitConfig } from "../../src/binding/binding.ts";
 import { CClient } from "../../src/connection/c-client.ts";
 
-/** The binding's place: what a C client is given, and when it is closed. The faults themselves are in `test/native/faults.test.ts`. */
+/**
+ * A fake binding that records its arguments and its `close` calls. `test/native/faults.test.ts` covers the real
+ * binding's bugs.
+ */
 class Recorder {
   static last: Recorder;
   state = 3;
@@ -30,23 +33,23 @@ class Recorder {
   }
 }
 
-function started(): { readonly client: CClient; readonly handle: Recorder; readonly told: string[] } {
-  const told: string[] = [];
+function started(): { readonly client: CClient; readonly handle: Recorder; readonly eventLog: string[] } {
+  const eventLog: string[] = [];
   const client = new CClient(Recorder as unknown as Binding, {
-    connected: () => told.push("connected"),
-    responded: () => told.push("answered"),
-    lost: ({ message }) => told.push(message),
+    connected: () => eventLog.push("connected"),
+    responded: () => eventLog.push("answered"),
+    lost: ({ message }) => eventLog.push(message),
   });
   client.start({ port: 4711, token: Buffer.alloc(16, 0xab) }, 6000);
-  return { client, handle: Recorder.last, told };
+  return { client, handle: Recorder.last, eventLog };
 }
 
-test("it is given a number for an address, and a limit of reads that no answer reaches", () => {
+test("CClient.start() passes an IP address and a read limit that no response reaches", () => {
   const { handle } = started();
   expect(handle.given).toMatchObject({ connect: "127.0.0.1:4711", response_counter_limit: 1_000_000 });
 });
 
-test("while connected it is not closed, which would block: but once its connection is gone, and in another turn", async () => {
+test("dispose() defers the blocking close() until the turn after the connection is gone", async () => {
   const { client, handle } = started();
   client.dispose();
   await nextTurn();
@@ -60,13 +63,13 @@ test("while connected it is not closed, which would block: but once its connecti
   expect(handle.closes).toBe(1);
 });
 
-test("disposed by who is told that it lost its connection, it is closed in another turn", async () => {
-  const told: string[] = [];
+test("dispose() from the lost callback closes the C client on a later turn", async () => {
+  const eventLog: string[] = [];
   const client = new CClient(Recorder as unknown as Binding, {
     connected: () => {},
     responded: () => {},
     lost: ({ message }) => {
-      told.push(message);
+      eventLog.push(message);
       client.dispose();
     },
   });
@@ -76,46 +79,46 @@ test("disposed by who is told that it lost its connection, it is closed in anoth
   expect(handle.closes).toBe(0);
   await nextTurn();
   expect(handle.closes).toBe(1);
-  expect(told).toEqual(["the C client dropped its connection"]);
+  expect(eventLog).toEqual(["the C client dropped its connection"]);
 });
 
-test("one that closed itself is told of, and never closed again", async () => {
-  const { client, handle, told } = started();
+test("a C client that closed itself is reported as lost and not closed again", async () => {
+  const { client, handle, eventLog } = started();
   handle.emit("close", handle, -112);
   handle.state = -112;
   client.dispose();
   await nextTurn();
   expect(handle.closes).toBe(0);
-  expect(told).toEqual(["the C client closed itself with code -112"]);
+  expect(eventLog).toEqual(["the C client closed itself with code -112"]);
 });
 
-test("one function serves every request, watched or not: the binding keeps those of watches for ever", () => {
+test("all requests share one callback, because the binding never frees watch callbacks", () => {
   const { client, handle } = started();
   for (const watch of [true, false, true]) client.submit({ op: "exists", path: "/a", watch });
   expect(handle.asked.map(([path, watch]) => [path, watch])).toEqual([true, false, true].map((watch) => ["/a", watch]));
   expect(new Set(handle.asked.map(([, , done]) => done)).size).toBe(1);
 });
 
-test("it owes what it has taken, and its answers are told, until it is let go of", () => {
-  const { client, handle, told } = started();
+test("CClient counts pending requests and reports responses until dispose()", () => {
+  const { client, handle, eventLog } = started();
   for (let count = 0; count < 3; count++) client.submit({ op: "exists", path: "/a", watch: false });
   expect(client.pendingCount).toBe(3);
   const [first, second] = handle.asked.map((given) => given.at(-1) as () => void);
   first?.();
-  expect([client.pendingCount, told]).toEqual([2, ["answered"]]);
+  expect([client.pendingCount, eventLog]).toEqual([2, ["answered"]]);
   client.dispose();
   second?.();
-  expect([client.pendingCount, told]).toEqual([1, ["answered"]]);
+  expect([client.pendingCount, eventLog]).toEqual([1, ["answered"]]);
 });
 
-test("what it refuses it does not owe", () => {
+test("a request that the C client rejects does not count as pending", () => {
   const { client, handle } = started();
   handle.a_exists = () => -8;
   expect([client.submit({ op: "exists", path: "a", watch: false }), client.pendingCount]).toEqual([-8, 0]);
 });
 
-test("what it tells of watches is not passed on: it tells of disconnects too, and from within", () => {
-  const { handle, told } = started();
+test("CClient ignores the binding's watch events", () => {
+  const { handle, eventLog } = started();
   for (const event of ["created", "deleted", "changed", "child", "notwatching"]) handle.emit(event, handle, "/a");
-  expect(told).toEqual([]);
+  expect(eventLog).toEqual([]);
 });

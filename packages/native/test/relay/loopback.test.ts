@@ -4,18 +4,18 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { Loopback, type LoopbackEndpoint } from "../../src/relay/loopback.ts";
 
 let loopback: Loopback;
-let door: LoopbackEndpoint;
-let told: string[];
+let endpoint: LoopbackEndpoint;
+let eventLog: string[];
 let sockets: Socket[];
 
 beforeEach(async () => {
-  told = [];
+  eventLog = [];
   sockets = [];
-  door = await new Promise((resolve) => {
+  endpoint = await new Promise((resolve) => {
     const events = {
-      open: () => void told.push("open"),
-      data: (chunk: Uint8Array) => void told.push(Buffer.from(chunk).toString()),
-      close: ({ message }: Error) => void told.push(message),
+      open: () => void eventLog.push("open"),
+      data: (chunk: Uint8Array) => void eventLog.push(Buffer.from(chunk).toString()),
+      close: ({ message }: Error) => void eventLog.push(message),
     };
     loopback = new Loopback(events, resolve);
   });
@@ -26,93 +26,93 @@ afterEach(() => {
   for (const socket of sockets) socket.destroy();
 });
 
-/** Somebody on this machine who connects to the port. */
-async function caller(): Promise<Socket> {
-  const socket = connect(door.port, "127.0.0.1").on("error", () => {});
+/** Connects to the port like any local process. */
+async function connectToPort(): Promise<Socket> {
+  const socket = connect(endpoint.port, "127.0.0.1").on("error", () => {});
   sockets.push(socket);
   await once(socket, "connect");
   return socket;
 }
 
-/** As a C client begins. */
-function handshakeWith(pass: Uint8Array): Buffer {
+/** The C client's handshake, with this token. */
+function handshakeWith(token: Uint8Array): Buffer {
   const bytes = Buffer.alloc(49);
   bytes.writeInt32BE(45, 0);
   bytes.writeInt32BE(16, 28);
-  bytes.set(pass, 32);
+  bytes.set(token, 32);
   return bytes;
 }
 
 async function cClient(): Promise<Socket> {
-  const socket = await caller();
-  socket.write(handshakeWith(door.token));
-  await expect.poll(() => told).toContain("open");
+  const socket = await connectToPort();
+  socket.write(handshakeWith(endpoint.token));
+  await expect.poll(() => eventLog).toContain("open");
   return socket;
 }
 
-/** What it was sent until it was hung up on. */
-async function heardBy(socket: Socket): Promise<string> {
-  let heard = "";
+/** Returns the data that the socket receives until it closes. */
+async function readUntilClose(socket: Socket): Promise<string> {
+  let received = "";
   socket.on("data", (chunk: Buffer) => {
-    heard += chunk.toString();
+    received += chunk.toString();
   });
   if (!socket.closed) await once(socket, "close");
-  return heard;
+  return received;
 }
 
-test("whoever comes first without the pass gets nothing; the C client is served all the same", async () => {
-  const stranger = await caller();
-  const heard = heardBy(stranger);
+test("Loopback closes a connection with the wrong token and still accepts the C client", async () => {
+  const stranger = await connectToPort();
+  const received = readUntilClose(stranger);
   stranger.write(handshakeWith(new Uint8Array(16)));
-  expect(await heard).toBe("");
-  expect(told).toEqual([]);
+  expect(await received).toBe("");
+  expect(eventLog).toEqual([]);
   const client = await cClient();
   const answered = once(client, "data");
   loopback.write(Buffer.from("response"));
   expect(String((await answered)[0])).toBe("response");
   client.write("request");
-  await expect.poll(() => told).toEqual(["open", "request"]);
+  await expect.poll(() => eventLog).toEqual(["open", "request"]);
 });
 
-test("the pass may come in pieces; with more behind it, it is not the C client's", async () => {
-  const talker = await caller();
-  talker.write(Buffer.concat([handshakeWith(door.token), Buffer.from("more")]));
-  expect(await heardBy(talker)).toBe("");
-  const client = await caller();
-  const bytes = handshakeWith(door.token);
+test("Loopback accepts a handshake in several chunks, but not one with trailing bytes", async () => {
+  const talker = await connectToPort();
+  talker.write(Buffer.concat([handshakeWith(endpoint.token), Buffer.from("more")]));
+  expect(await readUntilClose(talker)).toBe("");
+  const client = await connectToPort();
+  const bytes = handshakeWith(endpoint.token);
   for (const piece of [bytes.subarray(0, 4), bytes.subarray(4, 40), bytes.subarray(40)]) {
     client.write(piece);
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
-  await expect.poll(() => told).toEqual(["open"]);
+  await expect.poll(() => eventLog).toEqual(["open"]);
 });
 
-test("once the C client is there, everyone else is hung up on, and the port is closed", async () => {
-  const early = await caller();
-  const heard = heardBy(early);
+test("Loopback closes the port and all other connections once the C client has connected", async () => {
+  const early = await connectToPort();
+  const received = readUntilClose(early);
   await cClient();
-  expect(await heard).toBe("");
-  await expect(caller()).rejects.toMatchObject({ code: "ECONNREFUSED" });
+  expect(await received).toBe("");
+  await expect(connectToPort()).rejects.toMatchObject({ code: "ECONNREFUSED" });
 });
 
-test("who says nothing holds nobody up, and no more than a few are kept", async () => {
+test("Loopback keeps at most 16 silent connections and still accepts the C client", async () => {
   const silent: Socket[] = [];
-  for (let count = 0; count < 40; count++) silent.push(await caller());
+  for (let count = 0; count < 40; count++) silent.push(await connectToPort());
   await expect.poll(() => silent.filter(({ closed }) => !closed).length).toBeLessThanOrEqual(16);
   await cClient();
 });
 
-test("destroyed, it lets go of everyone, and tells nothing", async () => {
-  const waiting = await caller();
+test("Loopback.destroy() closes all connections without emitting an event", async () => {
+  const waiting = await connectToPort();
   const client = await cClient();
-  const both = Promise.all([heardBy(waiting), heardBy(client)]);
+  const both = Promise.all([readUntilClose(waiting), readUntilClose(client)]);
   loopback.destroy();
   await both;
-  await expect(caller()).rejects.toMatchObject({ code: "ECONNREFUSED" });
-  expect(told).toEqual(["open"]);
+  await expect(connectToPort()).rejects.toMatchObject({ code: "ECONNREFUSED" });
+  expect(eventLog).toEqual(["open"]);
 });
 
-test("a C client that hangs up is told of", async () => {
+test("Loopback reports when the C client disconnects", async () => {
   (await cClient()).destroy();
-  await expect.poll(() => told).toEqual(["open", "the C client closed its connection"]);
+  await expect.poll(() => eventLog).toEqual(["open", "the C client closed its connection"]);
 });

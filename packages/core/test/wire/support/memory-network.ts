@@ -1,18 +1,18 @@
 import type { ByteStream, StreamEvents, StreamTarget, Transport } from "../../../src/transport/transport.ts";
 
-/** What answers at an address. */
+/** A server that listens at an address. */
 export interface Listener {
-  /** `refuse`: connection refused; `silent`: nobody ever answers. */
+  /** `refuse`: connections are refused. `silent`: connection attempts hang. */
   reachable: "open" | "refuse" | "silent";
   accept(peer: ServerSide): void;
 }
 
-/** A network in memory. Bytes travel in microtasks, one delivery for each write. */
+/** An in-memory network. Each write is delivered as one chunk, in a microtask. */
 export class MemoryNetwork implements Transport {
-  /** What DNS says of a name; a name that is missing does not exist. */
+  /** The DNS result for each name. A name that is not listed does not exist. */
   readonly names = new Map<string, readonly string[] | Error | "hangs">();
   readonly listeners = new Map<string, Listener>();
-  /** Every host asked for, in order. */
+  /** Every host that was looked up, in order. */
   readonly lookups: string[] = [];
   /** Every address dialled, in order, as `address:port`. */
   readonly dialled: string[] = [];
@@ -26,11 +26,11 @@ export class MemoryNetwork implements Transport {
   async resolve(host: string): Promise<readonly string[]> {
     this.lookups.push(host);
     if (/^[\d.]+$/.test(host) || host.includes(":")) return [host];
-    const answer = this.names.get(host);
-    if (answer === "hangs") return await new Promise<never>(() => {});
-    if (answer === undefined) throw new Error(`getaddrinfo ENOTFOUND ${host}`);
-    if (answer instanceof Error) throw answer;
-    return answer;
+    const result = this.names.get(host);
+    if (result === "hangs") return await new Promise<never>(() => {});
+    if (result === undefined) throw new Error(`getaddrinfo ENOTFOUND ${host}`);
+    if (result instanceof Error) throw result;
+    return result;
   }
 
   connect(target: StreamTarget, events: StreamEvents): ByteStream {
@@ -51,12 +51,12 @@ export class MemoryNetwork implements Transport {
 /** The server's end of a stream. */
 export interface ServerSide {
   readonly target: StreamTarget;
-  /** Every write of the client, as it came. */
+  /** The client's writes, in order. */
   readonly writes: Uint8Array[];
   /** While set, the client's bytes are queued on its side. */
   stalled: boolean;
   onData: (bytes: Uint8Array) => void;
-  /** The client let go of the stream. */
+  /** Called when the client destroys the stream. */
   onGone: () => void;
   send(bytes: Uint8Array): void;
   close(cause?: Error): void;

@@ -5,13 +5,13 @@ import type { RandomSource } from "../../../src/runtime/random.ts";
 import { wireDriver } from "../../../src/wire/wire-driver.ts";
 import type { MemoryNetwork } from "./memory-network.ts";
 
-export type Told = {
+export type RecordedEvent = {
   [Name in keyof DriverEvents]: { readonly name: Name; readonly details: Parameters<DriverEvents[Name]>[0] };
 }[keyof DriverEvents];
 
-/** Everything the driver told, in order. */
+/** Records the driver's events in order. */
 export class Recorder implements DriverEvents {
-  readonly told: Told[] = [];
+  readonly log: RecordedEvent[] = [];
   connected = this.#recorder("connected");
   disconnected = this.#recorder("disconnected");
   attemptFailed = this.#recorder("attemptFailed");
@@ -20,19 +20,19 @@ export class Recorder implements DriverEvents {
   watch = this.#recorder("watch");
 
   get names(): string[] {
-    return this.told.map(({ name }) => name);
+    return this.log.map(({ name }) => name);
   }
 
   all<Name extends keyof DriverEvents>(name: Name): Parameters<DriverEvents[Name]>[0][] {
-    return this.told.filter((event) => event.name === name).map(({ details }) => details as never);
+    return this.log.filter((event) => event.name === name).map(({ details }) => details as never);
   }
 
   #recorder<Name extends keyof DriverEvents>(name: Name): DriverEvents[Name] {
-    return ((details: never) => void this.told.push({ name, details } as never)) as unknown as DriverEvents[Name];
+    return ((details: never) => void this.log.push({ name, details } as never)) as unknown as DriverEvents[Name];
   }
 }
 
-/** Never shuffles: the first of what is left is always taken last by Fisher-Yates with this number. */
+/** A random source with which a Fisher-Yates shuffle keeps the original order. */
 export const steadyRandom: RandomSource = {
   float: () => 0.999_999,
   uuid: () => "00000000-0000-4000-8000-000000000000",
@@ -63,13 +63,13 @@ export function open(network: MemoryNetwork, overrides: Partial<DriverOptions> =
   return { session: wireDriver({ transport: network }).open(options, events), events };
 }
 
-/** Waits, with real timers, for what must come soon. */
+/** Polls with real timers until the condition is true, for about 5 s. */
 export async function until(condition: () => boolean, what: string = condition.toString()): Promise<void> {
   for (let tries = 0; tries < 5000; tries++) {
     if (condition()) return;
     await new Promise((resolve) => setTimeout(resolve, 1));
   }
-  throw new Error(`never came true: ${what}`);
+  throw new Error(`timed out waiting for: ${what}`);
 }
 
 export async function openConnected(network: MemoryNetwork, overrides: Partial<DriverOptions> = {}): Promise<Opened> {
@@ -80,12 +80,12 @@ export async function openConnected(network: MemoryNetwork, overrides: Partial<D
 
 export async function rejection(promise: Promise<unknown>): Promise<Error> {
   return await promise.then(
-    () => Promise.reject(new Error("it was expected to reject")),
+    () => Promise.reject(new Error("expected the promise to reject")),
     (error: Error) => error,
   );
 }
 
-/** Advances fake time, and lets everything that follows from it in memory happen: that takes microtasks, but no time. */
+/** Advances fake time, then runs the microtasks in which the in-memory network delivers its data. */
 export async function advance(ms: number): Promise<void> {
   await vi.advanceTimersByTimeAsync(ms);
   for (let turns = 0; turns < 200; turns++) await Promise.resolve();

@@ -21,7 +21,7 @@ import type { Listener, MemoryNetwork, ServerSide } from "./memory-network.ts";
 export interface Received {
   readonly xid: number;
   readonly type: number;
-  /** The decoded request, where it is an ordinary operation. */
+  /** The decoded request; undefined for a control frame. */
   readonly operation: Operation | undefined;
 }
 
@@ -44,7 +44,7 @@ export const noStat = {
   pzxid: 1n,
 };
 
-/** Sessions that a group of servers knows of. */
+/** The sessions that a group of servers shares. */
 export class Sessions {
   readonly passwords = new Map<bigint, Uint8Array>();
   #next = 0x1000n;
@@ -64,7 +64,7 @@ export interface ServerSettings {
   readonly readOnly?: boolean;
 }
 
-/** A ZooKeeper server of which every step can be scripted. What is not scripted is answered as a healthy server does. */
+/** A fake ZooKeeper server whose every step can be scripted. By default it responds like a healthy server. */
 export class ScriptedServer implements Listener {
   reachable: Listener["reachable"] = "open";
   readonly connections: ServerConnection[] = [];
@@ -72,11 +72,11 @@ export class ScriptedServer implements Listener {
   readonly settings: ServerSettings;
   readOnly: boolean;
   timeOut: number;
-  /** Whether it answers by itself, and unseen, the question by which drivers tell new servers. */
+  /** Whether the server responds to the driver's version probe automatically, without logging it. */
   isNew = true;
-  /** Replaces the answer to ConnectRequest; returns true when it took over. */
+  /** Overrides the response to a ConnectRequest. Return true to suppress the default response. */
   onHandshake: (handshake: Handshake) => boolean = () => false;
-  /** Replaces the answer to a request; returns true when it took over. */
+  /** Overrides the response to a request. Return true to suppress the default response. */
   onRequest: (received: Received, connection: ServerConnection) => boolean = () => false;
   /** The error code for a credential. */
   onAuth: (packet: AuthPacket) => number = () => 0;
@@ -89,10 +89,10 @@ export class ScriptedServer implements Listener {
     network.listeners.set(settings.address ?? "10.0.0.1:2181", this);
   }
 
-  /** The newest connection that asked for a session. */
+  /** The latest connection that sent a ConnectRequest. */
   get connection(): ServerConnection {
     const newest = this.connections.findLast(({ handshake }) => handshake !== undefined);
-    if (newest === undefined) throw new Error("nobody has connected yet");
+    if (newest === undefined) throw new Error("no client has connected yet");
     return newest;
   }
 
@@ -109,7 +109,7 @@ export class ServerConnection {
   readonly rearmed: (SetWatches2Request & { readonly type: number; readonly bytes: number })[] = [];
   /** Ordinary requests. */
   readonly received: Received[] = [];
-  /** Everything behind the handshake in order: `auth`, `ping`, `setWatches`, or the operation's name. */
+  /** All frames after the handshake, in order: `auth`, `ping`, `setWatches`, or the operation's name. */
   readonly log: string[] = [];
   isGone = false;
   zxid = 1n;
@@ -128,12 +128,12 @@ export class ServerConnection {
     };
   }
 
-  openSession(answer: Partial<ConnectResponse> = {}): void {
+  openSession(overrides: Partial<ConnectResponse> = {}): void {
     const { sessions, timeOut, readOnly } = this.#server;
-    const asked = this.handshake?.sessionId ?? 0n;
-    const known = sessions.passwords.get(asked);
-    const session = asked === 0n ? sessions.open() : { sessionId: asked, passwd: known ?? null };
-    const isExpired = known === undefined && asked !== 0n;
+    const requestedId = this.handshake?.sessionId ?? 0n;
+    const known = sessions.passwords.get(requestedId);
+    const session = requestedId === 0n ? sessions.open() : { sessionId: requestedId, passwd: known ?? null };
+    const isExpired = known === undefined && requestedId !== 0n;
     this.frame((writer) =>
       ConnectResponse.write(writer, {
         protocolVersion: 0,
@@ -141,7 +141,7 @@ export class ServerConnection {
         sessionId: isExpired ? 0n : session.sessionId,
         passwd: isExpired ? new Uint8Array(16) : session.passwd,
         readOnly,
-        ...answer,
+        ...overrides,
       }),
     );
     if (isExpired) this.peer.close();
@@ -215,9 +215,9 @@ export class ServerConnection {
   }
 
   #request(received: Received): void {
-    // Every new server is asked that once; tests of older ones unset `isNew`.
+    // The driver's version probe. Tests of older servers unset `isNew`.
     if (received.operation?.op === "whoAmI" && this.#server.isNew) {
-      // With the newest zxid there is, far beyond what the session has seen.
+      // Reply with a zxid far beyond any that the session has seen.
       return this.reply(received.xid, "whoAmI", { clientInfo: [] }, this.zxid + 1_000_000n);
     }
     this.log.push(received.operation?.op ?? `type ${received.type}`);

@@ -10,7 +10,7 @@ function listed(count: number, name = (id: number): string => `10.0.0.${id}`): S
   return Array.from({ length: count }, (_, index) => ({ host: name(index + 1), port: 2181 }));
 }
 
-describe("the search for a server", () => {
+describe("Reconnector", () => {
   let network: MemoryNetwork;
   let sessions: Sessions;
 
@@ -30,7 +30,7 @@ describe("the search for a server", () => {
     return listed(count).map(({ host }) => new ScriptedServer(network, { address: `${host}:2181`, sessions, timeOut }));
   }
 
-  /** Every lookup takes that long. */
+  /** Delays every DNS lookup by `ms()`. */
   function slowNames(ms: () => number): void {
     const resolve = network.resolve.bind(network);
     network.resolve = async (host) => {
@@ -39,7 +39,7 @@ describe("the search for a server", () => {
     };
   }
 
-  /** How long until `condition` is true, in steps of 10 ms. */
+  /** Advances time in steps of 10 ms until `condition` is true, and returns the time that took. */
   async function took(condition: () => boolean, withinMs: number): Promise<number> {
     const startedAt = performance.now();
     while (!condition()) {
@@ -55,20 +55,20 @@ describe("the search for a server", () => {
     () =>
       events.all("connected").length === times;
 
-  /** A server that takes connections and says nothing. */
+  /** Makes the server accept connections but never respond. */
   const mute = (server: ScriptedServer): void => {
     server.onHandshake = () => true;
   };
-  /** One that does not even take them, as behind a broken route. */
+  /** Makes the server drop SYNs, like a broken route. */
   const cutOff = (server: ScriptedServer): void => {
     server.reachable = "silent";
   };
 
   it.each([
-    ["take connections and say nothing", mute],
-    ["swallow every SYN", cutOff],
-  ])("keeps a session whose granted timeout is short, though all servers but the last one %s", async (_, fail) => {
-    // 10 s are asked for, 4 s granted: 3 s until the local deadline.
+    ["accept connections but never respond", mute],
+    ["drop every SYN", cutOff],
+  ])("keeps a session with a short timeout when all servers but the last %s", async (_, fail) => {
+    // The client requests 10 s and gets 4 s, which leaves 3 s until the local deadline.
     const servers = ensemble(7, 4_000);
     const opened = open(network, { servers: listed(7), sessionTimeoutMs: 10_000, attemptTimeoutMs });
     await advance(2_000);
@@ -84,11 +84,11 @@ describe("the search for a server", () => {
   });
 
   it.each([4_000, 10_000, 60_000])(
-    "finds the one of five that still answers when the others fall silent, %i ms",
+    "fails over to the only responsive server of five with a session timeout of %i ms",
     async (ms) => {
       const servers = ensemble(5, ms);
       const opened = open(network, { servers: listed(5), sessionTimeoutMs: ms, attemptTimeoutMs });
-      // The worst moment: just after an answer, so that the next ping is as far away as can be.
+      // The worst case: just after a response, when the next ping is furthest away.
       await advance(ms / 6 + 10);
       for (const server of servers.slice(0, 4)) {
         server.onRequest = () => true;
@@ -103,7 +103,7 @@ describe("the search for a server", () => {
     },
   );
 
-  it("does not begin for a server's pause of a third of the session timeout: a write gets its answer", async () => {
+  it("keeps the connection through a server pause of a third of the session timeout", async () => {
     const [server] = ensemble(2);
     const opened = open(network, { servers: listed(2), sessionTimeoutMs: 10_000, attemptTimeoutMs });
     await advance(1_000);
@@ -120,7 +120,7 @@ describe("the search for a server", () => {
     await opened.session.close();
   });
 
-  it("asks one server at a time to go on with a session, and lets go of it before it asks the next", async () => {
+  it("asks only one server at a time to resume the session", async () => {
     const servers = ensemble(3);
     const opened = open(network, { servers: listed(3), attemptTimeoutMs });
     await advance(2_000);
@@ -142,13 +142,13 @@ describe("the search for a server", () => {
     await opened.session.close();
   });
 
-  it("takes the first answer for a new session, and ends what the other servers open", async () => {
+  it("uses the first new session and closes those that other servers create", async () => {
     const servers = ensemble(3);
     for (const server of servers) mute(server);
     const opened = open(network, { servers: listed(3), attemptTimeoutMs });
     await advance(4_000);
     expect(servers.map(({ connections }) => connections.length > 0)).toEqual([true, true, true]);
-    // The one that was asked first is slow rather than dead.
+    // The first server turns out to be slow rather than dead.
     servers[0]?.connections[0]?.openSession();
     await advance(0);
     const [{ sessionId, server } = { sessionId: 0n, server: undefined }] = opened.events.all("connected");
@@ -169,8 +169,8 @@ describe("the search for a server", () => {
     expect(sessionId).toBe(0x1000n);
   });
 
-  it("leaves a server that is slow to answer the time to end the handshake", async () => {
-    // As behind a proxy, which takes connections at once.
+  it("gives a slow server enough time to complete the handshake", async () => {
+    // Like a slow server behind a proxy that accepts connections immediately.
     for (const server of ensemble(3)) {
       server.isNew = false;
       server.onHandshake = ({ connection }) => {
@@ -190,7 +190,7 @@ describe("the search for a server", () => {
     await advance(2_000);
   });
 
-  it("takes a session that is opened after its attempt was given up", async () => {
+  it("accepts a new session that arrives after its attempt has timed out", async () => {
     const [server] = ensemble(1);
     mute(server as ScriptedServer);
     const opened = open(network, { servers: listed(1), attemptTimeoutMs: 300 });
@@ -202,7 +202,7 @@ describe("the search for a server", () => {
     await opened.session.close();
   });
 
-  it("awaits no more than a quarter of a second, as it closes, for a server that may have opened a session in vain", async () => {
+  it("close() waits at most 250 ms for a server that may have created an orphaned session", async () => {
     const servers = ensemble(2);
     mute(servers[0] as ScriptedServer);
     const opened = open(network, { servers: listed(2), attemptTimeoutMs });
@@ -216,7 +216,7 @@ describe("the search for a server", () => {
     expect(servers[1]?.connection.log).toEqual(["closeSession"]);
   });
 
-  it("calls a server once more, beside the first call, whose SYN may be lost", async () => {
+  it("starts a second attempt at an address in case the first SYN was lost", async () => {
     const [server] = ensemble(1);
     cutOff(server as ScriptedServer);
     const opened = open(network, { servers: listed(1), attemptTimeoutMs, connectTimeoutMs: 15_000 });
@@ -227,7 +227,7 @@ describe("the search for a server", () => {
     await opened.session.close();
   });
 
-  it("keeps one spare connection to a server that does not answer, however long it waits", async () => {
+  it("keeps only one spare connection to each unresponsive server", async () => {
     const servers = ensemble(3);
     for (const server of servers) mute(server);
     const opened = open(network, { servers: listed(3), attemptTimeoutMs: 100_000, connectTimeoutMs: 100_000 });
@@ -237,7 +237,7 @@ describe("the search for a server", () => {
     expect(spares).toEqual([1, 1, 1]);
   });
 
-  it("tells every server that is being tried, and the true bound of each attempt", async () => {
+  it("reports all servers being tried, and each attempt's effective timeout", async () => {
     const servers = ensemble(3);
     for (const server of servers) cutOff(server);
     const opened = open(network, { servers: listed(3), attemptTimeoutMs, connectTimeoutMs: 2_000 });
@@ -250,14 +250,14 @@ describe("the search for a server", () => {
     await opened.session.close();
   });
 
-  describe("by name", () => {
+  describe("with host names", () => {
     const names = listed(3, (id) => `zk${id}.test`);
 
     beforeEach(() => {
       names.forEach(({ host }, index) => network.names.set(host, [`10.0.0.${index + 1}`]));
     });
 
-    it("opens a session though every lookup takes 5 s, whatever one attempt may take", async () => {
+    it("opens a session when every lookup takes 5 s, regardless of attemptTimeoutMs", async () => {
       slowNames(() => 5_000);
       for (const each of [attemptTimeoutMs, 300]) {
         ensemble(3);
@@ -271,8 +271,8 @@ describe("the search for a server", () => {
     it.each([
       ["hang", () => new Promise<never>(() => {})],
       ["fail", () => Promise.reject(new Error("getaddrinfo EAI_AGAIN"))],
-      ["know no address", () => Promise.resolve([])],
-    ])("calls the last known addresses when the name servers %s at a reconnect", async (_, resolve) => {
+      ["return no addresses", () => Promise.resolve([])],
+    ])("reconnects to the cached addresses when DNS lookups %s", async (_, resolve) => {
       const [first, ...others] = ensemble(3, 4_000);
       const opened = open(network, { servers: names.slice(0, 1), attemptTimeoutMs });
       await advance(2_000);
@@ -283,7 +283,7 @@ describe("the search for a server", () => {
       await opened.session.close();
     });
 
-    it("follows a name that leads elsewhere now, also when that is told late", async () => {
+    it("follows a changed DNS record, even if the response is slow", async () => {
       const servers = ensemble(3);
       const opened = open(network, { servers: names.slice(0, 1), attemptTimeoutMs });
       await advance(2_000);
@@ -292,7 +292,7 @@ describe("the search for a server", () => {
       await advance(0);
       expect(servers[1]?.connections).toHaveLength(1);
       await advance(2_000);
-      // The last known address is a dead one by now.
+      // By now the cached address is unreachable.
       network.names.set("zk1.test", ["10.0.0.3"]);
       cutOff(servers[1] as ScriptedServer);
       slowNames(() => 1_000);
