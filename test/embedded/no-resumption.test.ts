@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts";
 import { NoResumption } from "../support/no-resumption.ts";
 
 test.each(isNativeExpected ? ["wire", "native"] : ["wire"])(
-  "a reconnect answered with a new session ends the old one at once, and leaves one session behind: %s driver",
+  "the %s driver ends the session immediately if a server creates a new one instead of resuming it",
   async (name) => {
     await using server = await EmbeddedServer.start({ maxSessionTimeoutMs: 120_000 });
     await using keeper = await NoResumption.before(server);
@@ -18,12 +18,13 @@ test.each(isNativeExpected ? ["wire", "native"] : ["wire"])(
     const lease = await new Mutex(client, "/lock").acquire();
     server.dropConnections();
     await eventually(() => session.signal.aborted);
-    // By the server's word, not because time ran out.
+    // The server's response ended the session, not the local deadline.
     expect(session.signal.reason).toMatchObject({ code: "SESSION_EXPIRED", endedBy: "server" });
     expect(() => lease.assertHeld()).toThrow("session");
     await client.whenConnected();
     expect(client.session.id).not.toBe(session.id);
-    // The old one stays for its timeout, as nobody can resume or end it. What was opened in its place is gone.
+    // The old session stays until it times out, since it cannot be resumed or closed. The unwanted replacement is
+    // closed.
     await eventually(() => server.stats.sessions === 2);
   },
 );

@@ -98,7 +98,7 @@ test.each<[what: string, tls: () => unknown, reason: string]>([
     "no such secret store",
   ],
   ["gives a promise", async () => ({}), "promise"],
-  ["gives nothing", () => undefined, "no object"],
+  ["gives nothing", () => undefined, "must return an object"],
   ["gives an authority that is no certificate", () => ({ ca: "certificate" }), "invalid tls options"],
 ])("a function that %s at first is refused before anything is sent", async (_what, tls, reason) => {
   await using nobody = await refusingPort();

@@ -5,12 +5,12 @@ import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 
-/** What a client makes of servers that lack some of the requests it has. */
+/** Tests the client against servers that lack some of its requests. */
 
 interface Served {
   readonly client: Client;
   readonly server: EmbeddedServer;
-  /** Every state of the client after the first. */
+  /** The states that the client has reported since it connected. */
   readonly states: string[];
 }
 
@@ -28,7 +28,7 @@ async function serve(version: string, use: (served: Served) => Promise<void>): P
   expect(client.failedAttempts).toEqual([]);
 }
 
-const lines: readonly (readonly [string, ServerVersion])[] = [
+const releases: readonly (readonly [string, ServerVersion])[] = [
   ["3.4.13", "3.4"],
   ["3.5.10", "3.5"],
   ["3.6.4", "3.6"],
@@ -36,7 +36,7 @@ const lines: readonly (readonly [string, ServerVersion])[] = [
   ["3.9.6", "3.7"],
 ];
 
-test.each(lines)("a server of %s is known to be one before it is asked for anything", async (version, known) => {
+test.each(releases)("the client detects the version of a %s server before the first request", async (version, known) => {
   await serve(version, async ({ client }) => {
     expect(client.serverVersion).toBe(known);
     expect(client.capabilities.has("transactions")).toBe(true);
@@ -46,7 +46,7 @@ test.each(lines)("a server of %s is known to be one before it is asked for anyth
   });
 });
 
-test.each(lines)("on %s the first watch costs no create under way, and tells of it", async (version) => {
+test.each(releases)("on %s the first watch does not fail the creates in flight, and reports changes", async (version) => {
   await serve(version, async ({ client }) => {
     await client.create("/jobs");
     const creating = Array.from({ length: 20 }, (_, index) => client.create(`/jobs/${index}`));
@@ -58,7 +58,7 @@ test.each(lines)("on %s the first watch costs no create under way, and tells of 
   });
 });
 
-test.each(lines)("on %s what is created tells its stat", async (version) => {
+test.each(releases)("on %s create() returns the znode's stat", async (version) => {
   await serve(version, async ({ client }) => {
     const plain = await client.create("/a/b", "four", { parents: "container" });
     const ephemeral = await client.create("/a/e", null, { mode: "ephemeral" });
@@ -68,7 +68,7 @@ test.each(lines)("on %s what is created tells its stat", async (version) => {
   });
 });
 
-test.each(lines)("on %s locks, terms and fenced writes work", async (version) => {
+test.each(releases)("on %s locks, leader election and fenced writes work", async (version) => {
   await serve(version, async ({ client }) => {
     const mutex = new Mutex(client, "/lock");
     const first = await mutex.acquire();
@@ -81,25 +81,25 @@ test.each(lines)("on %s locks, terms and fenced writes work", async (version) =>
   });
 });
 
-test("what an old server cannot do is refused with the version that can, and costs no connection", async () => {
+test("a feature that the server lacks rejects with the required version, without a disconnect", async () => {
   await serve("3.4.13", async ({ client }) => {
-    const refused = async (asked: Promise<unknown>, capability: string, since: string): Promise<void> => {
-      const error: unknown = await asked.catch((reason: unknown) => reason);
+    const expectUnsupported = async (call: Promise<unknown>, capability: string, since: string): Promise<void> => {
+      const error: unknown = await call.catch((reason: unknown) => reason);
       expect(error).toBeInstanceOf(UnsupportedError);
       expect(error).toMatchObject({ capability, message: expect.stringContaining(`ZooKeeper ${since} and newer`) });
     };
-    await refused(client.create("/t", null, { ttlMs: 1000 }), "ttl", "3.5");
-    await refused(client.create("/c", null, { mode: "container" }), "containers", "3.5");
-    await refused(client.transaction().create("/c", null, { mode: "container" }).commit(), "containers", "3.5");
-    await refused(client.whoAmI(), "who-am-i", "3.7");
-    await refused(client.ephemerals(), "ephemerals", "3.6");
-    await refused(client.countDescendants("/"), "count-descendants", "3.6");
-    await refused(client.ensembleConfig(), "reconfig", "3.5");
-    await refused((async () => new Queue(client, "/q"))(), "persistent-watches", "3.6");
+    await expectUnsupported(client.create("/t", null, { ttlMs: 1000 }), "ttl", "3.5");
+    await expectUnsupported(client.create("/c", null, { mode: "container" }), "containers", "3.5");
+    await expectUnsupported(client.transaction().create("/c", null, { mode: "container" }).commit(), "containers", "3.5");
+    await expectUnsupported(client.whoAmI(), "who-am-i", "3.7");
+    await expectUnsupported(client.ephemerals(), "ephemerals", "3.6");
+    await expectUnsupported(client.countDescendants("/"), "count-descendants", "3.6");
+    await expectUnsupported(client.ensembleConfig(), "reconfig", "3.5");
+    await expectUnsupported((async () => new Queue(client, "/q"))(), "persistent-watches", "3.6");
   });
 });
 
-test("behind the same address a newer server, and an older one, are found out", async () => {
+test("the client detects upgrades and downgrades at the same address", async () => {
   const versions = ["3.4.13", "3.9.6", "3.6.4", "3.4.13", "3.4.13", "3.9.6"];
   const found: string[] = [];
   let port = 0;
@@ -113,7 +113,7 @@ test("behind the same address a newer server, and an older one, are found out", 
   expect(found).toEqual(["3.4", "3.7", "3.6", "3.4", "3.4", "3.7"]);
 });
 
-test("a server that has been met is not made to hang up again", async () => {
+test("the client does not repeat a version probe that made the server disconnect", async () => {
   await using server = await EmbeddedServer.start({ version: "3.4.13" });
   await using first = await connect(server.connectString);
   const hungUp = server.stats.dropped["malformed-request"];

@@ -37,23 +37,23 @@ async function childrenOf(path: string): Promise<readonly string[]> {
   return (await observer.exists(path)) === undefined ? [] : await observer.children(path);
 }
 
-/** All that a request may end with that was still open when the client was closed. */
+/** The allowed results of a request that was pending when the client was closed. */
 const closed = /^(done|CLOSED (unknown|not-applied))$/;
 const closedOrLost = /^(CLOSED|CONNECTION_LOSS|SESSION_EXPIRED) (unknown|not-applied)$/;
 
 test.each([
   ["connected", "pass", "connected", 40_000],
-  ["connected, while nobody answers", "blackhole", "connected", 2_000],
+  ["connected to unresponsive servers", "blackhole", "connected", 2_000],
   ["suspended", "blackhole", "suspended", 2_000],
   ["lost", "blackhole", "lost", 2_000],
 ] as const)(
-  "closed when %s, with everything under way: all of it ends, and the process by itself",
+  "close() while %s settles all pending calls and lets the process exit",
   async (name, fault, state, sessionTimeoutMs) => {
     const root = `/closed ${name}`;
     await observer.create(root, "0");
     await using worker = await Worker.start<Report>(
       "closing.ts",
-      // On a busy machine it takes seconds until the server has answered all that was asked before.
+      // On a busy machine, the server takes seconds to respond to all earlier requests.
       [root, state, String(sessionTimeoutMs), fault === "pass" ? "20000" : "2000"],
       routes.connectString,
     );
@@ -82,7 +82,7 @@ test.each([
       expect(end).toMatch(fault === "pass" ? closed : closedOrLost);
     }
 
-    // What the servers know: long before the session's time is up where they could be told.
+    // If a server was reachable, the session must end long before its timeout.
     const boundMs = fault === "pass" ? sessionTimeoutMs / 2 : 20_000;
     await eventually(async () => !(await isLive(ensemble, session)), { boundMs });
     await eventually(async () => (await membersServing(ensemble, session)).length === 0);
@@ -97,8 +97,8 @@ test.each([
   },
 );
 
-test("closed at a frozen member: the session ends when its time is up, the client at once", async () => {
-  // Long beside the time it takes to freeze a member: its silence would be noticed.
+test("close() with a frozen server does not hang, and the session expires by timeout", async () => {
+  // Much longer than it takes to freeze a member, so that the client does not notice the silence first.
   const client = await connect(routes.connectString, { sessionTimeoutMs: 10_000 });
   const { session } = client;
   const states = statesOf(client);
@@ -121,7 +121,7 @@ test("closed at a frozen member: the session ends when its time is up, the clien
   expect(await observer.exists("/frozen")).toBeUndefined();
 });
 
-test("closed when suspended: the session ends as soon as a server can be reached", async () => {
+test("close() while suspended ends the session as soon as a server is reachable", async () => {
   const client = await connect(routes.connectString, { sessionTimeoutMs: 40_000 });
   const { session } = client;
   await client.create("/soon-gone", "", { mode: "ephemeral" });
@@ -144,7 +144,7 @@ test("closed when suspended: the session ends as soon as a server can be reached
   expect(await observer.exists("/soon-gone")).toBeUndefined();
 });
 
-test("closed while waiting for a lock and while holding one: neither is left, the next holder follows", async () => {
+test("close() releases held locks and leaves wait queues, so the next contender acquires", async () => {
   const client = await connect(routes.connectString, { sessionTimeoutMs: 10_000 });
   const lease = await new Mutex(client, "/held").acquire();
   await using other = await new Mutex(observer, "/waited-for").acquire();
@@ -165,7 +165,7 @@ test("closed while waiting for a lock and while holding one: neither is left, th
   other.assertHeld();
 });
 
-test("disposed of: as closed, and `closed` resolves", async () => {
+test("`await using` closes the session and resolves `closed`", async () => {
   let closedWith: Promise<Error | undefined>;
   let id: bigint;
   {

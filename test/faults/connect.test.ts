@@ -7,7 +7,7 @@ import { BadServers, type Fault } from "./support/bad-servers.ts";
 import { ending, statesOf } from "./support/follow.ts";
 import { Routes } from "./support/routes.ts";
 import { membersServing } from "./support/server-view.ts";
-import { Ventriloquist } from "./support/ventriloquist.ts";
+import { InjectingProxy } from "./support/ventriloquist.ts";
 import { Worker } from "./support/worker.ts";
 import type { Report } from "./workers/failing-connect.ts";
 
@@ -24,7 +24,7 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** What the client says of each. */
+/** The cause that the client reports for each fault. */
 const causes: Readonly<Record<Fault, RegExp>> = {
   "closed port": /ECONNREFUSED/,
   resets: /ECONNRESET|closed the connection/,
@@ -40,21 +40,21 @@ const causes: Readonly<Record<Fault, RegExp>> = {
   "no such host": /no-such-host\.invalid/,
 };
 
-test("nobody to talk to: rejects with every server and its reason, and the process ends by itself", async () => {
+test("connect() rejects with each server's error if none works, and the process can exit", async () => {
   await using worker = await Worker.start<Report>("failing-connect.ts", [], bad.connectString);
   await worker.ended;
   const [report] = worker.reports;
   expect(report).toMatchObject({ code: "CONNECT", resources: [] });
-  const told = new Map(report?.attempts.map(({ server, cause }) => [server, cause]));
+  const reported = new Map(report?.attempts.map(({ server, cause }) => [server, cause]));
   for (const [fault, address] of bad.addresses) {
-    expect(told.get(address), fault).toMatch(causes[fault]);
+    expect(reported.get(address), fault).toMatch(causes[fault]);
     expect(report?.message).toContain(address);
   }
-  expect(told.size).toBe(bad.addresses.size);
+  expect(reported.size).toBe(bad.addresses.size);
   await eventually(() => bad.liveConnections === 0);
 });
 
-test("one server that works among all those that do not is found", async () => {
+test("connect() finds the one working server among broken ones", async () => {
   const [member] = ensemble.members;
   const servers = `${bad.connectString},${member?.connectString}`;
   for (let round = 0; round < 3; round++) {
@@ -65,7 +65,7 @@ test("one server that works among all those that do not is found", async () => {
   await eventually(() => bad.liveConnections === 0);
 });
 
-test("the time for it is up: rejects with the server it hangs at", async () => {
+test("connect() times out with an error that names the unresponsive server", async () => {
   const failed = await ending(connect(bad.address("black hole"), { connectTimeoutMs: 300 }));
   const cause = { code: "TIMEOUT" };
   const attempts = [{ server: bad.address("black hole"), cause }];
@@ -76,7 +76,7 @@ test("the time for it is up: rejects with the server it hangs at", async () => {
 });
 
 test.each(["black hole", "closed port", "half a frame", "no such host"] as const)(
-  "aborted by the caller, %s: rejects with that",
+  "connect() rejects with ABORTED as its cause when the signal aborts (%s)",
   async (fault) => {
     const controller = new AbortController();
     const reason = new Error("enough");
@@ -92,7 +92,7 @@ test.each(["black hole", "closed port", "half a frame", "no such host"] as const
   },
 );
 
-test("servers that come up while it tries are found, by name as by number", async () => {
+test("connect() finds servers that come up while it is retrying", async () => {
   await using routes = await Routes.open(ensemble);
   routes.mode = "refuse";
   const byName = routes.connectString.replaceAll("127.0.0.1", "localhost");
@@ -104,13 +104,13 @@ test("servers that come up while it tries are found, by name as by number", asyn
   expect(await membersServing(ensemble, client.session.id)).toHaveLength(1);
 });
 
-/** Frames: length, xid, zxid, error code, and what follows. */
-const nonsense: readonly (readonly [string, string])[] = [
+/** Each frame has a length, an xid, a zxid, an error code and a body. */
+const malformedFrames: readonly (readonly [string, string])[] = [
   ["a negative length", "ffffffff"],
-  ["a length beyond all bounds", "7fffffff 00000000"],
+  ["an oversized length", "7fffffff 00000000"],
   ["a frame too short for a header", "00000004 deadbeef"],
-  ["an answer nobody asked for", "00000010 00001234 0000000000000001 00000000"],
-  ["answers to pings never sent", "00000010 fffffffe 0000000000000001 00000000 ".repeat(3)],
+  ["an unsolicited response", "00000010 00001234 0000000000000001 00000000"],
+  ["unsolicited ping responses", "00000010 fffffffe 0000000000000001 00000000 ".repeat(3)],
   ["a watch event without a path", "00000014 ffffffff ffffffffffffffff 00000000 00000001"],
   [
     "a watch event with a path longer than its frame",
@@ -122,15 +122,15 @@ function bytesOf(hex: string): Buffer {
   return Buffer.from(hex.replaceAll(" ", ""), "hex");
 }
 
-test.each(nonsense)(
-  "connected, and then told nonsense, %s: the connection is made anew, the session goes on",
+test.each(malformedFrames)(
+  "the client reconnects and keeps its session after receiving %s",
   async (_, hex) => {
     const [member] = ensemble.members;
-    await using ventriloquist = await Ventriloquist.listen(member?.proxy.port ?? 0);
-    await using client = await connect(ventriloquist.connectString, { sessionTimeoutMs: 10_000 });
+    await using proxy = await InjectingProxy.listen(member?.proxy.port ?? 0);
+    await using client = await connect(proxy.connectString, { sessionTimeoutMs: 10_000 });
     const { id } = client.session;
     const states = statesOf(client);
-    ventriloquist.say(bytesOf(hex));
+    proxy.inject(bytesOf(hex));
     await eventually(() => states.includes("suspended"));
     await client.whenConnected();
     expect(await client.exists("/")).toBeDefined();
@@ -140,13 +140,13 @@ test.each(nonsense)(
   },
 );
 
-test("a watch event of an unknown type is passed over", async () => {
+test("the client ignores a watch event of an unknown type", async () => {
   const [member] = ensemble.members;
-  await using ventriloquist = await Ventriloquist.listen(member?.proxy.port ?? 0);
-  await using client = await connect(ventriloquist.connectString);
+  await using proxy = await InjectingProxy.listen(member?.proxy.port ?? 0);
+  await using client = await connect(proxy.connectString);
   const states = statesOf(client);
   // Type 77, state 3, path "/".
-  ventriloquist.say(bytesOf("0000001d ffffffff ffffffffffffffff 00000000 0000004d 00000003 00000001 2f"));
+  proxy.inject(bytesOf("0000001d ffffffff ffffffffffffffff 00000000 0000004d 00000003 00000001 2f"));
   expect(await client.exists("/")).toBeDefined();
   await client.sync("/");
   expect(states).toEqual(["connected"]);

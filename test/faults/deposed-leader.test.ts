@@ -6,7 +6,7 @@ import { eventually } from "../support/eventually.ts";
 import { idOf } from "./support/server-view.ts";
 
 // test/simulation/found/read-at-a-deposed-leader.test.ts has the other recipes.
-test("a counter does not read an old number at a leader that slept through an election", async () => {
+test("AtomicCounter.get() returns no stale value from a leader that was paused during an election", async () => {
   await using ensemble = await startEnsemble({ config: { maxSessionTimeout: 60_000 } });
   const old = await idOf(ensemble, "leader");
   const others = ensemble.members.filter(({ id }) => id !== old).map(({ connectString }) => connectString);

@@ -12,7 +12,7 @@ import { memberOf } from "./support/server-view.ts";
 let ensemble: ZooKeeperEnsemble;
 let routes: Routes;
 let names: Map<string, () => Promise<readonly string[]>>;
-/** How often each name was asked for. */
+/** The number of lookups for each name. */
 let lookups: Map<string, number>;
 
 beforeAll(async () => {
@@ -33,12 +33,12 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** The address under which `transport` reaches a member: names lead to addresses, and these to the members' ports here. */
+/** A member's fake IP address. Names resolve to these, and `transport` maps them to the members' local ports. */
 function addressOf(id: number): string {
   return `192.0.2.${id}`;
 }
 
-/** TCP, with a DNS of the test's own. */
+/** TCP with a fake DNS. */
 const transport: Transport = {
   resolve: (host) => {
     lookups.set(host, (lookups.get(host) ?? 0) + 1);
@@ -55,7 +55,7 @@ function connectTo(servers: string, options: { readonly connectTimeoutMs?: numbe
   return connect(servers, { driver, sessionTimeoutMs: 10_000, attemptTimeoutMs: 300, ...options });
 }
 
-test("a name is asked for at every reconnect: the session follows it to another member", async () => {
+test("the client resolves the host name on every reconnect and follows it to another member", async () => {
   names.set("zk", async () => [addressOf(1)]);
   await using client = await connectTo("zk:2181");
   const { id } = client.session;
@@ -72,7 +72,7 @@ test("a name is asked for at every reconnect: the session follows it to another 
   expect(client.session.id).toBe(id);
 });
 
-test("every address of a name is tried", async () => {
+test("the client tries every address of a host name", async () => {
   routes.to(1).mode = "refuse";
   routes.to(2).mode = "blackhole";
   names.set("zk", async () => [1, 2, 3].map(addressOf));
@@ -82,7 +82,7 @@ test("every address of a name is tried", async () => {
   }
 });
 
-test("a name whose lookup hangs holds nobody up, and is not asked for twice at once", async () => {
+test("a hanging lookup does not block other servers and is not duplicated", async () => {
   names.set("hanging", () => new Promise(() => {}));
   names.set("zk", async () => [addressOf(2)]);
   await using client = await connectTo("hanging:2181,zk:2181");
@@ -97,7 +97,7 @@ test("a name whose lookup hangs holds nobody up, and is not asked for twice at o
   expect(await memberOf(ensemble, client)).toBe(2);
 });
 
-test("no name can be looked up for a while: the last known addresses serve, and fresh ones once there are any", async () => {
+test("the client uses cached addresses during a DNS outage, and fresh ones afterwards", async () => {
   names.set("zk", async () => [addressOf(1)]);
   await using client = await connectTo("zk:2181");
   const states = statesOf(client);
@@ -118,7 +118,7 @@ test("no name can be looked up for a while: the last known addresses serve, and 
   expect(states).toEqual(["connected", "suspended", "connected", "suspended", "connected"]);
 });
 
-test("all lookups hang or fail: connect rejects, naming each", async () => {
+test("connect() rejects with each host's error if all lookups hang or fail", async () => {
   names.set("hanging", () => new Promise(() => {}));
   names.set("empty", async () => []);
   const failed = await ending(connectTo("hanging:2181,empty:2182,unknown:2183", { connectTimeoutMs: 1_500 }));
@@ -128,7 +128,7 @@ test("all lookups hang or fail: connect rejects, naming each", async () => {
   expect(new Map(attempts?.map((attempt) => Object.values(attempt) as [string, Error]))).toEqual(
     new Map([
       ["hanging:2181", expect.objectContaining({ code: "TIMEOUT" })],
-      ["empty:2182", expect.objectContaining({ message: expect.stringContaining("no address of empty") })],
+      ["empty:2182", expect.objectContaining({ message: expect.stringContaining("no addresses for empty") })],
       ["unknown:2183", expect.objectContaining({ message: expect.stringContaining("ENOTFOUND unknown") })],
     ]),
   );

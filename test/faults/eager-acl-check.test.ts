@@ -26,7 +26,7 @@ function withoutTransactions(): Driver {
 test.each([
   ["with", wireDriver],
   ["without", withoutTransactions],
-])("a quorum sync %s transactions waits for the quorum although the client may not delete", async (how, driverOf) => {
+])("a quorum sync %s transactions waits for the quorum even without delete permission", async (how, driverOf) => {
   const leader = await idOf(ensemble, "leader");
   const { connectString } = ensemble.member(leader);
   const options = { sessionTimeoutMs: 40_000, operationTimeoutMs: 60_000 };
@@ -41,7 +41,7 @@ test.each([
   const followers = ensemble.members.filter(({ id }) => id !== leader);
   for (const { id } of followers) await ensemble.pause(id);
   const writing = writer.set(path, "new");
-  // The write must be at the leader first. A plain sync does not wait for it.
+  // The write must reach the leader first. A plain sync does not wait for it to commit.
   await reader.sync("/");
   await reader.sync("/");
   const reading = reader.sync(path, { quorum: true }).then(() => reader.get(path));
@@ -50,6 +50,6 @@ test.each([
   expect(Buffer.from((await reading).data ?? []).toString()).toBe("new");
   await writing;
 
-  // An early rejection overtakes the response to the write, which breaks the connection.
+  // An early rejection can overtake the response to the write. That must not break the connection.
   for (let turn = 0; turn < 10; turn++) await Promise.all([reader.set(path, ""), reader.sync(path, { quorum: true })]);
 });

@@ -36,13 +36,13 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** Ends the client's session at the servers. */
+/** Ends the client's session on the servers. */
 async function expire(): Promise<void> {
   const [member] = ensemble.members;
   await thief.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
 }
 
-test("a session ended by the server: lost, then a new one; what was bound to the old one ends with it", async () => {
+test("after a session expires, the client reports lost and opens a new one, and the old leases and znodes end", async () => {
   const old = client.session;
   const states = statesOf(client);
   await client.create("/ended", "0");
@@ -58,7 +58,7 @@ test("a session ended by the server: lost, then a new one; what was bound to the
   expect(states.slice(states.indexOf("lost"))).toEqual(["lost", "connected"]);
   expect(old.signal.reason).toMatchObject({ code: "SESSION_EXPIRED", endedBy: "server" });
   expect(old.validUntil).toBeLessThanOrEqual(performance.now());
-  // Its znode goes with the session, and a client that is connected just then may hear of that first.
+  // The lease's znode is deleted with the session, and a connected client may receive that event first.
   const reason = expect.stringMatching(/^(session-ended|node-deleted)$/);
   expect(lease.signal.reason).toMatchObject({ code: "LEASE_LOST", reason });
   expect(() => lease.assertHeld()).toThrow(expect.objectContaining({ code: "LEASE_LOST" }));
@@ -81,7 +81,7 @@ test("a session ended by the server: lost, then a new one; what was bound to the
   expect(await isLive(ensemble, old.id)).toBe(false);
   expect(await membersServing(ensemble, client.session.id)).toHaveLength(1);
 
-  // The client's own watch goes on in the new session.
+  // The client's watch continues in the new session.
   await eventually(() => watch.current);
   await observer.create("/ended/child");
   await eventually(() => sinceResync(events).length > 0);
@@ -90,11 +90,11 @@ test("a session ended by the server: lost, then a new one; what was bound to the
   expect(again.fencingToken).toBeGreaterThan(lease.fencingToken);
 });
 
-test("a write that was under way is never replayed into the next session; one that was never sent goes there", async () => {
+test("a write in flight is never replayed in the next session, but an unsent one is sent there", async () => {
   const old = client.session;
   await client.create("/replay", "0");
   routes.mode = "blackhole";
-  const underWay = [
+  const inFlight = [
     ending(client.create("/replay/plain")),
     ending(client.create("/replay/sequential-", "", { mode: "persistent-sequential" })),
     ending(client.create("/replay/ephemeral", "", { mode: "ephemeral" })),
@@ -104,7 +104,7 @@ test("a write that was under way is never replayed into the next session; one th
       ? [ending(client.transaction().create("/replay/transacted").commit())]
       : []),
   ];
-  const pinnedUnderWay = ending(old.create("/replay/pinned", "", { mode: "ephemeral-sequential", protected: true }));
+  const pinnedInFlight = ending(old.create("/replay/pinned", "", { mode: "ephemeral-sequential", protected: true }));
   const read = client.get("/replay");
   await expire();
   await eventually(() => client.state === "suspended");
@@ -113,8 +113,8 @@ test("a write that was under way is never replayed into the next session; one th
   routes.mode = "pass";
 
   const unknown = { error: { code: "CONNECTION_LOSS", outcome: "unknown" } };
-  for (const write of underWay) expect(await write).toMatchObject(unknown);
-  expect(await pinnedUnderWay).toMatchObject({ error: { code: "SESSION_EXPIRED" } });
+  for (const write of inFlight) expect(await write).toMatchObject(unknown);
+  expect(await pinnedInFlight).toMatchObject({ error: { code: "SESSION_EXPIRED" } });
   expect(await pinnedWaiting).toMatchObject({ error: { code: "SESSION_EXPIRED", outcome: "not-applied" } });
   expect((await read).stat.version).toBe(0);
   const { stat } = await waiting;
@@ -125,7 +125,7 @@ test("a write that was under way is never replayed into the next session; one th
   expect((await observer.get("/replay")).stat.version).toBe(0);
 });
 
-test("who waits for a lock when the session ends lines up again in the new one, once", async () => {
+test("a waiting acquire() enqueues again exactly once in the new session", async () => {
   const old = client.session;
   const held = await new Mutex(observer, "/line").acquire();
   const acquiring = new Mutex(client, "/line").acquire();
@@ -150,7 +150,7 @@ test("who waits for a lock when the session ends lines up again in the new one, 
   expect(await contenders()).toEqual([]);
 });
 
-test("session after session: each ends, its ephemerals go, the client goes on", async () => {
+test("the client survives five expiries in a row, and each session's ephemeral znodes are deleted", async () => {
   await client.create("/again");
   const ids = new Set<bigint>();
   for (let round = 0; round < 5; round++) {

@@ -26,7 +26,7 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** A client served by this member, free to go to the others. */
+/** Connects a client to this member, and then allows it to use the others too. */
 async function connectTo(id: number, sessionTimeoutMs: number): Promise<Client> {
   routes = await Routes.open(ensemble);
   const client = await connect(routes.through(id), { sessionTimeoutMs });
@@ -34,13 +34,13 @@ async function connectTo(id: number, sessionTimeoutMs: number): Promise<Client> 
   return client;
 }
 
-/** A client nobody's routes disturb, at a member other than this. */
-function connectBeside(id: number): Promise<Client> {
+/** Connects a client directly to a member other than this one, bypassing the routes. */
+function connectToOthers(id: number): Promise<Client> {
   const others = ensemble.members.filter((member) => member.id !== id);
   return connect(others.map(({ connectString }) => connectString).join(","), { sessionTimeoutMs: 20_000 });
 }
 
-/** Sets a counter to 1, 2, 3... without a pause until stopped, or closed with the client. */
+/** Keeps setting a znode to 1, 2, 3... until it is stopped or the client is closed. */
 function writer(client: Client, path: string): { stop(): Promise<readonly Ending<unknown>[]> } {
   const endings: Ending<unknown>[] = [];
   let isStopped = false;
@@ -64,11 +64,11 @@ test.each([
   ["stop", "leader"],
   ["pause", "follower"],
   ["pause", "leader"],
-] as const)("%s of the %s that serves a client: its session, watches and reads go on elsewhere", async (verb, role) => {
+] as const)("after %s of the %s that it is connected to, a client keeps its session, watches and reads", async (verb, role) => {
   const member = await idOf(ensemble, role);
-  // How long a leader takes to be replaced depends on the machine; a paused one is noticed by its silence, long before the session's end.
+  // Election time depends on the machine. The client detects a paused server by its silence, long before this timeout.
   await using client = await connectTo(member, 20_000);
-  await using observer = await connectBeside(member);
+  await using observer = await connectToOthers(member);
   const { id } = client.session;
   const states = statesOf(client);
   const root = `/${verb}-${role}`;
@@ -101,14 +101,14 @@ test.each([
   const writes = await writing.stop();
   expect(await memberOf(ensemble, client)).not.toBe(member);
 
-  // What was missed is told by one resync, what comes then one by one.
+  // Each watch reports the missed changes as one resync, and later changes individually.
   for (const events of [node, children, recursive]) {
     await eventually(() => events.some((event) => event.startsWith("resync ")));
     expect(events.filter((event) => event.startsWith("resync "))).toHaveLength(1);
   }
   await Promise.all(watches.map((watch) => eventually(() => watch.current)));
-  // Behind what arms them at the member it is at now. That may have been behind, so that something came one by one after the resync: it is over when
-  // this is told.
+  // This sync completes after the watches are armed on the new member. That member may have lagged, so old changes may
+  // still arrive after the resync. The event for `caught-up` marks their end.
   await client.sync(root);
   const before = children.length;
   await observer.create(`${root}/caught-up`);
@@ -121,29 +121,29 @@ test.each([
     await observer.create(`${root}/child-${count}`);
     changes.push(`dataChanged ${root}/node`, `created ${root}/child-${count}`);
   }
-  const told = (): string[][] => [node.slice(seen[0]), children.slice(seen[1]), recursive.slice(seen[2])];
+  const newEvents = (): string[][] => [node.slice(seen[0]), children.slice(seen[1]), recursive.slice(seen[2])];
   if (client.capabilities.has("persistent-watches")) {
     await eventually(() => recursive.length - seen[2] >= changes.length && children.length > seen[1]);
-    const [ofNode, ofList, ofTree] = told();
+    const [ofNode, ofList, ofTree] = newEvents();
     expect([ofNode, ofTree]).toEqual([Array(20).fill(changes[0]), changes]);
-    // The list is followed by a one-shot watch beside the recursive one: changes in quick succession may be told as one.
+    // Next to a recursive watch, the child list uses a one-shot watch, which may merge changes in quick succession.
     expect(new Set(ofList)).toEqual(new Set([`childrenChanged ${root}`]));
   } else {
-    // Read again after each event: changes of one kind in quick succession may be told as one, of the node and of its list.
+    // One-shot watches reread after each event, so they may merge changes of one type in quick succession.
     const once = [new Set([changes[0]]), new Set([`childrenChanged ${root}`]), new Set(changes)];
     await eventually(() => {
-      expect(told().map((events) => new Set(events))).toEqual(once);
+      expect(newEvents().map((events) => new Set(events))).toEqual(once);
       return true;
     });
   }
 
-  // Nothing but blinking, by the client's word and by the servers'.
+  // Both the client and the servers agree that the session survived.
   expect(client.session.id).toBe(id);
   expect(states).toEqual(["connected", "suspended", "connected"]);
   await observer.sync(root);
   expect((await observer.exists(`${root}/mine`))?.ephemeralOwner).toBe(id);
 
-  // Each write was applied once or not at all, and told so.
+  // Each write was applied at most once, and its result was reported correctly.
   const unknown = writes.filter((write) => "error" in write);
   for (const write of unknown) expect(write).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "unknown" } });
   expect(unknown.length).toBeLessThanOrEqual(1);
@@ -153,9 +153,9 @@ test.each([
   expect(await treeAt(client, root)).toEqual(await treeAt(observer, root));
 });
 
-test("a new server list moves the session at run time", async () => {
+test("setServers() moves the session to another server", async () => {
   await using client = await connectTo(1, 9_000);
-  await using observer = await connectBeside(1);
+  await using observer = await connectToOthers(1);
   const { id } = client.session;
   await client.create("/moved", "0");
   await client.create("/moved/mine", "", { mode: "ephemeral" });
@@ -175,7 +175,7 @@ test("a new server list moves the session at run time", async () => {
   client.setServers(routes.through(3));
   await eventually(async () => (await memberOf(ensemble, client)) === 3);
   await eventually(() => events.length === 3 && watch.current);
-  // Behind what arms the watch there.
+  // This sync completes after the watch is armed on the new member.
   await client.sync("/moved");
   await observer.set("/moved", "2");
   await eventually(() => events.length === 4);
@@ -185,7 +185,7 @@ test("a new server list moves the session at run time", async () => {
   expect((await observer.exists("/moved/mine"))?.ephemeralOwner).toBe(id);
 });
 
-test("quorum lost for less than the session: suspended, then the same session; what was asked meanwhile is answered", async () => {
+test("a quorum loss shorter than the session timeout suspends the client, and pending calls complete afterwards", async () => {
   const leader = await idOf(ensemble, "leader");
   const follower = await idOf(ensemble, "follower");
   await using client = await connectTo(follower, 60_000);
@@ -216,7 +216,7 @@ test("quorum lost for less than the session: suspended, then the same session; w
   expect(states).toEqual(["connected", "suspended", "connected"]);
   await eventually(() => watch.current);
   expect(events.filter((event) => event.startsWith("resync "))).toEqual(["resync /outage"]);
-  await using observer = await connectBeside(follower);
+  await using observer = await connectToOthers(follower);
   await observer.sync("/");
   expect((await observer.exists("/outage/mine"))?.ephemeralOwner).toBe(id);
   expect(await treeAt(observer, "/outage")).toEqual(
@@ -228,7 +228,7 @@ test("quorum lost for less than the session: suspended, then the same session; w
   expect((await observer.get("/outage")).stat.version).toBe(2);
 });
 
-test("quorum lost for longer than the session: lost, then a new session; the old one's ephemerals go", async () => {
+test("a quorum loss longer than the session timeout leads to a new session and deletes the old ephemeral znodes", async () => {
   const follower = await idOf(ensemble, "follower");
   await using client = await connectTo(follower, 4_000);
   const old = client.session;
@@ -241,7 +241,7 @@ test("quorum lost for longer than the session: lost, then a new session; the old
   const down = ensemble.members.map((member) => member.id).filter((member) => member !== follower);
 
   await Promise.all(down.map((member) => ensemble.kill(member)));
-  // It may be lost already when this is looked at.
+  // Check the history, because the state may already be `lost`.
   await eventually(() => states.includes("suspended"));
   const pinned = ending(old.create("/long-outage/pinned", "", { mode: "ephemeral" }));
   const tooLate = ending(client.set("/long-outage", "given up"));
@@ -249,7 +249,7 @@ test("quorum lost for longer than the session: lost, then a new session; the old
   expect(old.signal.aborted).toBe(true);
   expect(await pinned).toMatchObject({ error: { code: "SESSION_EXPIRED", outcome: "not-applied" } });
   expect(await tooLate).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "not-applied" } });
-  // Longer than an operation waits of itself: by now it could have been given up, as the write was.
+  // Longer than the default operation timeout, which could end this read as it did the write.
   const read = ending(client.get("/long-outage", { timeoutMs: 60_000 }));
   await Promise.all(down.map((member) => ensemble.start(member)));
 
@@ -258,7 +258,7 @@ test("quorum lost for longer than the session: lost, then a new session; the old
   expect(client.session.id).not.toBe(old.id);
   expect(states).toEqual(["connected", "suspended", "lost", "connected"]);
   await eventually(async () => !(await isLive(ensemble, old.id)));
-  await using observer = await connectBeside(follower);
+  await using observer = await connectToOthers(follower);
   await observer.sync("/long-outage");
   expect(await observer.children("/long-outage")).toEqual([]);
   expect(await isLive(ensemble, client.session.id)).toBe(true);

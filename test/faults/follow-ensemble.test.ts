@@ -9,21 +9,21 @@ import { watchersBelow } from "../support/watched-paths.ts";
 import { ask } from "../support/wire.ts";
 
 const superUser = { scheme: "digest", username: "super", password: "top-secret" } as const;
-/** A client takes up to so long before it looks at a new configuration. */
+/** A client may wait up to this long before it reads a new configuration. */
 const sessionTimeoutMs = 12_000;
 
-/** Moves whenever chance would have it so, and at once; or never moves. */
+/** A fixed random source, which decides whether and when the client moves to a new server. */
 const chance = (float: number) => ({ float: () => float, uuid: () => crypto.randomUUID() });
 
-// Clients reach the members themselves only where these are processes of this machine.
-describe.skipIf(!(await providersHere()).includes("process"))("a client that follows the ensemble", () => {
+// Clients can reach the members directly only if these are local processes.
+describe.skipIf(!(await providersHere()).includes("process"))("followEnsemble", () => {
   let ensemble: ZooKeeperEnsemble;
   let admin: Client;
-  /** The member that comes and goes. */
+  /** The member that leaves and rejoins. */
   let guest: number;
-  /** The others, each behind its proxy. */
+  /** The connect string of the other members' proxies. */
   let stays: string;
-  /** The guest as zoo.cfg has it, with its own address for clients. */
+  /** The guest's line in zoo.cfg, with its direct client address. */
   let spec: string;
   let guestAddress: string;
 
@@ -54,7 +54,7 @@ describe.skipIf(!(await providersHere()).includes("process"))("a client that fol
   const others = () => ensemble.members.filter(({ id }) => id !== guest);
   const liveConnections = (): number => others().reduce((sum, { proxy }) => sum + proxy.stats().liveConnections, 0);
 
-  test("learns of a server that joins, goes to it in its turn without losing an answer, and forgets it", async () => {
+  test("adds a joining server, rebalances to it without losing a response, and drops it when it leaves", async () => {
     await admin.reconfig({ leaving: [guest] });
     const path = await ownPath(admin);
     await using mover = await connect(stays, { followEnsemble: true, sessionTimeoutMs, random: chance(0) });
@@ -65,7 +65,7 @@ describe.skipIf(!(await providersHere()).includes("process"))("a client that fol
       const watchers = await watchersBelow(stays.split(","), "/zookeeper/config");
       return watchers.get("/zookeeper/config")?.has(mover.session.id);
     });
-    // It has read the first configuration, which has no part in spreading, when it has answers to as many requests made after that.
+    // After these round trips, the client has read the initial configuration, which does not trigger rebalancing.
     for (let i = 0; i < 5; i++) await mover.exists("/");
     expect(mover.servers).toEqual(stays.split(","));
 
@@ -84,7 +84,7 @@ describe.skipIf(!(await providersHere()).includes("process"))("a client that fol
     expect(await writing).toBeGreaterThan(0);
     expect(stranger.servers).toEqual(stays.split(","));
 
-    // The guest alone can be reached.
+    // Leave only the guest reachable.
     for (const { proxy } of others()) {
       proxy.mode = "refuse";
       proxy.cut();

@@ -8,7 +8,7 @@ import { type Servers, startServers } from "../support/servers.ts";
 import { isLive } from "./support/server-view.ts";
 import { Worker } from "./support/worker.ts";
 import type { Report } from "./workers/frozen-holder.ts";
-import type { Turn } from "./workers/frozen-waiters.ts";
+import type { HoldReport } from "./workers/frozen-waiters.ts";
 
 let ensemble: Servers;
 
@@ -20,13 +20,13 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-test("a process frozen for longer than its session does not believe in its lock any more, and cannot write under it", async () => {
+test("a process frozen past its session timeout sees its lease as lost, and its writes are rejected", async () => {
   await using observer = await connect(ensemble.connectString, observing);
   await observer.create("/guarded", "before");
   await using worker = await Worker.start<Report>("frozen-holder.ts", ["/frozen", "/guarded"], ensemble.connectString);
   const { reports } = worker;
   const acquired = await eventually(() => only(reports, "acquired")[0]);
-  await eventually(() => only(reports, "belief").length > 0);
+  await eventually(() => only(reports, "check").length > 0);
 
   worker.freeze();
   const successor = await new Mutex(observer, "/frozen").acquire({ timeoutMs: 60_000 });
@@ -36,10 +36,10 @@ test("a process frozen for longer than its session does not believe in its lock 
 
   const refused = await eventually(() => only(reports, "refused")[0]);
   expect(refused).toEqual({ kind: "refused", fenced: "LEASE_LOST", pinned: "SESSION_EXPIRED" });
-  // Its very first look after the freeze told it: from a gap in time on, it never believed.
-  const beliefs = only(reports, "belief");
-  expect(beliefs.map(({ isHeld }) => isHeld)).toEqual(beliefs.map((_, index) => index < beliefs.length - 1));
-  const [last, before] = [beliefs.at(-1), beliefs.at(-2)];
+  // The very first check after the freeze already reported the lease as lost.
+  const checks = only(reports, "check");
+  expect(checks.map(({ isHeld }) => isHeld)).toEqual(checks.map((_, index) => index < checks.length - 1));
+  const [last, before] = [checks.at(-1), checks.at(-2)];
   expect((last?.at ?? 0) - (before?.at ?? 0)).toBeGreaterThan(1_000);
   await observer.sync("/");
   const { data, stat } = await observer.get("/guarded");
@@ -55,7 +55,7 @@ test("a process frozen for longer than its session does not believe in its lock 
   expect(await lineAt(observer, "/frozen")).toEqual([]);
 });
 
-test("a process frozen while it waits does not begin its turn after that if the turn has passed", async () => {
+test("a waiter frozen past its session timeout does not run its callback on a stale notification", async () => {
   await using observer = await connect(ensemble.connectString, observing);
   const paths = Array.from({ length: 8 }, (_, index) => `/waited-${index}`);
   const acquireAll = (): Promise<Lease[]> =>
@@ -63,11 +63,12 @@ test("a process frozen while it waits does not begin its turn after that if the 
   const releaseAll = (leases: readonly Lease[]): Promise<unknown> =>
     Promise.all(leases.map((lease) => lease.release()));
   const first = await acquireAll();
-  await using worker = await Worker.start<Turn>("frozen-waiters.ts", paths, ensemble.connectString);
+  await using worker = await Worker.start<HoldReport>("frozen-waiters.ts", paths, ensemble.connectString);
   await worker.outlives(Promise.all(paths.map((path) => lined(observer, path, 2))));
 
   worker.freeze();
-  // It is told of that, and cannot read it before its sessions have ended and others hold the locks.
+  // The worker is notified of the release, but reads the event only after its sessions have ended and the locks have
+  // new holders.
   await releaseAll(first);
   const successors = await acquireAll();
   worker.thaw();

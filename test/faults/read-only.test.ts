@@ -10,13 +10,13 @@ import { eventsOf } from "./support/follow.ts";
 
 let ensemble: ZooKeeperEnsemble;
 let path: string;
-/** Connected before the quorum was lost: one that accepts a read-only server, one that does not. */
+/** Connected before the quorum was lost. `reader` accepts a read-only server, and `writer` does not. */
 let reader: Client;
 let writer: Client;
-/** Made while there was no quorum. */
+/** Connected while there was no quorum. */
 let late: Client;
 let waiting: Promise<Client>;
-/** What its watch told. */
+/** The events of `late`'s watch. */
 let seen: readonly string[];
 let sessionsBefore: Readonly<Record<"reader" | "writer", Session>>;
 
@@ -26,8 +26,8 @@ const options = { connectTimeoutMs: 60_000, sessionTimeoutMs: 4000 } as const;
 beforeAll(async () => {
   ensemble = await startEnsemble({
     systemProperties: { "readonlymode.enabled": true },
-    // A server without quorum serves sessions of its own only: it opens none without these, and resumes none of the quorum's at all
-    // (org.apache.zookeeper.server.quorum.ReadOnlyZooKeeperServer).
+    // A server without a quorum serves only local sessions. It creates none without these settings, and never resumes a
+    // quorum session (org.apache.zookeeper.server.quorum.ReadOnlyZooKeeperServer).
     config: { localSessionsEnabled: true, localSessionsUpgradingEnabled: true },
   });
   [reader, writer] = await Promise.all([
@@ -37,13 +37,14 @@ beforeAll(async () => {
   path = await ownPath(writer);
   await writer.set(path, "before");
   await reader.create(`${path}/of-reader`, null, { mode: "ephemeral" });
-  // Member 3 must have it all, whoever the clients talked to.
+  // Member 3 must be up to date, whichever members the clients used.
   await using third = await connect(ensemble.member(3).connectString);
   await third.sync(path);
   expect(await third.children(path)).toEqual(["of-reader"]);
   sessionsBefore = { reader: reader.session, writer: writer.session };
 
-  // One member is killed, the other frozen: were both to start again they might swap addresses, and the third take each for the other.
+  // Kill one member and freeze the other. If both restarted they might swap addresses, and the third would confuse
+  // them.
   await Promise.all([ensemble.kill(1), ensemble.pause(2)]);
   await eventually(async () => (await ensemble.status())[2]?.mode === "read-only", patience);
 });
@@ -54,14 +55,14 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-describe("without the quorum", () => {
-  test("a client that accepts a read-only server gets one, and is told so", async () => {
+describe("without a quorum", () => {
+  test("a client with readOnly connects and reports read-only mode", async () => {
     late = await connect(ensemble.connectString, { ...options, readOnly: true });
     expect(late.readOnly).toBe(true);
     expect(late.state).toBe("connected");
   });
 
-  test("it reads", async () => {
+  test("a read-only client can read", async () => {
     expect((await late.get(path)).data).toEqual(bytes("before"));
     expect(await late.exists(`${path}/none`)).toBeUndefined();
     expect(await late.children(path)).toEqual(["of-reader"]);
@@ -69,14 +70,14 @@ describe("without the quorum", () => {
     expect(await late.countDescendants(path)).toBe(1);
   });
 
-  test("it watches", async () => {
+  test("a read-only client can set watches", async () => {
     const watch = late.watch(path);
     seen = eventsOf(watch);
     await watch.ready;
     expect(seen).toEqual([]);
   });
 
-  test("it cannot write", async () => {
+  test("a read-only client's writes reject with NOT_READ_ONLY", async () => {
     for (const [op, write] of [
       ["set", late.set(path, "after")],
       ["create", late.create(`${path}/other`)],
@@ -91,14 +92,14 @@ describe("without the quorum", () => {
     expect((await failureOf(late.transaction().set(path, "after").commit())).code).toBe("NOT_READ_ONLY");
   });
 
-  test("one that was connected before goes on reading, in another session", async () => {
+  test("an already connected client with readOnly keeps reading in a new session", async () => {
     await eventually(() => reader.readOnly && reader.state === "connected", patience);
     expect((await reader.get(path)).data).toEqual(bytes("before"));
     expect((await failureOf(reader.set(path, "after"))).code).toBe("NOT_READ_ONLY");
     expect(sessionsBefore.reader.signal.aborted).toBe(true);
   });
 
-  test("a client that does not accept one is not served, and told why", async () => {
+  test("connect() without readOnly rejects and mentions the quorum", async () => {
     const { connectString } = ensemble.member(3);
     const error = await failureOf(connect(connectString, { connectTimeoutMs: 2000 }));
     expect(error).toBeInstanceOf(ConnectError);
@@ -108,7 +109,7 @@ describe("without the quorum", () => {
     waiting.catch(() => {});
   });
 
-  test("nor is one that was connected before", async () => {
+  test("an already connected client without readOnly cannot read", async () => {
     await eventually(() => writer.state !== "connected");
     const error = await failureOf(writer.get(path, { timeoutMs: 500 }));
     expect(["TIMEOUT", "CONNECTION_LOSS"]).toContain(error.code);
@@ -116,16 +117,16 @@ describe("without the quorum", () => {
   });
 });
 
-describe("with the quorum back", () => {
+describe("after the quorum is restored", () => {
   beforeAll(async () => {
     await ensemble.start(1);
     await ensemble.resume(2);
   });
 
   test.each([
-    ["that read", (): Client => late],
-    ["that read, and was connected before", (): Client => reader],
-  ])("a client %s writes", async (_which, client) => {
+    ["that connected during the outage", (): Client => late],
+    ["that connected before the outage", (): Client => reader],
+  ])("a read-only client %s can write again", async (_which, client) => {
     await eventually(() => !client().readOnly && client().state === "connected", patience);
     const { version } = await client().set(path, "after", { timeoutMs: 30_000 });
     expect((await client().get(path)).stat.version).toBe(version);
@@ -134,12 +135,12 @@ describe("with the quorum back", () => {
     expect(await client().ephemerals(path)).toEqual([mine.path]);
   });
 
-  test("what it watches goes on, behind a gap", async () => {
+  test("a watch set in read-only mode emits resync and continues", async () => {
     await eventually(() => seen.at(-1) === `dataChanged ${path}`);
     expect(seen[0]).toBe(`resync ${path}`);
   });
 
-  test("a client that waited is served", async () => {
+  test("clients without readOnly connect and can write", async () => {
     await using client = await waiting;
     expect(client.readOnly).toBe(false);
     await client.set(path, "after that");
@@ -148,13 +149,13 @@ describe("with the quorum back", () => {
     expect(writer.readOnly).toBe(false);
   });
 
-  test("the ensemble is whole again, and what belonged to lost sessions is gone", async () => {
+  test("the ephemeral znodes of lost sessions are deleted", async () => {
     await ensemble.ready();
     await eventually(async () => (await writer.exists(`${path}/of-reader`)) === undefined);
   });
 });
 
-test("a client leaves a server that stays read-only as soon as it is told of the quorum", async () => {
+test("a client leaves a read-only server once setServers() adds quorum members", async () => {
   await ensemble.partition([3]);
   await eventually(async () => (await ensemble.status())[2]?.mode === "read-only", patience);
   await using client = await connect(ensemble.member(3).connectString, { ...options, readOnly: true });

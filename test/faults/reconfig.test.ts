@@ -10,11 +10,11 @@ const superUser = { scheme: "digest", username: "super", password: "top-secret" 
 
 let ensemble: ZooKeeperEnsemble;
 let admin: Client;
-/** The member that comes and goes: one that does not lead. */
+/** The member that leaves and rejoins: a follower. */
 let guest: number;
-/** The others. Whoever asks the guest itself for a change loses the connection to it, and maybe the answer with it. */
+/** The other members. A reconfig sent to the guest itself would lose the connection, and possibly the response. */
 let stays: string;
-/** `server.N=...` of every member as the servers have it at first. */
+/** The initial `server.N=...` line of every member. */
 let servers: ReadonlyMap<number, string>;
 
 beforeAll(async () => {
@@ -58,18 +58,18 @@ async function guestIs(mode: MemberMode): Promise<void> {
   await eventually(async () => (await ensemble.status()).find(({ id }) => id === guest)?.mode === mode);
 }
 
-/** The servers' configuration, and what it says of everyone's role. */
+/** Each member's role in the current configuration. */
 async function roles(): Promise<Readonly<Record<string, string>>> {
   await admin.sync("/zookeeper/config");
   return rolesIn((await admin.ensembleConfig()).text);
 }
 
-describe("a super user", () => {
+describe("reconfig() as a super user", () => {
   beforeEach(async () => {
     expect(Object.values(await roles())).toEqual(["participant", "participant", "participant"]);
   });
 
-  test("takes a member out, takes it in again as an observer, and lets it vote", async () => {
+  test("removes a member, adds it back as an observer, and promotes it to participant", async () => {
     const before = await admin.ensembleConfig();
     const without = await admin.reconfig({ leaving: [guest] });
     expect(rolesIn(without.text)).toEqual(Object.fromEntries(others().map((id) => [id, "participant"])));
@@ -86,7 +86,7 @@ describe("a super user", () => {
     expect(await roles()).toEqual(rolesIn(voting.text));
   });
 
-  test("replaces all the members at once", async () => {
+  test("replaces the whole membership in one call", async () => {
     const two = await admin.reconfig({ members: others().map(asParticipant) });
     expect(Object.keys(rolesIn(two.text)).map(Number)).toEqual(others());
     const three = await admin.reconfig({ members: [...servers.keys()].map(asParticipant) });
@@ -106,7 +106,7 @@ describe("a super user", () => {
     ],
     ["BAD_ARGUMENTS", -8, (): Promise<unknown> => admin.reconfig({ leaving: [...servers.keys()] })],
     ["BAD_ARGUMENTS", -8, (): Promise<unknown> => admin.reconfig({ joining: ["server.9=nonsense"] })],
-  ])("is refused what cannot be: %s", async (code, serverCode, change) => {
+  ])("rejects an invalid change with %s", async (code, serverCode, change) => {
     const before = await admin.ensembleConfig();
     const error = await failureOf(change());
     expect(error).toBeInstanceOf(ServerError);
@@ -114,9 +114,9 @@ describe("a super user", () => {
     expect((await admin.ensembleConfig()).text).toBe(before.text);
   });
 
-  test("changes the ensemble and nothing of any client's own server list", async () => {
+  test("does not change the server list of other clients", async () => {
     const { proxy } = ensemble.member(guest);
-    // At one that stays, as a server that has left goes on serving whom it has.
+    // Connect to a member that stays, because a removed server keeps serving its existing clients.
     proxy.mode = "refuse";
     await using client = await connect(ensemble.connectString);
     proxy.mode = "pass";
@@ -128,7 +128,7 @@ describe("a super user", () => {
       other.mode = "refuse";
       other.cut();
     }
-    // With nobody else left to try it goes on asking the one that is no longer a member.
+    // With no other server reachable, the client keeps trying the removed member.
     const { connections } = proxy.stats();
     await eventually(() => proxy.stats().connections > connections);
     for (const other of otherProxies) other.mode = "pass";
@@ -147,7 +147,7 @@ describe("a super user", () => {
   });
 });
 
-test("nobody else may: NO_AUTH, and the ensemble stays as it is", async () => {
+test("reconfig() by another user rejects with NO_AUTH and changes nothing", async () => {
   await using client = await connect(ensemble.connectString, { auth: { ...superUser, username: "somebody" } });
   const error = await failureOf(client.reconfig({ leaving: [guest] }));
   expect(error).toBeInstanceOf(NoAuthError);
@@ -155,7 +155,7 @@ test("nobody else may: NO_AUTH, and the ensemble stays as it is", async () => {
   expect(Object.keys(rolesIn((await client.ensembleConfig()).text))).toHaveLength(3);
 });
 
-test("the configuration can be changed and followed from within a chroot", async () => {
+test("reconfig() and ensembleConfig() work under a chroot", async () => {
   const path = await ownPath(admin);
   await using client = await connect(`${stays}${path}`, { auth: superUser });
   const same = await client.reconfig({ members: [...servers.keys()].map(asParticipant) });
@@ -163,7 +163,7 @@ test("the configuration can be changed and followed from within a chroot", async
   expect((await client.ensembleConfig()).text).toBe(same.text);
 });
 
-test("a client that follows makes no use of members whose addresses mean nothing where it is", async () => {
+test("followEnsemble ignores members whose addresses the client cannot use", async () => {
   await admin.reconfig({ members: [...servers.keys()].map(asParticipant) });
   const unusable: string[] = [];
   const debug = (message: string): void => {

@@ -34,11 +34,14 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** What a lost answer leaves a caller with who cannot know. */
+/** The error for a write whose response was lost. */
 const unknown = { error: { code: "CONNECTION_LOSS", outcome: "unknown" } };
 const creates = ["create", "create2"] as const;
 
-/** Runs it while the answers to the matching requests are lost, in this order: the servers apply each. */
+/**
+ * Calls `run` while dropping the responses to the matching requests, in this order. The servers still apply each
+ * request.
+ */
 async function losing<T>(matches: readonly ReplyMatch[], run: () => Promise<T>): Promise<T> {
   const lost: ReplyMatch[] = [];
   let callOff = (): void => {};
@@ -59,7 +62,10 @@ async function losing<T>(matches: readonly ReplyMatch[], run: () => Promise<T>):
   return result;
 }
 
-/** Names below `path` as another member knows them. None where it is gone, as a container is some time after its last child. */
+/**
+ * The children of `path`, read by the observer. Empty if `path` is gone, as a container is some time after its last
+ * child.
+ */
 async function children(path: string): Promise<readonly string[]> {
   await observer.sync(path, { quorum: true });
   return (await ignoreNoNode(observer.children(path))) ?? [];
@@ -74,8 +80,8 @@ async function versionOf(path: string): Promise<number | undefined> {
   return (await newestStat(path))?.version;
 }
 
-describe("the servers apply it, the answer is lost", () => {
-  test("plain create: the caller is told that it is unknown; there is one znode", async () => {
+describe("a lost response to an applied request", () => {
+  test("create() reports outcome unknown and creates one znode", async () => {
     await client.create("/plain");
     const created = await losing([{ op: creates, path: "/plain/one" }], () => ending(client.create("/plain/one", "1")));
     expect(created).toMatchObject(unknown);
@@ -94,7 +100,7 @@ describe("the servers apply it, the answer is lost", () => {
     { mode: "ephemeral-sequential", by: "session", also: ["sync"] },
     { mode: "ephemeral-sequential", by: "session", also: ["getChildren", "exists"] },
   ] as const)(
-    "protected create, $mode, by the $by, with lost answers to $also too: one znode, and it is told",
+    "a protected $mode create() by the $by returns its single znode, with the responses to $also lost too",
     async ({ mode, by, also }) => {
       const directory = `/protected-${mode}-${by}-${also.join("-")}`;
       await client.create(directory);
@@ -114,7 +120,7 @@ describe("the servers apply it, the answer is lost", () => {
     },
   );
 
-  test("protected create with parents that are not there yet: one znode", async () => {
+  test("a protected create() with missing parents creates one znode", async () => {
     const { path } = await losing(
       [
         { op: creates, path: "/made" },
@@ -135,7 +141,7 @@ describe("the servers apply it, the answer is lost", () => {
     ["setAcl", (path) => client.setAcl(path, openAcl, { version: 0 })],
   ];
 
-  test.each(versioned)("%s with a version: applied once, unknown", async (op, call) => {
+  test.each(versioned)("a versioned %s reports outcome unknown and is applied once", async (op, call) => {
     const path = `/versioned-${op}`;
     await client.create(path, "0");
     expect(await losing([{ op }], () => ending(call(path)))).toMatchObject(unknown);
@@ -143,7 +149,7 @@ describe("the servers apply it, the answer is lost", () => {
     expect(stat && [stat.version, stat.aversion]).toEqual({ setData: [1, 0], setAcl: [0, 1], delete: undefined }[op]);
   });
 
-  test.each(versioned)("%s with a version, the znode made anew meanwhile: that one is left alone", async (op, call) => {
+  test.each(versioned)("a versioned %s does not touch a znode that was recreated in the meantime", async (op, call) => {
     const path = `/anew-${op}`;
     await client.create(path, "0");
     const replaced = routes.dropReply({ op }).dropped.then(async () => {
@@ -159,7 +165,7 @@ describe("the servers apply it, the answer is lost", () => {
     expect(await client.get(path)).toMatchObject({ data: bytes("another"), stat: { version: 0, aversion: 0 } });
   });
 
-  test.each(versioned)("%s with a version that never came to a server: made again, once", async (op, call) => {
+  test.each(versioned)("a versioned %s that never reached a server is retried and applied once", async (op, call) => {
     const path = `/never-came-${op}`;
     await client.create(path, "0");
     routes.mode = "blackhole";
@@ -171,7 +177,7 @@ describe("the servers apply it, the answer is lost", () => {
     expect(stat && [stat.version, stat.aversion]).toEqual({ setData: [1, 0], setAcl: [0, 1], delete: undefined }[op]);
   });
 
-  test("set and delete: unknown, applied once", async () => {
+  test("set() and delete() report outcome unknown and are applied once", async () => {
     await client.create("/once", "0");
     await client.create("/once/deleted");
     const set = await losing([{ op: "setData", path: "/once" }], () => ending(client.set("/once", "1")));
@@ -182,7 +188,7 @@ describe("the servers apply it, the answer is lost", () => {
     expect(await versionOf("/once/deleted")).toBeUndefined();
   });
 
-  test("transaction: unknown, applied once", async () => {
+  test("a transaction reports outcome unknown and is applied once", async () => {
     await client.create("/at-once", "0");
     const committed = await losing([{ op: "multi", path: "/at-once" }], () => {
       const transaction = client.transaction().set("/at-once", "1");
@@ -193,7 +199,7 @@ describe("the servers apply it, the answer is lost", () => {
     expect(await children("/at-once")).toHaveLength(1);
   });
 
-  test("reads are asked again", async () => {
+  test("reads are retried unless retry is false", async () => {
     await client.create("/read", "data");
     await client.create("/read/child");
     const states = statesOf(client);
@@ -211,7 +217,7 @@ describe("the servers apply it, the answer is lost", () => {
   });
 
   test.each(["node", "recursive"] as const)(
-    "arming a watch, mode %s: armed, and each change is told once",
+    "a %s watch is still armed and reports each change once",
     async (mode) => {
       const path = `/armed-${mode}`;
       await client.create(path, "0");
@@ -229,20 +235,20 @@ describe("the servers apply it, the answer is lost", () => {
   );
 });
 
-describe("a mutex, the answer lost", () => {
+describe("Mutex with a lost response", () => {
   const contender = /\/_c_[^/]*-lock-$/;
 
   test.each([
-    ["to its create", [{ op: creates, path: contender }]],
-    ["to its listing", [{ op: "getChildren" }]],
+    ["its create", [{ op: creates, path: contender }]],
+    ["its listing", [{ op: "getChildren" }]],
     [
-      "to its create and twice to the search for it",
+      "its create and to both requests that look for the znode",
       [{ op: creates, path: contender }, { path: /_sync_/ }, { op: "getChildren" }],
     ],
-    ["to making the directory", [{ op: "createContainer" }]],
-    ["to making the directory and to its create", [{ op: "createContainer" }, { op: creates, path: contender }]],
+    ["the parent's create", [{ op: "createContainer" }]],
+    ["the parent's create and its own", [{ op: "createContainer" }, { op: creates, path: contender }]],
   ] as readonly (readonly [string, readonly ReplyMatch[]])[])(
-    "%s: held, one contender, none after the release",
+    "acquire() creates exactly one contender after losing the response to %s",
     async (name, matches) => {
       const path = `/lock ${name}`;
       if (matches[0]?.op !== "createContainer") await observer.create(path, null, { mode: "container" });
@@ -259,7 +265,7 @@ describe("a mutex, the answer lost", () => {
     },
   );
 
-  test("to its create while another holds it: tryAcquire gives nothing and leaves nothing", async () => {
+  test("tryAcquire() of a held lock returns undefined and leaves no contender", async () => {
     await using held = await new Mutex(observer, "/try").acquire();
     const tried = await losing([{ op: creates, path: contender }], () => new Mutex(client, "/try").tryAcquire());
     expect(tried).toBeUndefined();
@@ -267,7 +273,7 @@ describe("a mutex, the answer lost", () => {
     held.assertHeld();
   });
 
-  test("to its create when the caller gives up: no contender stays", async () => {
+  test("an aborted acquire() leaves no contender", async () => {
     await using held = await new Mutex(observer, "/given-up").acquire();
     const controller = new AbortController();
     const dropped = routes.dropReply({ op: creates, path: contender }).dropped.then(() => controller.abort());
@@ -277,12 +283,12 @@ describe("a mutex, the answer lost", () => {
     await dropped;
     await eventually(async () => (await children("/given-up")).length === 1);
     held.assertHeld();
-    // Nor does one come later: everything this session asked for before has been answered.
+    // None appears later either: after this sync, all earlier requests of the session have completed.
     await client.sync("/given-up");
     expect(await children("/given-up")).toHaveLength(1);
   });
 
-  test("to the delete of its release: released, and free for the next", async () => {
+  test("release() still frees the lock for the next contender", async () => {
     const lease = await new Mutex(client, "/released").acquire();
     await losing([{ op: "delete" }], () => lease.release());
     expect(await children("/released")).toEqual([]);
@@ -291,7 +297,7 @@ describe("a mutex, the answer lost", () => {
     expect(next.fencingToken).toBeGreaterThan(lease.fencingToken);
   });
 
-  test("to a fenced write: unknown, applied once, the lock still held", async () => {
+  test("a fenced write reports outcome unknown, is applied once, and keeps the lock", async () => {
     await client.create("/guarded", "0");
     await using lease = await new Mutex(client, "/guarding").acquire();
     const written = await losing([{ op: "multi" }], () => ending(lease.transaction().set("/guarded", "1").commit()));
@@ -305,11 +311,11 @@ describe("a mutex, the answer lost", () => {
   });
 });
 
-describe("the answer lost, and the session with it before the servers end it", () => {
+describe("a lost response when the client's deadline passes before the session expires", () => {
   let dying: Client;
 
   beforeEach(async () => {
-    // Given up here after a quarter of the time the servers give it.
+    // The client gives up the session after a quarter of the servers' timeout.
     const options = { sessionTimeoutMs: 4_000, sessionMarginMs: 3_000, operationTimeoutMs: 10_000 };
     dying = await connect(routes.connectString, options);
   });
@@ -318,7 +324,7 @@ describe("the answer lost, and the session with it before the servers end it", (
     await dying.close();
   });
 
-  /** Loses the answer, and lets no server be reached until the session is given up. */
+  /** Drops the response, and keeps all servers unreachable until the client gives up the session. */
   async function losingTheSession<T>(run: () => Promise<T>): Promise<T> {
     const { session } = dying;
     const dropped = routes.dropReply({ op: creates, path: /\/_c_/ }).dropped.then(() => {
@@ -332,7 +338,7 @@ describe("the answer lost, and the session with it before the servers end it", (
     return await running;
   }
 
-  test("protected create: the dying session's znode is replaced", async () => {
+  test("a protected create() replaces the old session's znode", async () => {
     await observer.create("/dying");
     const old = dying.session.id;
     const { path, stat } = await losingTheSession(() =>
@@ -344,7 +350,7 @@ describe("the answer lost, and the session with it before the servers end it", (
     expect(path).toMatch(/0000000001$/);
   });
 
-  test("protected create through the session itself: refused, and the znode goes with the session", async () => {
+  test("a protected session.create() rejects, and its znode is deleted with the session", async () => {
     await observer.create("/pinned");
     const { session } = dying;
     const created = await losingTheSession(() =>
@@ -355,7 +361,7 @@ describe("the answer lost, and the session with it before the servers end it", (
     await eventually(async () => (await children("/pinned")).length === 0);
   });
 
-  test("mutex: the dying contender is nobody's lock; held in the new session once the old one is gone", async () => {
+  test("acquire() ignores its old contender and gets the lock in the new session", async () => {
     await observer.create("/dying-lock", null, { mode: "container" });
     const old = dying.session.id;
     const lease = await losingTheSession(() => new Mutex(dying, "/dying-lock").acquire());

@@ -26,30 +26,30 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** Connections that the routes still carry. */
+/** The number of connections that are open through the routes. */
 function open(): number {
   return [...routes.proxies.values()].reduce((sum, proxy) => sum + proxy.stats().liveConnections, 0);
 }
 
-test.each([1, 2, 3])("two of three servers fall silent: the session and a lock go on at member %i", async (id) => {
+test.each([1, 2, 3])("the session fails over to member %i when the other two are unresponsive", async (id) => {
   await using client = await connect(routes.connectString, { sessionTimeoutMs: 30_000 });
   const states = statesOf(client);
   const session = client.session.id;
   await client.create(`/silent-${id}`, "", { mode: "ephemeral" });
   for (const [other, proxy] of routes.proxies) if (other !== id) proxy.mode = "blackhole";
-  // If it is this one that serves the client, the others are tried first.
+  // If the client is connected to this member, it now tries the others first.
   routes.to(id).cut();
   expect((await client.exists(`/silent-${id}`, { timeoutMs: 60_000 }))?.ephemeralOwner).toBe(session);
   expect(await memberOf(ensemble, client)).toBe(id);
   expect(states).not.toContain("lost");
-  // A silent proxy does not notice that the client has hung up.
+  // A blackholed proxy does not notice that the client has disconnected.
   routes.mode = "pass";
   await eventually(() => open() === 1);
 });
 
-test("slow servers are asked for a session side by side: one is kept, the others are ended at the servers", async () => {
+test("connect() races slow servers, keeps one session and closes the others", async () => {
   const before = await liveSessions(ensemble);
-  // Too slow for the turn of one, so that the next is asked beside it.
+  // Longer than one server's turn, so that the client requests a session from the next one concurrently.
   for (const proxy of routes.proxies.values()) proxy.delayMs = 700;
   const client = await connect(routes.connectString, { sessionTimeoutMs: 60_000, connectTimeoutMs: 60_000 });
   await eventually(async () => {

@@ -27,7 +27,7 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** A client at this member. */
+/** Connects a client to this member. */
 async function connectTo(id: number, sessionTimeoutMs: number): Promise<Client> {
   const client = await connect(routes.through(id), { sessionTimeoutMs });
   client.setServers(routes.connectString);
@@ -35,7 +35,7 @@ async function connectTo(id: number, sessionTimeoutMs: number): Promise<Client> 
 }
 
 test.each(["leader", "follower"] as const)(
-  "cut off from a %s in silence: it gives up its session and lock before the server does",
+  "a client partitioned from a %s gives up its session and lock before the server expires them",
   async (role) => {
     await using client = await connectTo(await idOf(ensemble, role), 4_000);
     await using observer = await connect(ensemble.connectString, { sessionTimeoutMs: 10_000 });
@@ -87,7 +87,7 @@ test.each(["leader", "follower"] as const)(
   },
 );
 
-test("served by a member that is cut off from the leader: a margin as long as that lasts ends the lease before another has it", async () => {
+test("on a follower partitioned from the leader, a large enough margin ends the lease before a successor acquires", async () => {
   const follower = await idOf(ensemble, "follower");
   // More than `syncLimit` ticks and a quarter of the timeout.
   const options = { sessionTimeoutMs: 8_000, sessionMarginMs: 5_000 };
@@ -109,7 +109,7 @@ test("served by a member that is cut off from the leader: a margin as long as th
   }
 });
 
-/** Whether the lease believes in itself. */
+/** Whether `assertHeld()` passes. */
 function isHeld(lease: Lease): boolean {
   try {
     lease.assertHeld();
@@ -119,8 +119,8 @@ function isHeld(lease: Lease): boolean {
   }
 }
 
-test("a session without requests is kept alive, and knows it", async () => {
-  // Long beside the moments a busy machine stands still for.
+test("pings keep an idle session alive and extend validUntil", async () => {
+  // Long enough to survive the stalls of a busy machine.
   await using client = await connect(routes.connectString, { sessionTimeoutMs: 8_000 });
   const { session } = client;
   expect(session.negotiatedTimeoutMs).toBe(8_000);
@@ -132,21 +132,21 @@ test("a session without requests is kept alive, and knows it", async () => {
   expect(await isLive(ensemble, session.id)).toBe(true);
 });
 
-test("the deadline counts from when a request was sent, not from its answer", async () => {
+test("validUntil counts from when a request was sent, not from its response", async () => {
   await using client = await connect(routes.connectString, { sessionTimeoutMs: 6_000 });
   const { session } = client;
   for (const proxy of routes.proxies.values()) proxy.delayMs = 300;
   for (let round = 0; round < 3; round++) {
     const { requests } = routes;
-    const answer = client.get("/");
+    const reply = client.get("/");
     await eventually(() => routes.requests > requests);
     const sentBefore = performance.now();
-    await answer;
+    await reply;
     expect(session.validUntil).toBeLessThanOrEqual(sentBefore + session.negotiatedTimeoutMs * 0.75);
   }
 });
 
-test("blinking within the session's time costs neither session nor lock", async () => {
+test("short disconnects keep both the session and the lock", async () => {
   await using client = await connect(routes.connectString, { sessionTimeoutMs: 10_000 });
   await using observer = await connect(ensemble.connectString);
   const states = statesOf(client);
@@ -170,14 +170,14 @@ test("blinking within the session's time costs neither session nor lock", async 
   expect((await observer.exists(`/blinking/${name}`))?.ephemeralOwner).toBe(id);
 });
 
-test("a fenced write under way when the holder's znode is deleted is refused by the server", async () => {
+test("the server rejects a fenced write that is in flight when the holder's znode is deleted", async () => {
   await using client = await connect(routes.connectString, { sessionTimeoutMs: 40_000 });
   await using observer = await connect(ensemble.connectString);
   await observer.create("/fenced", "before");
   const lease = await new Mutex(client, "/fenced-lock").acquire();
   await observer.sync("/fenced-lock");
   const [name] = await observer.children("/fenced-lock");
-  // The time for the deletion to overtake it.
+  // Delay the write, so that the deletion arrives first.
   for (const proxy of routes.proxies.values()) proxy.delayMs = 2_000;
   const stale = ending(lease.transaction().set("/fenced", "stale").commit());
   await observer.delete(`/fenced-lock/${name}`);

@@ -26,19 +26,20 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** What is done to the clients' connections and to the members, each to its end. */
+/** The faults for the clients' connections and for the members. Each one heals itself before it resolves. */
 function faults(clients: readonly StormClient[], random: Seeded): readonly (() => Promise<void>)[] {
   const anyClient = (): StormClient => random.pick(clients);
   const anyMember = (): number => random.pick(ensemble.members).id;
-  // One at a time, and not before all are in again. A member that still catches up when its leader goes is elected for the epoch it has
-  // noted, without the writes it has not got: ZooKeeper 3.8.0 then cuts what it had acknowledged from the others (ZOOKEEPER-4643).
+  // Fail one member at a time, and only after all have rejoined. A member that is still catching up when its leader
+  // dies can be elected for the epoch that it recorded, without the missing writes. ZooKeeper 3.8.0 then truncates
+  // acknowledged writes on the other members (ZOOKEEPER-4643).
   const memberInTurn = async (): Promise<number> => {
     await ensemble.ready();
     return anyMember();
   };
   return [
     async () => {
-      // A holder: who takes the lock after it must not meet it.
+      // Cut off a lock holder. Its lease must not overlap with that of its successor.
       const { routes, client } = await eventually(() => clients.find(({ isHolding }) => isHolding));
       routes.mode = "blackhole";
       await eventually(() => client.state === "lost");
@@ -87,12 +88,15 @@ function faults(clients: readonly StormClient[], random: Seeded): readonly (() =
   ];
 }
 
-/** The counter and the log as one member has them. The lock's directory is a container: it goes when the servers like. */
-async function booksAt(member: Client): Promise<ReadonlyMap<string, string>> {
+/**
+ * The counter and the log on one member. Omits the lock's directory, a container that the servers may delete at any
+ * time.
+ */
+async function stateAt(member: Client): Promise<ReadonlyMap<string, string>> {
   return new Map([...(await treeAt(member, "/storm/counter")), ...(await treeAt(member, "/storm/log"))]);
 }
 
-test(`${rounds} rounds of faults while clients count, read and lock (seed ${seed})`, async () => {
+test(`counters, reads and locks stay consistent through ${rounds} rounds of faults (seed ${seed})`, async () => {
   const random = new Seeded(seed);
   const storm: Storm = { isOver: false, holders: new Set(), versions: new Set(), violations: [] };
   await using observer = await connect(ensemble.connectString);
@@ -108,7 +112,7 @@ test(`${rounds} rounds of faults while clients count, read and lock (seed ${seed
     });
     const possible = faults(clients, random);
     for (let round = 0; round < rounds; round++) {
-      // Each of them once at least.
+      // Run each fault at least once.
       await (possible[round] ?? random.pick(possible))();
       await pause(random.between(0, 300));
     }
@@ -125,34 +129,35 @@ test(`${rounds} rounds of faults while clients count, read and lock (seed ${seed
   }
   expect(storm.violations).toEqual([]);
 
-  // Nothing is left.
+  // All sessions and contenders must be gone.
   const ids = clients.flatMap(({ sessions }) => [...sessions]);
   await eventually(async () => {
     const live = await liveSessions(ensemble);
     return ids.every((id) => !live.has(BigInt.asUintN(64, id)));
   });
-  // A follower may hear of a session's end after the leader.
+  // A follower may learn of a session's end later than the leader.
   for (const id of ids) await eventually(async () => (await membersServing(ensemble, id)).length === 0);
   await observer.sync("/storm");
   if ((await observer.exists("/storm/lock")) !== undefined) expect(await observer.children("/storm/lock")).toEqual([]);
 
-  // What the books say is what the leader has, and a majority with it. Not every member: under kills and pauses one of ZooKeeper 3.8.0
-  // may keep a write that was cut from the others' history (ZOOKEEPER-4712, mended in 3.9.3), which no client can help.
+  // The clients' counts must match the leader and a majority, but not necessarily every member. After kills and pauses,
+  // a ZooKeeper 3.8.0 member may keep a write that the others truncated (ZOOKEEPER-4712, fixed in 3.9.3), and a client
+  // cannot prevent that.
   await using reader = await connect(ensemble.member(await idOf(ensemble, "leader")).connectString);
-  const books = await booksAt(reader);
+  const state = await stateAt(reader);
   const others: unknown[] = [];
   for (const { connectString } of ensemble.members) {
     await using member = await connect(connectString);
-    others.push(await booksAt(member));
+    others.push(await stateAt(member));
   }
-  expect(others.filter((other) => !isDeepStrictEqual(other, books)).length).toBeLessThan(2);
-  const count = Number(books.get("/storm/counter"));
+  expect(others.filter((other) => !isDeepStrictEqual(other, state)).length).toBeLessThan(2);
+  const count = Number(state.get("/storm/counter"));
   const sum = (of: (client: StormClient) => number): number => clients.reduce((total, client) => total + of(client), 0);
   expect(count).toBeGreaterThanOrEqual(sum(({ increments }) => increments));
   expect(count).toBeLessThanOrEqual(sum(({ increments, unknown }) => increments + unknown));
   expect((await reader.get("/storm/counter")).stat.version).toBe(count);
-  const entries = [...books.keys()].filter((path) => path.startsWith("/storm/log/")).sort();
-  const tokens = entries.map((path) => BigInt(books.get(path) ?? -1));
+  const entries = [...state.keys()].filter((path) => path.startsWith("/storm/log/")).sort();
+  const tokens = entries.map((path) => BigInt(state.get(path) ?? -1));
   expect(tokens.length).toBeGreaterThanOrEqual(sum(({ holds }) => holds));
   expect(tokens.every((token, index) => index === 0 || token > (tokens[index - 1] as bigint))).toBe(true);
   for (const { increments, holds, reads } of clients) {

@@ -13,12 +13,12 @@ import { homeOfRelease, type Release } from "../support/releases.ts";
 
 const upgrades: readonly { from: Release; to: Release; systemProperties?: Record<string, boolean> }[] = [
   { from: "3.8", to: "3.9" },
-  // Servers since 3.5 refuse the data of older ones that never wrote a snapshot, unless told to trust it.
+  // Since 3.5, a server rejects the data of an older one that never wrote a snapshot, unless this property is set.
   { from: "3.4", to: "3.8", systemProperties: { "zookeeper.snapshot.trust.empty": true } },
 ];
 const sessionTimeoutMs = 120_000;
 
-/** One member after the other, the leader last, as an administrator does it. `between` runs after each, with all of them serving. */
+/** Upgrades the members one by one, the leader last. `between` runs after each one, while all members are serving. */
 async function upgrade(ensemble: ZooKeeperEnsemble, zookeeperHome: string, between: () => Promise<void>) {
   const leader = await eventually(() => ensemble.leader());
   const others = ensemble.members.filter(({ id }) => id !== leader.id);
@@ -31,26 +31,26 @@ async function upgrade(ensemble: ZooKeeperEnsemble, zookeeperHome: string, betwe
 }
 
 async function versionsOf(ensemble: ZooKeeperEnsemble): Promise<readonly (string | undefined)[]> {
-  const answers = await Promise.all(ensemble.members.map(({ id }) => ensemble.fourLetter(id, "srvr")));
-  return answers.map((answer) => /^Zookeeper version: (\d+\.\d+)\./.exec(answer)?.[1]);
+  const responses = await Promise.all(ensemble.members.map(({ id }) => ensemble.fourLetter(id, "srvr")));
+  return responses.map((response) => /^Zookeeper version: (\d+\.\d+)\./.exec(response)?.[1]);
 }
 
 async function put(client: Client, path: string, n: number): Promise<void> {
-  // The connection may be one to a member that has just been stopped. The same value twice does no harm.
+  // Retry, because the client may be connected to a member that was just stopped. The write is idempotent.
   await eventually(() => client.set(path, JSON.stringify({ n })));
 }
 
-/** The first in a lock's or a latch's line, by the servers' word. */
+/** The first contender of a lock or latch, according to the servers. */
 async function firstIn(observer: Client, path: string) {
-  const [first = expect.fail(`nobody is in line at ${path}`)] = await lineAt(observer, path);
+  const [first = expect.fail(`no contender at ${path}`)] = await lineAt(observer, path);
   return seenBy(observer, `${path}/${first}`);
 }
 
-describe.each(upgrades)("from $from to $to, member by member", ({ from, to, systemProperties = {} }) => {
+describe.each(upgrades)("a rolling upgrade from $from to $to", ({ from, to, systemProperties = {} }) => {
   const [oldHome, newHome] = [homeOfRelease(from), homeOfRelease(to)];
 
   test.skipIf(oldHome === undefined || newHome === undefined)(
-    "the session lives, the lock and the term stand, the registration stays, and the configuration follows",
+    "keeps the session, a lock, a leader's term, a registration and a config watcher working",
     { timeout: 300_000 },
     async () => {
       await using ensemble = await startEnsemble({

@@ -9,7 +9,7 @@ import { Routes } from "./support/routes.ts";
 import { allCaughtUp, memberOf } from "./support/server-view.ts";
 
 const watches = 10_000;
-/** So long that the paths alone are more than the servers take in one request, 1 MB. */
+/** Long enough that the paths together exceed the servers' request limit of 1 MB. */
 const root = `/${"w".repeat(120)}`;
 const paths: readonly string[] = Array.from({ length: watches }, (_, index) => `${root}/${index}`);
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   routes = await Routes.open(ensemble);
-  // A long session waits long for answers: a busy server costs no second reconnect.
+  // A long session has a long response timeout, so a busy server causes no second reconnect.
   client = await connect(routes.connectString, { sessionTimeoutMs: 40_000, retry: false });
   observer = await connect(ensemble.connectString);
   await observer.create(root);
@@ -42,7 +42,7 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-/** Many changes of the observer's, a thousand in one transaction. */
+/** Applies a change to each path as the observer, in transactions of 1,000. */
 async function changeAll(
   change: (transaction: ReturnType<Client["transaction"]>, path: string) => unknown,
   changed: readonly string[],
@@ -54,14 +54,14 @@ async function changeAll(
   }
 }
 
-/** What the member that serves the client counts: all but watches of children, of this client and all others. */
+/** The number of watches on the client's member, across all clients. Child watches are not counted. */
 async function watchesAtServer(): Promise<number> {
-  const told = await ensemble.fourLetter(await memberOf(ensemble, client), "wchs");
-  return Number(/^Total watches:(\d+)$/m.exec(told)?.[1]);
+  const reported = await ensemble.fourLetter(await memberOf(ensemble, client), "wchs");
+  return Number(/^Total watches:(\d+)$/m.exec(reported)?.[1]);
 }
 
-/** Away while `during` runs, and back. Returns how many connections and bytes it took to come back. */
-async function away(during: () => Promise<void>): Promise<{ readonly connections: number; readonly bytes: number }> {
+/** Disconnects the client while `during` runs. Returns the connections and bytes that the reconnect needed. */
+async function whileDisconnected(during: () => Promise<void>): Promise<{ readonly connections: number; readonly bytes: number }> {
   const { id } = client.session;
   routes.mode = "refuse";
   routes.cut();
@@ -71,13 +71,13 @@ async function away(during: () => Promise<void>): Promise<{ readonly connections
   const before = { connections: routes.connections, bytes: routes.requestBytes };
   routes.mode = "pass";
   await eventually(() => client.state === "connected");
-  // Behind everything that re-arms.
+  // This sync completes after all watches are rearmed.
   await client.sync(root);
   expect(client.session.id).toBe(id);
   return { connections: routes.connections - before.connections, bytes: routes.requestBytes - before.bytes };
 }
 
-test("10,000 one-shot watches survive a reconnect; changes made meanwhile are told", async () => {
+test("10,000 one-shot watches survive a reconnect and report the changes that they missed", async () => {
   const events: string[] = [];
   const missing = paths.map((path) => `${path}-missing`);
   const read = (kind: "data" | "exists" | "children", path: string): Promise<unknown> =>
@@ -90,7 +90,7 @@ test("10,000 one-shot watches survive a reconnect; changes made meanwhile are to
   expect(await watchesAtServer()).toBe(6000);
 
   const expected: string[] = [];
-  const { connections, bytes } = await away(async () => {
+  const { connections, bytes } = await whileDisconnected(async () => {
     await changeAll((transaction, path) => transaction.set(path, "1"), paths.slice(0, 500));
     await changeAll((transaction, path) => transaction.delete(path), paths.slice(3500, 4500));
     await changeAll((transaction, path) => transaction.create(`${path}/child`), paths.slice(7000, 7500));
@@ -106,7 +106,7 @@ test("10,000 one-shot watches survive a reconnect; changes made meanwhile are to
   expect([...events].sort()).toEqual(expected.sort());
   expect(await watchesAtServer()).toBe(6000 - 500 - 500 - 500);
 
-  // All others still stand: each tells of its next change, once.
+  // All other watches are still set, and each reports its next change once.
   events.length = 0;
   await changeAll((transaction, path) => transaction.set(path, "2"), paths.slice(500, 3500));
   await changeAll((transaction, path) => transaction.delete(path), paths.slice(4500, 7000));
@@ -120,23 +120,23 @@ test("10,000 one-shot watches survive a reconnect; changes made meanwhile are to
   expect(await watchesAtServer()).toBe(0);
 });
 
-test("10,000 persistent watches survive a reconnect: one resync each, then every change once", async () => {
+test("10,000 persistent watches survive a reconnect, emit one resync each, and report later changes once", async () => {
   const all = paths.map((path) => client.watch(path));
   const events = all.map(eventsOf);
   await Promise.all(all.map(({ ready }) => ready));
   expect(await watchesAtServer()).toBe(watches);
 
-  const { connections, bytes } = await away(() =>
+  const { connections, bytes } = await whileDisconnected(() =>
     changeAll((transaction, path) => transaction.set(path, "1"), paths.slice(0, 1000)),
   );
   expect(connections).toBe(1);
   expect(bytes).toBeGreaterThan(1024 * 1024);
   await eventually(() => all.every((watch) => watch.current));
-  expect(events.every((told) => told.length === 1)).toBe(true);
+  expect(events.every((reported) => reported.length === 1)).toBe(true);
   expect(await watchesAtServer()).toBe(watches);
 
   await changeAll((transaction, path) => transaction.set(path, "2"), paths);
-  await eventually(() => events.every((told) => told.length >= 2));
+  await eventually(() => events.every((reported) => reported.length >= 2));
   await client.sync(root);
   await client.exists(root);
   expect(events).toEqual(paths.map((path) => [`resync ${path}`, `dataChanged ${path}`]));

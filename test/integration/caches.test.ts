@@ -30,13 +30,15 @@ afterEach(async () => {
   await Promise.all(proxies.map((proxy) => proxy.close()));
 });
 
-/** Takes every server away from the client while `meanwhile` runs; with `"lost"` until the session is given up. */
-async function away(until: "suspended" | "lost", meanwhile: () => Promise<unknown>): Promise<void> {
+/**
+ * Disconnects the client while `meanwhile` runs. With `"lost"`, first waits until the client has given up its session.
+ */
+async function whileDisconnected(until: "suspended" | "lost", meanwhile: () => Promise<unknown>): Promise<void> {
   for (const proxy of proxies) {
     proxy.mode = "refuse";
     proxy.cut();
   }
-  // A process that stands still for a moment may find its session lost at once.
+  // After a short stall of this process, the session may already be lost.
   await eventually(() => client.state === until || client.state === "lost");
   await meanwhile();
   for (const proxy of proxies) proxy.mode = "pass";
@@ -59,7 +61,7 @@ describe.each([
 ] as const)("with %s", (_, options) => {
   beforeEach(() => setUp(options));
 
-  async function equal(cache: TreeCache): Promise<void> {
+  async function expectInSync(cache: TreeCache): Promise<void> {
     await eventually(async () => {
       expect(cache.stale).toBe(false);
       expect(statesOf(cache.entries())).toEqual(await treeOf(other, cache.path));
@@ -67,7 +69,7 @@ describe.each([
     });
   }
 
-  test("a node cache holds one znode through deletion and return", async () => {
+  test("a node cache follows one znode through creation, update and deletion", async () => {
     await using cache = await client.cache(`${path}/a`, { mode: "node" });
     const seen = log(cache.changes());
     expect([cache.get(), cache.size, cache.stale]).toEqual([undefined, 0, false]);
@@ -81,7 +83,7 @@ describe.each([
     expect(seen).toEqual(["added /a", "updated /a", "removed /a"]);
   });
 
-  test("a children cache holds the children with their data, and nothing else", async () => {
+  test("a children cache holds only the direct children and their data", async () => {
     await other.transaction().create(`${path}/a`, "1").create(`${path}/a/below`).create(`${path}/b`).commit();
     await client.sync(path, { quorum: true });
     await using cache = await client.cache(path, { mode: "children" });
@@ -102,7 +104,7 @@ describe.each([
     await eventually(() => cache.size === 0);
   });
 
-  test("a tree cache is complete when it opens and follows every change", async () => {
+  test("a tree cache is complete when it opens and applies every later change", async () => {
     await other.transaction().create(`${path}/a`, "1").create(`${path}/a/b`, "2").create(`${path}/c`, null).commit();
     await client.sync(path, { quorum: true });
     await using cache = await client.cache(path);
@@ -117,10 +119,10 @@ describe.each([
     expect(new Set(seen.slice(0, 2))).toEqual(new Set(["added /a/b/d", "updated /c"]));
     expect(seen.slice(2)).toEqual(["removed /a/b/d", "removed /a/b", "removed /a"]);
     expect(cache.children()).toEqual(["c"]);
-    await equal(cache);
+    await expectInSync(cache);
   });
 
-  test("a missing root is an empty cache that fills when it comes, goes, and comes back", async () => {
+  test("a cache of a missing root is empty, and follows the root's creation, deletion and recreation", async () => {
     await using cache = await client.cache(`${path}/later`);
     expect([cache.size, cache.stale]).toEqual([0, false]);
     for (let round = 0; round < 2; round++) {
@@ -131,27 +133,27 @@ describe.each([
         .create(`${path}/later/a/b`)
         .commit();
       await eventually(() => cache.size === 3);
-      await equal(cache);
+      await expectInSync(cache);
       await other.delete(`${path}/later`, { recursive: true });
       await eventually(() => cache.size === 0);
     }
   });
 
   test.each(["suspended", "lost"] as const)(
-    "deleted and created again while %s is seen as another znode",
+    "a cache detects a znode that was recreated while the client was %s",
     async (until) => {
       await other.transaction().create(`${path}/a`, "same").create(`${path}/a/old`).create(`${path}/gone`).commit();
       await client.sync(path, { quorum: true });
       await using cache = await client.cache(path);
       const before = cache.get(`${path}/a`);
       const seen = log(cache.changes());
-      await away(until, async () => {
+      await whileDisconnected(until, async () => {
         expect(cache.stale).toBe(true);
         await other.delete(`${path}/a`, { recursive: true });
         await other.delete(`${path}/gone`);
         await other.transaction().create(`${path}/a`, "same").create(`${path}/a/new`).commit();
       });
-      await equal(cache);
+      await expectInSync(cache);
       const after = cache.get(`${path}/a`);
       expect(after?.stat.version).toBe(before?.stat.version);
       expect(after?.stat.czxid).not.toBe(before?.stat.czxid);
@@ -164,7 +166,7 @@ describe.each([
 
   // Repeat one with QUORATE_SEED=n.
   const seeds = process.env["QUORATE_SEED"] === undefined ? [11, 12, 13] : [Number(process.env["QUORATE_SEED"])];
-  test.each(seeds)("a tree cache equals the server after a storm of changes and cuts (seed %i)", async (seed) => {
+  test.each(seeds)("a tree cache matches the server after random changes and disconnects (seed %i)", async (seed) => {
     const random = mulberry32(seed);
     const pick = (below: number): number => Math.floor(random() * below);
     const below = (): string => Array.from({ length: 1 + pick(3) }, () => `/${"abcd"[pick(4)]}`).join("");
@@ -181,7 +183,7 @@ describe.each([
         else if (what < 9) await other.delete(target, { recursive: true });
         else await other.transaction().delete(target).create(target, "anew").commit();
       } catch {
-        // Not possible just now: the znode is there already, or is not.
+        // Expected: the znode already exists, or is missing.
       }
     };
     for (let round = 0; round < 8; round++) {
@@ -189,25 +191,25 @@ describe.each([
         for (let i = 0; i < 8; i++) await Promise.all([change(), change(), change(), change(), change()]);
       };
       const how = pick(8);
-      if (how === 0) await away("lost", meanwhile);
-      else if (how < 3) await away("suspended", meanwhile);
+      if (how === 0) await whileDisconnected("lost", meanwhile);
+      else if (how < 3) await whileDisconnected("suspended", meanwhile);
       else {
         const storm = meanwhile();
         if (how < 6) for (const proxy of proxies) proxy.cut();
         await storm;
       }
     }
-    await equal(cache);
+    await expectInSync(cache);
     await cache.close();
     await followed;
     expect(statesOf(replica.nodes)).toEqual(statesOf(cache.entries()));
   });
 });
 
-describe("a cache", () => {
+describe("cache()", () => {
   beforeEach(() => setUp({ sessionTimeoutMs: 10_000 }));
 
-  test("of thousands of znodes opens in a few round trips with one watch, and compares without reading data again", async () => {
+  test("loads 3,000 znodes with batched reads and one watch, and rereads only changed data after a reconnect", async () => {
     for (let start = 0; start < 3_000; start += 500) {
       const batch = other.transaction();
       if (start === 0) batch.create(`${path}/many`);
@@ -220,12 +222,12 @@ describe("a cache", () => {
     const count = (op: "addWatch" | "getData" | "multiRead" | "getChildren2"): number =>
       proxies.reduce((sum, proxy, i) => sum + (proxy.stats().requestsByOp[op] ?? 0) - (before[i]?.[op] ?? 0), 0);
     expect(cache.size).toBe(3_002);
-    // Most have no children, which their stat tells.
+    // The stats show which znodes are leaves, and those are not listed.
     expect([count("addWatch"), count("getChildren2")]).toEqual([1, 2]);
-    // Up to 32 znodes' data in one.
+    // One multiRead fetches up to 32 znodes.
     const reads = count("getData") + count("multiRead");
     expect(reads).toBeLessThan(3_002 / 10);
-    await away("suspended", async () => {
+    await whileDisconnected("suspended", async () => {
       await other.set(`${path}/many/7`, "new");
     });
     await eventually(() => !cache.stale);
@@ -235,7 +237,7 @@ describe("a cache", () => {
     await eventually(() => cache.size === 0);
   });
 
-  test("without data keeps the stats", async () => {
+  test("with data: false stores only stats", async () => {
     await other.create(`${path}/a`, "1");
     await client.sync(path, { quorum: true });
     await using cache = await client.cache(path, { data: false });
@@ -244,7 +246,7 @@ describe("a cache", () => {
     await eventually(() => cache.get(`${path}/a`)?.stat.dataLength === 2);
   });
 
-  test("keeps the part of the data that a function returns", async () => {
+  test("with a data function stores the part that it returns", async () => {
     await other.transaction().create(`${path}/a`, "long").create(`${path}/b`, "none").commit();
     await client.sync(path, { quorum: true });
     const data = ({ path: at, data: whole }: CachedNode): Uint8Array | null =>
@@ -256,7 +258,7 @@ describe("a cache", () => {
     await eventually(() => kept("a") === "ne");
   });
 
-  test("is kept down to the depth asked for", async () => {
+  test("with maxDepth stores only that many levels", async () => {
     await other.transaction().create(`${path}/a`).create(`${path}/a/b`).create(`${path}/a/b/c`).commit();
     await client.sync(path, { quorum: true });
     await using cache = await client.cache(path, { maxDepth: 1 });
@@ -266,7 +268,7 @@ describe("a cache", () => {
     expect(cache.size).toBe(3);
   });
 
-  test("leaves out what may not be read, and is refused where that is the root", async () => {
+  test("omits unreadable znodes, and rejects if the root is unreadable", async () => {
     await other.addAuth({ scheme: "digest", username: "owner", password: "secret" });
     await other.create(`${path}/hidden`, "x", { acl: [{ perms: Permission.all, id: { scheme: "auth", id: "" } }] });
     await other.create(`${path}/shown`);
@@ -276,8 +278,8 @@ describe("a cache", () => {
     await expect(client.cache(`${path}/hidden`)).rejects.toMatchObject({ code: "NO_AUTH" });
   });
 
-  test("opened while no server is there waits for one, at most for timeoutMs or until the signal aborts", async () => {
-    await away("suspended", async () => {
+  test("waits for a connection until timeoutMs passes or the signal aborts", async () => {
+    await whileDisconnected("suspended", async () => {
       await expect(client.cache(path, { timeoutMs: 50 })).rejects.toMatchObject({ code: "TIMEOUT" });
       const controller = new AbortController();
       const aborted = expect(client.cache(path, { signal: controller.signal })).rejects.toMatchObject({
@@ -292,7 +294,7 @@ describe("a cache", () => {
     expect(cache.size).toBe(1);
   });
 
-  test("ends with its signal, with close() and with the client; what it held can still be read", async () => {
+  test("ends on abort, close() or client.close(), and its contents stay readable", async () => {
     const controller = new AbortController();
     const [bySignal, byClose, byClient] = await Promise.all([
       client.cache(path, { signal: controller.signal }),
@@ -310,7 +312,7 @@ describe("a cache", () => {
     expect(byClose.get()?.path).toBe(path);
   });
 
-  test("shows the application's paths under a chroot", async () => {
+  test("uses application paths under a chroot", async () => {
     await other.create(`${path}/a`, "1");
     await using rooted = await connect(`${members[1]}${path}`);
     await using cache = await rooted.cache("/");
@@ -324,13 +326,13 @@ describe("a cache", () => {
     ["no-slash", {}, /path/],
     ["/a", { mode: "forest" as "tree" }, /mode/],
     ["/a", { maxDepth: -1 }, /maxDepth/],
-  ])("refuses %s with %o", async (where, cacheOptions, offence) => {
-    await expect(client.cache(where, cacheOptions)).rejects.toThrow(offence);
+  ])("rejects path %s with options %o", async (where, cacheOptions, message) => {
+    await expect(client.cache(where, cacheOptions)).rejects.toThrow(message);
     await expect(client.cache(where, cacheOptions)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
   });
 });
 
-/** Small, seedable, good enough to choose changes. */
+/** A small seeded random number generator. */
 function mulberry32(seed: number): () => number {
   let state = seed;
   return () => {

@@ -32,7 +32,7 @@ beforeAll(async () => {
       "java.security.auth.login.config": "${confDir}/jaas.conf",
       "zookeeper.authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
       "zookeeper.sessionRequireClientSASLAuth": true,
-      // From 3.9.4 on its default refuses DIGEST-MD5.
+      // Since 3.9.4, FIPS mode is on by default and rejects DIGEST-MD5.
       "zookeeper.fips-mode": false,
     },
   });
@@ -46,12 +46,12 @@ const identities = async (client: Client): Promise<readonly string[]> =>
   (await client.whoAmI()).filter(({ authScheme }) => authScheme !== "ip").map(({ user }) => user);
 
 describe("SASL DIGEST-MD5", () => {
-  test.each(Object.keys(passwords) as (keyof typeof passwords)[])("%s is known by the right password", async (user) => {
+  test.each(Object.keys(passwords) as (keyof typeof passwords)[])("authenticates %s with the correct password", async (user) => {
     await using client = await connect(ensemble.connectString, { auth: as(user) });
     expect(await client.whoAmI()).toContainEqual({ authScheme: "sasl", user });
   });
 
-  test("what a user creates for itself is closed to others", async () => {
+  test("creatorAcl denies access to other users", async () => {
     await using ann = await connect(ensemble.connectString, { auth: as("ann") });
     await using bob = await connect(ensemble.connectString, { auth: as("bob") });
     const path = `${await ownPath(ann)}/own`;
@@ -62,7 +62,7 @@ describe("SASL DIGEST-MD5", () => {
     expect((await bob.get(path)).stat.dataLength).toBe(4);
   });
 
-  test("beside other identities, and again at every reconnect", async () => {
+  test("combines with digest credentials and authenticates again on every reconnect", async () => {
     await using client = await connect(ensemble.connectString, {
       auth: [as("ann"), { scheme: "digest", username: "carl", password: "top-secret-carl" }],
     });
@@ -78,9 +78,10 @@ describe("SASL DIGEST-MD5", () => {
   test.each([
     ["a wrong password", { ...as("ann"), password: "top-secret-guess" }],
     ["another user's password", { ...as("ann"), password: passwords.bob }],
-    // Not with a password somebody has: ZooKeeper checks an unknown user's against that of whoever logged in last.
+    // Use a password that no user has: ZooKeeper checks an unknown user's password against that of the last user who
+    // logged in.
     ["an unknown user", { ...as("ann"), username: "nobody", password: "top-secret-guess" }],
-  ])("%s: refused at once, with the reason and no secret", async (_what, auth) => {
+  ])("connect() with %s rejects without retrying or revealing the password", async (_what, auth) => {
     const error = await failureOf(connect(ensemble.connectString, { auth, connectTimeoutMs: 50_000 }));
     expect(error).toBeInstanceOf(ConnectError);
     expect(error.cause).toBeInstanceOf(AuthFailedError);
@@ -89,7 +90,7 @@ describe("SASL DIGEST-MD5", () => {
     expect(shown(error)).not.toContain("top-secret");
   });
 
-  test("nothing of it, where the server demands it: the first request says so, and the client ends", async () => {
+  test("a client without SASL closes on its first request if the server requires SASL", async () => {
     await using client = await connect(ensemble.connectString);
     const error = await failureOf(client.children("/"));
     expect(error).toBeInstanceOf(AuthFailedError);
@@ -97,14 +98,14 @@ describe("SASL DIGEST-MD5", () => {
     expect(await client.closed).toMatchObject({ code: "SESSION_CLOSED_REQUIRE_SASL_AUTH" });
   });
 
-  test("nothing of it, and nothing is asked: the answer to a ping ends the client, instead of connecting again and again", async () => {
+  test("an idle client without SASL closes on its first ping instead of reconnecting forever", async () => {
     await using client = await connect(ensemble.connectString, { sessionTimeoutMs: 2_000 });
     expect(await client.closed).toMatchObject({ code: "SESSION_CLOSED_REQUIRE_SASL_AUTH" });
     expect(client.failedAttempts).toEqual([]);
   });
 });
 
-test("SASL towards servers that do not offer it: refused at once, saying so", async () => {
+test("connect() with SASL rejects without retrying if the servers do not offer it", async () => {
   const { connectString } = inject("zookeeper");
   const error = await failureOf(connect(connectString, { auth: as("ann"), connectTimeoutMs: 50_000 }));
   expect(error).toBeInstanceOf(ConnectError);

@@ -27,8 +27,8 @@ afterAll(async () => {
 
 const port = (): string => ensemble.secureConnectString.replace(/^.*:/, "");
 
-/** Gives up once the first attempt has failed, which is logged, however long that takes. */
-async function refusal(servers: string, options: ConnectOptions): Promise<ConnectError> {
+/** Returns the error of a `connect()` that is aborted as soon as its first failed attempt is logged. */
+async function connectFailure(servers: string, options: ConnectOptions): Promise<ConnectError> {
   const refusing = new AbortController();
   const logger = { debug() {}, info() {}, warn: () => refusing.abort(), error() {} };
   const error = await failureOf(connect(servers, { ...options, logger, signal: refusing.signal }));
@@ -38,11 +38,11 @@ async function refusal(servers: string, options: ConnectOptions): Promise<Connec
   return refused;
 }
 
-/** What the server takes. */
+/** TLS options that the server accepts. */
 const asClient = (): TlsOptions => ({ ca: trusted.ca, ...trusted.client });
 
-describe("with a client certificate the server trusts", () => {
-  test("connects, and is known by the certificate's name", async () => {
+describe("with a trusted client certificate", () => {
+  test("the client is authenticated by the certificate's name", async () => {
     await using client = await connect(ensemble.secureConnectString, { tls: asClient() });
     expect(await client.whoAmI()).toContainEqual({ authScheme: "x509", user: "CN=client" });
     const { path } = await client.create("/by-certificate", "1", {
@@ -53,7 +53,7 @@ describe("with a client certificate the server trusts", () => {
     expect((await failureOf(plain.get(path))).code).toBe("NO_AUTH");
   });
 
-  test("the server's name is taken from the connect string, or from the option", async () => {
+  test("the server name comes from the connect string or from servername", async () => {
     await using byName = await connect(`localhost:${port()}`, { tls: asClient() });
     expect(await byName.exists("/")).toBeDefined();
     await using byOption = await connect(ensemble.secureConnectString, {
@@ -62,13 +62,13 @@ describe("with a client certificate the server trusts", () => {
     expect(await byOption.exists("/")).toBeDefined();
   });
 
-  test("verification can be turned off by the option", async () => {
+  test("rejectUnauthorized: false disables verification", async () => {
     const options = { tls: { ...trusted.client, rejectUnauthorized: false } };
     await using client = await connect(ensemble.secureConnectString, options);
     expect(await client.exists("/")).toBeDefined();
   });
 
-  test("a megabyte goes there and comes back in many TLS records; requests of a tick stay in order", async () => {
+  test("a 1 MB znode round-trips across many TLS records, and requests stay in order", async () => {
     await using client = await connect(ensemble.secureConnectString, { tls: asClient() });
     const root = await ownPath(client);
     const data = Uint8Array.from({ length: 1_000_000 }, (_, index) => index % 251);
@@ -81,7 +81,7 @@ describe("with a client certificate the server trusts", () => {
     expect(stat.version).toBe(1);
   });
 
-  test("the session goes on after the connection was cut", async () => {
+  test("the session survives a dropped connection", async () => {
     await using client = await connect(ensemble.secureConnectString, { tls: asClient() });
     const { id } = client.session;
     const root = await ownPath(client);
@@ -92,7 +92,7 @@ describe("with a client certificate the server trusts", () => {
   });
 });
 
-describe("is refused, with the cause, whatever the environment says of verification", () => {
+describe("connect() reports the cause and ignores NODE_TLS_REJECT_UNAUTHORIZED", () => {
   beforeAll(() => {
     vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
   });
@@ -101,8 +101,8 @@ describe("is refused, with the cause, whatever the environment says of verificat
     vi.unstubAllEnvs();
   });
 
-  interface Refused {
-    readonly who: string;
+  interface FailureCase {
+    readonly condition: string;
     readonly servers: () => string;
     readonly tls: () => TlsOptions | undefined;
     readonly code?: RegExp;
@@ -110,51 +110,51 @@ describe("is refused, with the cause, whatever the environment says of verificat
   }
 
   const secure = (): string => ensemble.secureConnectString;
-  const refused: readonly Refused[] = [
+  const refused: readonly FailureCase[] = [
     {
-      who: "a server whose certificate is for another name",
+      condition: "the server's certificate is for another name",
       servers: secure,
       tls: () => ({ ...asClient(), servername: "zookeeper.example" }),
       code: /^ERR_TLS_CERT_ALTNAME_INVALID$/,
       message: /zookeeper\.example/,
     },
     {
-      who: "a server whose certificate is of another authority",
+      condition: "the server's certificate is from another CA",
       servers: secure,
       tls: () => ({ ...asClient(), ca: foreign.ca }),
       code: /^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/,
       message: /certificate/,
     },
     {
-      who: "a server whose certificate is of an authority the system does not know",
+      condition: "the server's CA is not in the system's trust store",
       servers: secure,
       tls: () => trusted.client,
       code: /^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/,
       message: /certificate/,
     },
     {
-      who: "a client without the certificate it needs",
+      condition: "a required client certificate is missing",
       servers: secure,
       tls: () => ({ ca: trusted.ca }),
       message: /TLS failed: .* alert/,
     },
     {
-      who: "a client with a certificate of another authority",
+      condition: "the client's certificate is from another CA",
       servers: secure,
       tls: () => ({ ca: trusted.ca, ...foreign.client }),
       message: /TLS failed: .*alert certificate/,
     },
-    { who: "a plain client at the TLS port", servers: secure, tls: () => undefined, message: /TLS/ },
+    { condition: "a plaintext client connects to the TLS port", servers: secure, tls: () => undefined, message: /TLS/ },
     {
-      who: "a TLS client at the plain port",
+      condition: "a TLS client connects to the plaintext port",
       servers: () => ensemble.connectString,
       tls: () => ({ ca: trusted.ca }),
       message: /TLS/,
     },
   ];
 
-  test.each(refused)("$who", async ({ servers, tls, code, message }) => {
-    const error = await refusal(servers(), { tls: tls() ?? false });
+  test.each(refused)("fails if $condition", async ({ servers, tls, code, message }) => {
+    const error = await connectFailure(servers(), { tls: tls() ?? false });
     const cause = error.attempts[0]?.cause;
     expect(error.message).toMatch(message);
     expect(error.message).not.toMatch(/\n|openssl/);

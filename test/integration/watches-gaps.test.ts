@@ -28,31 +28,34 @@ async function setUp(options: Parameters<typeof connect>[1] = {}): Promise<void>
   path = await ownPath(other);
 }
 
-/** Connected again, and the watches armed: they are asked for before this is, and a session's requests are answered in order. */
-async function served(): Promise<void> {
+/**
+ * Waits until the client has reconnected and rearmed its watches. The sync is sent after them, and a session's requests
+ * complete in order.
+ */
+async function reconnected(): Promise<void> {
   await client.whenConnected();
   await client.sync("/");
 }
 
-/** Takes the server away from the client while `meanwhile` runs. */
-async function away(meanwhile: () => Promise<unknown>): Promise<void> {
+/** Disconnects the client while `meanwhile` runs. */
+async function whileDisconnected(meanwhile: () => Promise<unknown>): Promise<void> {
   proxy.mode = "refuse";
   proxy.cut();
   await eventually(() => client.state !== "connected");
   await meanwhile();
   proxy.mode = "pass";
-  await served();
+  await reconnected();
 }
 
-/** Long enough for the server to end the session. */
-async function awayForLong(meanwhile: () => Promise<unknown>): Promise<void> {
+/** Like `whileDisconnected`, but for long enough that the session is lost. */
+async function whileSessionLost(meanwhile: () => Promise<unknown>): Promise<void> {
   const { id } = client.session;
   proxy.mode = "refuse";
   proxy.cut();
   await eventually(() => client.state === "lost");
   await meanwhile();
   proxy.mode = "pass";
-  await served();
+  await reconnected();
   expect(client.session.id).not.toBe(id);
 }
 
@@ -71,10 +74,10 @@ describe.each([
   }
 
   test.each(["node", "children", "recursive"] as const)(
-    "mode %s: one resync for a reconnect, and on it goes",
+    "a %s watch emits one resync after a reconnect and continues",
     async (mode) => {
       const { watch, seen } = await watched(mode);
-      await away(() => other.create(`${path}/missed`));
+      await whileDisconnected(() => other.create(`${path}/missed`));
       await eventually(() => watch.current);
       expect(seen[0]).toBe(`resync ${path}`);
       await other.transaction().set(path, "1").create(`${path}/new`).commit();
@@ -89,10 +92,10 @@ describe.each([
   );
 
   test.each(["node", "children", "recursive"] as const)(
-    "mode %s: one resync for a new session, and on it goes",
+    "a %s watch emits one resync in a new session and continues",
     async (mode) => {
       const { watch, seen } = await watched(mode, 2_000);
-      await awayForLong(() => other.create(`${path}/missed`));
+      await whileSessionLost(() => other.create(`${path}/missed`));
       await eventually(() => watch.current);
       expect(seen).toEqual([`resync ${path}`]);
       await other.transaction().set(path, "1").create(`${path}/new`).commit();
@@ -106,7 +109,7 @@ describe.each([
     },
   );
 
-  test("a watch made while no server is there is armed when one is", async () => {
+  test("a watch created while disconnected is armed after the reconnect", async () => {
     await setUp(options);
     proxy.mode = "refuse";
     proxy.cut();
@@ -120,7 +123,7 @@ describe.each([
     expect(seen).toEqual([`dataChanged ${path}`]);
   });
 
-  test("connections cut all the time while watches come and go leave nothing wrong", async () => {
+  test("a watch survives repeated disconnects while other watches open and close", async () => {
     const { watch, seen } = await watched("recursive");
     for (let round = 0; round < 5; round++) {
       proxy.cut();
@@ -129,7 +132,8 @@ describe.each([
       void passing.ready.then(() => passing.close());
       await passing.ready;
     }
-    // Answered over a connection made after the last cut: until that is noticed, an event may still be lost, with a resync in its place.
+    // This sync completes on a connection made after the last cut. Before that, an event could still be replaced by a
+    // resync.
     await client.sync(path);
     await eventually(() => watch.current);
     await other.create(`${path}/last`);
@@ -137,15 +141,15 @@ describe.each([
   });
 });
 
-describe("one-shot watches behind a watch", () => {
+describe("the one-shot fallback", () => {
   beforeEach(() => setUp({ driver: oldServerDriver() }));
 
-  test("find what happened while the connection was away", async () => {
+  test("reports the changes made while the client was disconnected", async () => {
     await other.transaction().create(`${path}/gone`).create(`${path}/kept`).create(`${path}/anew`).commit();
     const watch = client.watch(path, { mode: "recursive" });
     await watch.ready;
     const seen = follow(watch);
-    await away(async () => {
+    await whileDisconnected(async () => {
       await other.delete(`${path}/gone`);
       await other.set(`${path}/kept`, "1");
       await other
@@ -176,14 +180,14 @@ describe("one-shot watches behind a watch", () => {
 
 describe("10,000 watches", () => {
   const count = 10_000;
-  // A long session waits long for answers: a busy server costs no second reconnect.
+  // A long session has a long response timeout, so a busy server causes no second reconnect.
   beforeEach(() => setUp({ sessionTimeoutMs: 40_000 }));
 
-  test("are all there after a reconnect", async () => {
+  test("all still fire after a reconnect", async () => {
     const watches = Array.from({ length: count }, (_, i) => client.watch(`${path}/${i}`));
     await Promise.all(watches.map(({ ready }) => ready));
     const seen = watches.map((watch) => follow(watch));
-    await away(async () => {});
+    await whileDisconnected(async () => {});
     await eventually(() => seen.every(([first]) => first?.startsWith("resync") === true));
     for (let start = 0; start < count; start += 1_000) {
       const batch = other.transaction();
@@ -191,9 +195,9 @@ describe("10,000 watches", () => {
       await batch.commit();
     }
     await eventually(() => seen.every((events) => events.some((event) => event.startsWith("created"))));
-    // A server with much else to do may cost another reconnect, which is told as well.
-    const told = seen.map((events) => events.filter((event, at) => at === 0 || !event.startsWith("resync")));
-    expect(told).toEqual(watches.map((watch) => [`resync ${watch.path}`, `created ${watch.path}`]));
+    // A busy server may cause another reconnect, and with it another resync.
+    const reported = seen.map((events) => events.filter((event, at) => at === 0 || !event.startsWith("resync")));
+    expect(reported).toEqual(watches.map((watch) => [`resync ${watch.path}`, `created ${watch.path}`]));
     await other.delete(path, { recursive: true });
   });
 });

@@ -29,18 +29,18 @@ describe.each([
     await other.close();
   });
 
-  /** Waits until every event of what was done before has come: they come in order. */
+  /** Waits for the event `last`. Events arrive in order, so all earlier ones have arrived too. */
   async function settled(seen: readonly string[], last: string): Promise<void> {
     await eventually(() => seen.includes(last), { boundMs: 10_000 });
   }
 
   /**
-   * A server ends the connection on which it was asked for an unknown kind of watch. Of several first watches, one may be armed by then, and it tells
-   * that gap.
+   * An old server closes the connection when it receives addWatch. If several watches start together, one may already
+   * be armed by then, and emits a resync.
    */
   const followFirst = (watch: Watch): string[] => follow(watch, { resyncs: kind === "persistent watches" });
 
-  test("a node watch tells of the znode's own changes", async () => {
+  test("a node watch reports only the znode's own changes", async () => {
     const watch = client.watch(`${path}/a`);
     const seen = follow(watch);
     await watch.ready;
@@ -56,7 +56,7 @@ describe.each([
     expect(seen).toEqual(["created", "dataChanged", "deleted", "created"].map((type) => `${type} ${path}/a`));
   });
 
-  test("a children watch tells of the list of children and of the znode's coming and going", async () => {
+  test("a children watch reports changes to the child list, and the znode's creation and deletion", async () => {
     const watch = client.watch(`${path}/a`, { mode: "children" });
     const seen = follow(watch);
     await watch.ready;
@@ -78,7 +78,7 @@ describe.each([
     );
   });
 
-  test("a recursive watch tells of everything below", async () => {
+  test("a recursive watch reports changes to all descendants", async () => {
     await other.create(`${path}/old/leaf`, null, { parents: true });
     const watch = client.watch(path, { mode: "recursive" });
     const seen = follow(watch);
@@ -99,7 +99,7 @@ describe.each([
     expect(seen).toEqual(steps.map(([, event]) => event));
   });
 
-  test("a recursive watch sees a whole branch come and go, parents around their children", async () => {
+  test("a recursive watch reports parents first on creation and last on deletion", async () => {
     const watch = client.watch(path, { mode: "recursive" });
     const seen = follow(watch);
     await watch.ready;
@@ -117,7 +117,7 @@ describe.each([
     ]);
   });
 
-  test("a recursive watch outlives its root", async () => {
+  test("a recursive watch survives the deletion of its root", async () => {
     const watch = client.watch(`${path}/a`, { mode: "recursive" });
     const seen = follow(watch);
     await watch.ready;
@@ -130,7 +130,7 @@ describe.each([
     expect(seen).toHaveLength(8);
   });
 
-  test("watches of all modes on one path, in whatever order they come, each tell their own", async () => {
+  test("watches in different modes on one path each report only their own events", async () => {
     const watches = (["children", "node", "recursive", "children"] as const).map((mode) =>
       client.watch(path, { mode }),
     );
@@ -151,7 +151,7 @@ describe.each([
     expect(tree).toEqual([`created ${path}/a`, `dataChanged ${path}/a`, `dataChanged ${path}`, `deleted ${path}/a`]);
   });
 
-  test("one of two watches on a path ends, the other goes on", async () => {
+  test("closing one of two watches on a path does not affect the other", async () => {
     const kept = client.watch(path, { mode: "children" });
     const ended = client.watch(path, { mode: "recursive" });
     const seen = followFirst(kept);
@@ -163,7 +163,7 @@ describe.each([
     expect(new Set(seen)).toEqual(new Set([`childrenChanged ${path}`]));
   });
 
-  test("what the same client does after watch() is seen without waiting for it", async () => {
+  test("a watch reports a write that the same client sends right after watch()", async () => {
     const watch = client.watch(path, { mode: "recursive" });
     const seen = follow(watch);
     if (kind === "one-shot watches") await watch.ready;
@@ -171,7 +171,7 @@ describe.each([
     await settled(seen, `created ${path}/mine`);
   });
 
-  test("nothing is left at the server when the loop is left", async () => {
+  test("breaking out of the loop removes the watch from the server", async () => {
     await other.create(`${path}/a/b`, null, { parents: true });
     const watch = client.watch(path, { mode: "recursive" });
     await watch.ready;
@@ -185,7 +185,7 @@ describe.each([
     await eventually(async () => !(await isWatched()));
   });
 
-  test("paths are those of the application's chroot", async () => {
+  test("events use application paths under a chroot", async () => {
     await using rooted = await connect(`${server}${path}`, options);
     const watch = rooted.watch("/", { mode: "recursive" });
     const seen = follow(watch);
@@ -196,7 +196,7 @@ describe.each([
     await settled(seen, "dataChanged /");
   });
 
-  test("the loop finishes with the signal and with the client", async () => {
+  test("iteration ends when the signal aborts or the client closes", async () => {
     const controller = new AbortController();
     const aborted = follow(client.watch(path, { signal: controller.signal }));
     const open = follow(client.watch(path, { mode: "recursive" }));
@@ -207,7 +207,7 @@ describe.each([
   });
 });
 
-test("a refusal is thrown to the reader, and rejects ready", async () => {
+test("a watch without read permission throws NoAuthError and rejects ready", async () => {
   await using owner = await connect(connectString, {
     driver: oldServerDriver(),
     auth: { scheme: "digest", username: "a", password: "b" },
@@ -215,7 +215,7 @@ test("a refusal is thrown to the reader, and rejects ready", async () => {
   await using stranger = await connect(connectString, { driver: oldServerDriver() });
   const secret = `${await ownPath(owner)}/secret`;
   await owner.create(secret, null, { acl: [{ perms: Permission.all, id: { scheme: "auth", id: "" } }] });
-  // Where it is not known yet, nobody is refused.
+  // Sync first, because a server that does not have the znode yet would not reject the watch.
   await stranger.sync(secret, { quorum: true });
   const watch = stranger.watch(secret, { mode: "children" });
   const seen = follow(watch);

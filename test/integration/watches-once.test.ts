@@ -14,14 +14,14 @@ let proxy: Proxy;
 let client: Client;
 let other: Client;
 let path: string;
-let told: string[];
+let fired: string[];
 
 beforeEach(async () => {
   proxy = await proxyTo(server);
   client = await connect(proxy.connectString);
   other = await connect(server, observing);
   path = await ownPath(other);
-  told = [];
+  fired = [];
 });
 
 afterEach(async () => {
@@ -31,23 +31,23 @@ afterEach(async () => {
 });
 
 function once(kind: "data" | "exists" | "children", where = path) {
-  return watchOnce(client.session, { kind, path: where }, ({ type }) => told.push(`${kind} ${type}`));
+  return watchOnce(client.session, { kind, path: where }, ({ type }) => fired.push(`${kind} ${type}`));
 }
 
-test("tells of one change, in its session, and of no other", async () => {
+test("watchOnce() reports only the first change", async () => {
   const shots = (["data", "exists", "children"] as const).map((kind) => once(kind));
   await Promise.all(shots.map(({ reply }) => reply));
   await other.create(`${path}/a`);
-  await eventually(() => told.length === 1);
+  await eventually(() => fired.length === 1);
   await other.set(path, "1");
-  await eventually(() => told.length === 3);
+  await eventually(() => fired.length === 3);
   await other.delete(path, { recursive: true });
   await client.sync("/");
   await client.exists("/");
-  expect(told).toEqual(["children childrenChanged", "data dataChanged", "exists dataChanged"]);
+  expect(fired).toEqual(["children childrenChanged", "data dataChanged", "exists dataChanged"]);
 });
 
-test("cancelled, it leaves no watch at the server", async () => {
+test("cancel() removes a one-shot watch from the server", async () => {
   const { reply, cancel } = once("exists", `${path}/awaited`);
   expect(await reply).toBeUndefined();
   const isWatched = async (): Promise<boolean> => (await ask(server, "wchp")).includes(path);
@@ -56,22 +56,22 @@ test("cancelled, it leaves no watch at the server", async () => {
   await eventually(async () => !(await isWatched()));
   await other.create(`${path}/awaited`);
   await client.exists("/");
-  expect(told).toEqual([]);
+  expect(fired).toEqual([]);
 });
 
-test("finds the change that happened while the connection was away", async () => {
+test("watchOnce() reports a change made while the client was disconnected", async () => {
   await once("exists").reply;
   proxy.mode = "refuse";
   proxy.cut();
   await eventually(() => client.state === "suspended");
   await other.set(path, "1");
   proxy.mode = "pass";
-  await eventually(() => told.length === 1);
-  expect(told).toEqual(["exists dataChanged"]);
+  await eventually(() => fired.length === 1);
+  expect(fired).toEqual(["exists dataChanged"]);
 });
 
 test.each(["node", "recursive"] as const)(
-  "beside a %s watch of the path takes nothing from it, nor loses anything",
+  "watchOnce() and a %s watch on the same path both receive all their events",
   async (mode) => {
     const before = once("children");
     await before.reply;
@@ -84,18 +84,18 @@ test.each(["node", "recursive"] as const)(
     await watch.ready;
     const [data, list] = [once("data"), once("children")];
     await Promise.all([data.reply, list.reply]);
-    // One at a time: a watch that is read again after each event may tell two as one.
+    // One at a time, because the one-shot fallback may merge two changes into one event.
     for (const value of ["1", "2", "3"]) await seenSet(value);
     await other.create(`${path}/a`);
-    await eventually(() => told.length === 3);
-    expect([...told].sort()).toEqual(["children childrenChanged", "children childrenChanged", "data dataChanged"]);
+    await eventually(() => fired.length === 3);
+    expect([...fired].sort()).toEqual(["children childrenChanged", "children childrenChanged", "data dataChanged"]);
     await seenSet("4");
     once("data").cancel();
     await seenSet("5");
   },
 );
 
-test("relying on a watch finds the change that happened while the connection was away", async () => {
+test("watchOnce() that relies on a persistent watch reports a change made while disconnected", async () => {
   const watch = client.watch(path, { mode: "recursive" });
   await watch.ready;
   await Promise.all([once("data").reply, once("children").reply, once("exists", path).reply]);
@@ -104,17 +104,17 @@ test("relying on a watch finds the change that happened while the connection was
   await eventually(() => client.state === "suspended");
   await other.create(`${path}/a`);
   proxy.mode = "pass";
-  await eventually(() => told.length === 1);
+  await eventually(() => fired.length === 1);
   await other.set(path, "1");
-  await eventually(() => told.length === 3);
-  expect([...told].sort()).toEqual(["children childrenChanged", "data dataChanged", "exists dataChanged"]);
+  await eventually(() => fired.length === 3);
+  expect([...fired].sort()).toEqual(["children childrenChanged", "data dataChanged", "exists dataChanged"]);
 });
 
-test("goes on when the watch it relied on is closed", async () => {
+test("watchOnce() still fires after the persistent watch that it relied on is closed", async () => {
   const watch = client.watch(path);
   await once("data").reply;
   await watch.close();
   await other.set(path, "1");
-  await eventually(() => told.length === 1);
+  await eventually(() => fired.length === 1);
   await eventually(async () => !(await ask(server, "wchp")).includes(path));
 });

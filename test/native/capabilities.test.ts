@@ -12,7 +12,7 @@ import { addressOf } from "../support/wire.ts";
 
 let server: EmbeddedServer;
 let client: Client;
-/** The driver's own, past the client. */
+/** The driver's session, for requests that bypass the client. */
 let session: DriverSession;
 
 beforeAll(async () => {
@@ -34,24 +34,24 @@ afterAll(async () => {
   await server?.close();
 });
 
-const refused = { code: "UNSUPPORTED", message: expect.stringContaining("the default driver") };
+const unsupported = { code: "UNSUPPORTED", message: expect.stringContaining("the default driver") };
 
-describe("is rejected, and names the driver that can", () => {
+describe("the native driver rejects with UNSUPPORTED and names the default driver", () => {
   test.each<[string, () => Promise<unknown>]>([
     ["a transaction", () => client.transaction().create("/t").commit()],
     ["a znode created with an ACL", () => client.create("/acl", "", { acl: creatorAcl })],
-    ["a queue", async () => new Queue(client, "/queue")],
-    ["an ACL read", () => client.getAcl("/")],
+    ["new Queue()", async () => new Queue(client, "/queue")],
+    ["getAcl", () => client.getAcl("/")],
     ["whoAmI", () => client.whoAmI()],
     ["ephemerals", () => client.ephemerals()],
     ["countDescendants", () => client.countDescendants("/")],
-    ["addWatch, past the client", () => session.request({ op: "addWatch", path: "/", mode: 0 })],
-    ["removeWatches, past the client", () => session.request({ op: "removeWatches", path: "/", type: 3 })],
-    ["multi, past the client", () => session.request({ op: "multi", operations: [] })],
-    ["a missing node's ACL, past the client", () => session.request({ op: "getAcl", path: "/missing" })],
-  ])("%s", async (_what, ask) => {
-    expect(await failureOf(ask())).toMatchObject(refused);
-    // And the process and its session go on.
+    ["a raw addWatch request", () => session.request({ op: "addWatch", path: "/", mode: 0 })],
+    ["a raw removeWatches request", () => session.request({ op: "removeWatches", path: "/", type: 3 })],
+    ["a raw multi request", () => session.request({ op: "multi", operations: [] })],
+    ["a raw getAcl request for a missing znode", () => session.request({ op: "getAcl", path: "/missing" })],
+  ])("for %s", async (_what, call) => {
+    expect(await failureOf(call())).toMatchObject(unsupported);
+    // The process and its session are still usable.
     expect(await client.exists("/missing")).toBeUndefined();
   });
 
@@ -60,69 +60,69 @@ describe("is rejected, and names the driver that can", () => {
     ["SASL", { auth: { scheme: "sasl", username: "jo", password: "secret" } }],
     ["read-only mode", { readOnly: true }],
     ["a default ACL", { acl: readAcl }],
-  ])("%s, before anything is dialled", async (_what, options) => {
-    expect(await failureOf(connect(server.connectString, { driver: native(), ...options }))).toMatchObject(refused);
+  ])("for %s, before it connects", async (_what, options) => {
+    expect(await failureOf(connect(server.connectString, { driver: native(), ...options }))).toMatchObject(unsupported);
   });
 
-  test("a double barrier and the reset of a latch, before anything is made", async () => {
-    expect(await failureOf(new DoubleBarrier(client, "/gate/double", { members: 2 }).enter())).toMatchObject(refused);
-    expect(await failureOf(new CountDownLatch(client, "/gate/latch", { count: 2 }).reset())).toMatchObject(refused);
+  test("for a double barrier and a latch reset, before it creates any znode", async () => {
+    expect(await failureOf(new DoubleBarrier(client, "/gate/double", { members: 2 }).enter())).toMatchObject(unsupported);
+    expect(await failureOf(new CountDownLatch(client, "/gate/latch", { count: 2 }).reset())).toMatchObject(unsupported);
     expect(await client.exists("/gate")).toBeUndefined();
   });
 
-  test("while there is no connection too, and nothing waits for one", async () => {
+  test("without waiting for a connection while disconnected", async () => {
     await using proxy = await FaultProxy.listen({ target: addressOf(server.connectString) });
-    await using apart = await connect(proxy.connectString, { driver: native() });
-    const { session: pinned } = apart;
+    await using disconnected = await connect(proxy.connectString, { driver: native() });
+    const { session: pinned } = disconnected;
     proxy.mode = "refuse";
     proxy.cut();
-    await expect.poll(() => apart.state).toBe("suspended");
-    for (const asked of [
-      apart.transaction().create("/t").commit(),
+    await expect.poll(() => disconnected.state).toBe("suspended");
+    for (const request of [
+      disconnected.transaction().create("/t").commit(),
       pinned.transaction().create("/t").commit(),
-      apart.create("/acl", "", { acl: creatorAcl }),
+      disconnected.create("/acl", "", { acl: creatorAcl }),
       pinned.create("/acl", "", { acl: creatorAcl }),
-      apart.getAcl("/"),
+      disconnected.getAcl("/"),
       pinned.getAcl("/"),
-      apart.whoAmI(),
-      apart.ephemerals(),
-      apart.countDescendants("/"),
-      new DoubleBarrier(apart, "/gate", { members: 2 }).enter(),
+      disconnected.whoAmI(),
+      disconnected.ephemerals(),
+      disconnected.countDescendants("/"),
+      new DoubleBarrier(disconnected, "/gate", { members: 2 }).enter(),
     ]) {
-      expect(await failureOf(asked)).toMatchObject(refused);
+      expect(await failureOf(request)).toMatchObject(unsupported);
     }
-    expect(apart.state).toBe("suspended");
+    expect(disconnected.state).toBe("suspended");
   });
 
-  test("a lock with a delay, by its constructor", () => {
-    expect(() => new Mutex(client, "/delayed", { lockDelayMs: 100 })).toThrow(expect.objectContaining(refused));
+  test("in the Mutex constructor if lockDelayMs is set", () => {
+    expect(() => new Mutex(client, "/delayed", { lockDelayMs: 100 })).toThrow(expect.objectContaining(unsupported));
   });
 
-  test("a configuration with history, when it is opened; nothing is made for it", async () => {
+  test("in ConfigWatcher.open() with history, before it creates any znode", async () => {
     const opened = ConfigWatcher.open(client, "/with/history", { default: 1, history: 4 });
-    expect(await failureOf(opened)).toMatchObject(refused);
+    expect(await failureOf(opened)).toMatchObject(unsupported);
     expect(await client.exists("/with")).toBeUndefined();
   });
 });
 
-test("a lease is held and given back; only its transactions are refused", async () => {
+test("a Mutex works with the native driver, except for lease.transaction()", async () => {
   await using lease = await new Mutex(client, "/lock").acquire();
   lease.assertHeld();
-  expect(await failureOf(lease.transaction().create("/fenced").commit())).toMatchObject(refused);
+  expect(await failureOf(lease.transaction().create("/fenced").commit())).toMatchObject(unsupported);
   expect(lease.signal.aborted).toBe(false);
   await lease.release();
   expect(await client.children("/lock")).toEqual([]);
 });
 
-test("a leader leads; only its proclamations are refused", async () => {
+test("a LeaderLatch works with the native driver, except for proclaim()", async () => {
   const latch = new LeaderLatch(client, "/leader", { id: "one" });
   await latch.run(async (term) => {
     term.assertHeld();
-    expect(await failureOf(latch.proclaim("word"))).toMatchObject(refused);
+    expect(await failureOf(latch.proclaim("word"))).toMatchObject(unsupported);
   });
 });
 
-test("data is bytes, empty or null; nothing is taken for the text of it", async () => {
+test("the native driver distinguishes null data, empty data and the string \"null\"", async () => {
   for (const [data, found] of [
     [null, null],
     [undefined, null],
@@ -135,23 +135,23 @@ test("data is bytes, empty or null; nothing is taken for the text of it", async 
   }
 });
 
-test("a path that the C client refuses is refused, and the next answer belongs to the next request", async () => {
+test("a path that the C client rejects fails with BAD_ARGUMENTS without affecting later requests", async () => {
   for (const path of ["relative", "/with/../dots", ""]) {
-    const asked = session.request({ op: "exists", path, watch: false });
-    expect(await failureOf(asked)).toMatchObject({ code: "BAD_ARGUMENTS" });
+    const request = session.request({ op: "exists", path, watch: false });
+    expect(await failureOf(request)).toMatchObject({ code: "BAD_ARGUMENTS" });
   }
   expect(await client.exists("/lock")).toBeDefined();
   expect(await client.exists("/missing")).toBeUndefined();
 });
 
-test("a NUL in a path is refused, and cuts nothing short", async () => {
+test("a path with a NUL character is rejected instead of truncated", async () => {
   expect(await failureOf(session.request({ op: "delete", path: "/lock\0x", version: -1 }))).toMatchObject({
     code: "BAD_ARGUMENTS",
   });
   expect(await client.exists("/lock")).toBeDefined();
 });
 
-test("more watched path bytes than one frame holds survive a reconnect", async () => {
+test("watches whose paths exceed one frame survive a reconnect", async () => {
   await using proxy = await FaultProxy.listen({ target: addressOf(server.connectString) });
   await using watching = await connect(proxy.connectString, { driver: native() });
   const paths = Array.from({ length: 1200 }, (_, index) => `/${String(index).padStart(1000, "w")}`);
@@ -169,6 +169,6 @@ test("more watched path bytes than one frame holds survive a reconnect", async (
   await Promise.all(paths.map((path) => other.create(path)));
   await expect.poll(() => seen.size, { timeout: 30_000 }).toBe(paths.length);
   expect(watching.session.id).toBe(id);
-  // A frame larger than the server takes would have cost it the next connection.
+  // An oversized frame would have made the server close the second connection too.
   expect(proxy.stats().connections).toBe(2);
 });

@@ -9,16 +9,16 @@ import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { bundled } from "../support/bundled.ts";
 import { failureOf } from "../support/failures.ts";
-import { altered } from "./support/altered.ts";
-import { OddServer } from "./support/odd-server.ts";
+import { withOverrides } from "./support/altered.ts";
+import { ScriptedTcpServer } from "./support/odd-server.ts";
 
-test("a server that says the session has moved is left for another, and the session lives", async () => {
+test("the native driver reconnects and keeps its session after SESSION_MOVED", async () => {
   let isFirst = true;
-  await using server = await OddServer.start({
-    answer: ({ type, xid, say }) => {
-      if (type !== OpCode.setData || !isFirst) return say(xid, type === OpCode.exists ? ErrorCode.NO_NODE : 0);
+  await using server = await ScriptedTcpServer.start({
+    respond: ({ type, xid, reply }) => {
+      if (type !== OpCode.setData || !isFirst) return reply(xid, type === OpCode.exists ? ErrorCode.NO_NODE : 0);
       isFirst = false;
-      say(xid, ErrorCode.SESSION_MOVED);
+      reply(xid, ErrorCode.SESSION_MOVED);
     },
   });
   await using client = await connect(server.connectString, { driver: native(), retry: false });
@@ -28,9 +28,9 @@ test("a server that says the session has moved is left for another, and the sess
   expect(server.handshakes.map(({ sessionId }) => sessionId)).toEqual([0n, id]);
 });
 
-test("an answer that the session has expired ends it", async () => {
-  await using server = await OddServer.start({
-    answer: ({ type, xid, say }) => say(xid, type === OpCode.exists ? ErrorCode.SESSION_EXPIRED : 0),
+test("a SESSION_EXPIRED response ends the native driver's session", async () => {
+  await using server = await ScriptedTcpServer.start({
+    respond: ({ type, xid, reply }) => reply(xid, type === OpCode.exists ? ErrorCode.SESSION_EXPIRED : 0),
   });
   await using client = await connect(server.connectString, { driver: native(), retry: false });
   const { session } = client;
@@ -38,42 +38,42 @@ test("an answer that the session has expired ends it", async () => {
   expect(session.signal.aborted).toBe(true);
 });
 
-test("an answer to a ping may tell that the servers want authentication, which ends the client", async () => {
-  await using server = await OddServer.start({
+test("the client closes if a ping fails because the server requires authentication", async () => {
+  await using server = await ScriptedTcpServer.start({
     sessionTimeoutMs: 600,
-    answer: ({ type, xid, say }) => say(xid, type === OpCode.ping ? ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH : 0),
+    respond: ({ type, xid, reply }) => reply(xid, type === OpCode.ping ? ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH : 0),
   });
   await using client = await connect(server.connectString, { driver: native() });
   expect(await client.closed).toMatchObject({ code: "SESSION_CLOSED_REQUIRE_SASL_AUTH" });
   expect(server.handshakes).toHaveLength(1);
 });
 
-test("an overloaded server that refuses watches is told of them again over the same connection", async () => {
-  let refusals = 2;
-  await using server = await OddServer.start({
-    answer: ({ type, xid, say, socket }) => {
-      if (type === OpCode.setWatches) say(xid, refusals-- > 0 ? ErrorCode.THROTTLED_OP : 0);
-      else if (type === OpCode.exists) say(xid, ErrorCode.NO_NODE);
+test("the native driver retries a throttled setWatches on the same connection", async () => {
+  let rejections = 2;
+  await using server = await ScriptedTcpServer.start({
+    respond: ({ type, xid, reply, socket }) => {
+      if (type === OpCode.setWatches) reply(xid, rejections-- > 0 ? ErrorCode.THROTTLED_OP : 0);
+      else if (type === OpCode.exists) reply(xid, ErrorCode.NO_NODE);
       else if (type === OpCode.sync) socket.destroy();
-      else say(xid);
+      else reply(xid);
     },
   });
   await using client = await connect(server.connectString, { driver: native(), retry: false });
   const { reply } = watchOnce(client.session, { kind: "exists", path: "/a" }, () => {});
   expect(await reply).toBeUndefined();
   await failureOf(client.sync("/"));
-  await expect.poll(() => refusals).toBe(-1);
+  await expect.poll(() => rejections).toBe(-1);
   expect(server.handshakes).toHaveLength(2);
 });
 
-test("credentials are followed by a ping: no server counts them as a sign of life", async () => {
+test("the native driver sends a ping after a credential, which does not confirm the session by itself", async () => {
   const types: number[] = [];
-  await using server = await OddServer.start({
-    // So long that no other ping is due.
+  await using server = await ScriptedTcpServer.start({
+    // Long enough that no regular ping is due.
     sessionTimeoutMs: 600_000,
-    answer: ({ type, xid, say }) => {
+    respond: ({ type, xid, reply }) => {
       types.push(type);
-      say(xid);
+      reply(xid);
     },
   });
   await using client = await connect(server.connectString, { driver: native() });
@@ -81,19 +81,19 @@ test("credentials are followed by a ping: no server counts them as a sign of lif
   await expect.poll(() => types.slice(0, 2)).toEqual([OpCode.auth, OpCode.ping]);
 });
 
-test("a request that the C client does not take was not applied, and the error says so", async () => {
+test("a request that the C client rejects fails with outcome not-applied", async () => {
   await using server = await EmbeddedServer.start();
-  const driver = altered(() => ({ a_set: () => -4 }));
+  const driver = withOverrides(() => ({ a_set: () => -4 }));
   await using client = await connect(server.connectString, { driver, retry: false });
   await client.create("/a", "old");
   expect(await failureOf(client.set("/a", "new"))).toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
-  // What it did not take is not waited for: answers still belong to their requests.
+  // The rejected request is forgotten, so later responses still match their requests.
   expect(Buffer.from((await client.get("/a")).data ?? []).toString()).toBe("old");
 });
 
-test("a C client that cannot start is told of when connecting fails", async () => {
+test("connect() reports a C client that fails to start", async () => {
   await using server = await EmbeddedServer.start();
-  const driver = altered(() => ({ state: 0, init: () => {} }));
+  const driver = withOverrides(() => ({ state: 0, init: () => {} }));
   const error = await failureOf(connect(server.connectString, { driver, connectTimeoutMs: 1000 }));
   expect(error).toMatchObject({
     code: "CONNECT",
@@ -101,7 +101,7 @@ test("a C client that cannot start is told of when connecting fails", async () =
   });
 });
 
-test("what is asked of a server that reads nothing is refused once too much waits for it", async () => {
+test("the native driver rejects requests once 64 MiB are buffered for the server", async () => {
   await using server = await EmbeddedServer.start();
   let queuedBytes = 0;
   const transport: Transport = {
@@ -120,21 +120,21 @@ test("what is asked of a server that reads nothing is refused once too much wait
       };
     },
   };
-  await using client = await connect(server.connectString, { driver: altered(() => ({}), transport), retry: false });
+  await using client = await connect(server.connectString, { driver: withOverrides(() => ({}), transport), retry: false });
   queuedBytes = 64 * 1024 * 1024;
   expect(await client.exists("/a")).toBeUndefined();
   queuedBytes++;
   expect(await failureOf(client.exists("/a"))).toMatchObject({ code: "CONNECTION_LOSS", outcome: "not-applied" });
 });
 
-test("a time to live beyond 32 bits is taken", async () => {
+test("the native driver supports a TTL that exceeds 32 bits", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { driver: native() });
-  // Of which the C client's 32 bits are 0: none at all.
+  // Truncated to the C client's 32 bits, this would be the invalid TTL 0.
   await client.create("/a", "", { ttlMs: 2 ** 32 });
 });
 
-test("closed, it leaves no timer behind", async () => {
+test("the native driver leaves no timers after close()", async () => {
   await using server = await EmbeddedServer.start();
   // Test files share this process, so a count here would include their timers.
   const worker = await bundled(new URL("workers/left-timers.ts", import.meta.url));

@@ -3,12 +3,12 @@ import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { refusingPort } from "../support/refusing-port.ts";
 import { addressOf } from "../support/wire.ts";
-import { type Asked, type Manners, OddServer } from "./support/odd-server.ts";
+import { type ReceivedRequest, type ScriptOptions, ScriptedTcpServer } from "./support/odd-server.ts";
 import { provoke } from "./support/run-worker.ts";
 
 /**
- * Each fault twice: by the bare binding, which shows that it is there, and by the driver over it, which shows that it is worked around. If
- * the first of a pair fails, the binding has mended the fault and the workaround may go.
+ * Each bug is provoked twice: with the bare binding, to show that it exists, and with the driver, to show that the
+ * workaround works. If the first test of a pair fails, the binding has fixed the bug and the workaround can be removed.
  */
 interface Running extends AsyncDisposable {
   readonly connectString: string;
@@ -21,7 +21,7 @@ async function embedded(): Promise<Running> {
 
 const freezingBytes = 10_000;
 
-/** Is frozen once it has given "/freezing" away. */
+/** A server that stops responding once it has served the data of "/freezing". */
 async function frozen(): Promise<Running> {
   const server = await embedded();
   await using client = await connect(server.connectString);
@@ -45,11 +45,11 @@ const getData = 4;
 const ping = 11;
 const largeBytes = 100_000;
 
-/** A znode of that size, in segments that leave one after the other. */
-function answerSlowly({ xid, type, say, socket }: Asked): void {
-  // An answer to a ping would stand in the middle of it.
+/** Responds with `largeBytes` of data, in many small TCP segments. */
+function respondSlowly({ xid, type, reply, socket }: ReceivedRequest): void {
+  // A ping response would land in the middle of the large one.
   if (type === ping) return;
-  if (type !== getData) return say(xid, -101);
+  if (type !== getData) return reply(xid, -101);
   const bytes = Buffer.alloc(4 + 16 + 4 + largeBytes + 68);
   bytes.writeInt32BE(bytes.length - 4, 0);
   bytes.writeInt32BE(xid, 4);
@@ -63,87 +63,87 @@ function answerSlowly({ xid, type, say, socket }: Asked): void {
   next();
 }
 
-/** Nothing that a stat, or data, could be read from. */
-function answerRubbish({ xid, type, say }: Asked): void {
-  if (type === getData) say(xid, 0, Buffer.from("7fffffff00", "hex"));
-  else say(xid, -101);
+/** Responds to getData with a malformed body. */
+function respondWithGarbage({ xid, type, reply }: ReceivedRequest): void {
+  if (type === getData) reply(xid, 0, Buffer.from("7fffffff00", "hex"));
+  else reply(xid, -101);
 }
 
-const answerNothing = { answer: ({ xid, say }: Asked) => say(xid, -101) };
-/** Behind the answer to the first `exists`, so that the next connection is a good one. */
-function strayOnce(): Manners {
+const alwaysNoNode = { respond: ({ xid, reply }: ReceivedRequest) => reply(xid, -101) };
+/** Sends one unsolicited response, after the first `exists`, so that the next connection is healthy. */
+function strayOnce(): ScriptOptions {
   let isDone = false;
-  const answer = (asked: Asked): void => {
-    answerNothing.answer(asked);
-    if (isDone || asked.type !== exists) return;
+  const respond = (request: ReceivedRequest): void => {
+    alwaysNoNode.respond(request);
+    if (isDone || request.type !== exists) return;
     isDone = true;
-    asked.say(99);
+    request.reply(99);
   };
-  return { answer };
+  return { respond };
 }
 
-/** What the bare binding comes to: reports, the end of its process, or now this and now that. */
-type Fate = "dies" | "chance" | readonly object[];
+/** The result with the bare binding: a crash, undefined behaviour, or these reports. */
+type BindingResult = "dies" | "chance" | readonly object[];
 
-const faults: readonly [fault: string, server: () => Promise<Running>, binding: Fate, driver: readonly object[]][] = [
+const faults: readonly [fault: string, server: () => Promise<Running>, binding: BindingResult, driver: readonly object[]][] = [
   [
-    "a large answer in small segments",
-    () => OddServer.start({ answer: answerSlowly }),
+    "a large response in small segments",
+    () => ScriptedTcpServer.start({ respond: respondSlowly }),
     [{ code: -116 }],
     [{ bytes: largeBytes, state: "connected", isSameSession: true }],
   ],
-  ["get_acl on a missing node", embedded, "dies", [{ fate: "UNSUPPORTED", alive: true }]],
-  ["two watchers due, and the first closes", embedded, "dies", [{ isTold: true, state: "closed" }]],
+  ["get_acl on a missing node", embedded, "dies", [{ outcome: "UNSUPPORTED", alive: true }]],
+  ["closing the client from one of two triggered watchers", embedded, "dies", [{ isNotified: true, state: "closed" }]],
   ["one watcher for two clients", embedded, "dies", [{ events: 2 }]],
-  ["a version that is a BigInt", embedded, "dies", [{ fate: "ENCODING" }]],
+  ["a version that is a BigInt", embedded, "dies", [{ outcome: "ENCODING" }]],
   [
-    "an answer nobody asked for",
-    () => OddServer.start(strayOnce()),
+    "an unsolicited response",
+    () => ScriptedTcpServer.start(strayOnce()),
     "dies",
     [{ states: ["connected", "suspended", "connected"] }],
   ],
   [
-    "an answer that cannot be decoded",
-    () => OddServer.start({ answer: answerRubbish }),
+    "a malformed response",
+    () => ScriptedTcpServer.start({ respond: respondWithGarbage }),
     "chance",
-    [{ fate: "CONNECTION_LOSS" }],
+    [{ outcome: "CONNECTION_LOSS" }],
   ],
   [
-    "a request that the socket does not take at once",
-    () => OddServer.start({ ...answerNothing, sessionTimeoutMs: 60_000 }),
-    [{ fate: "nothing" }],
-    [{ fate: "NO_NODE" }],
+    "a request larger than the socket buffer",
+    () => ScriptedTcpServer.start({ ...alwaysNoNode, sessionTimeoutMs: 60_000 }),
+    [{ outcome: "nothing" }],
+    [{ outcome: "NO_NODE" }],
   ],
-  ["a refused credential", embedded, [{ code: -116 }], [{ refused: "AUTH_FAILED", isTicking: true }]],
-  ["a name that DNS does not know", refusingPort, [{ fate: "nothing" }], [{ code: "CONNECT" }, { isTicking: true }]],
-  ["a closed port", refusingPort, [{ fate: "nothing" }], [{ code: "CONNECT", says: true }]],
+  ["a rejected credential", embedded, [{ code: -116 }], [{ refused: "AUTH_FAILED", isTicking: true }]],
+  ["an unknown host name", refusingPort, [{ outcome: "nothing" }], [{ code: "CONNECT" }, { isTicking: true }]],
+  ["a closed port", refusingPort, [{ outcome: "nothing" }], [{ code: "CONNECT", says: true }]],
   ["closing when the server is frozen", frozen, [{ isTicking: false }], [{ isTicking: true, state: "closed" }]],
   [
-    "closing twice, and calls afterwards",
+    "using a client that was closed twice",
     embedded,
     [{ after: "nothing" }],
     [{ unsettled: 0 }, { after: ["CLOSED", "CLOSED"] }],
   ],
   ["a blocked event loop", embedded, [{ state: 3 }], [{ isStillValid: false }, { isNew: true }]],
   [
-    "an event loop blocked for two thirds of the session's time",
+    "an event loop blocked for two thirds of the session timeout",
     embedded,
-    [{ told: "connecting" }],
+    [{ event: "connecting" }],
     [{ states: ["connected"] }],
   ],
-  ["watch functions that are kept", embedded, [{ areKept: true }], [{ areKept: false }]],
+  ["releasing watch callbacks", embedded, [{ areKept: true }], [{ areKept: false }]],
   ["a worker thread", embedded, "dies", [{ code: "UNSUPPORTED", message: expect.stringContaining("worker threads") }]],
 ];
 
 describe.concurrent.each(faults)("%s", (fault, server, binding, driver) => {
-  test.skipIf(binding === "chance")("by the bare binding", async () => {
+  test.skipIf(binding === "chance")("triggers the bug in the bare binding", async () => {
     await using running = await server();
     const { signal, reports, stderr } = await provoke(fault, "binding", running.connectString);
     if (binding === "dies") expect(["SIGABRT", "SIGSEGV"], stderr).toContain(signal);
     else expect(reports, stderr).toMatchObject(binding as readonly object[]);
   });
 
-  test("by the driver", async () => {
+  test("is handled by the driver", async () => {
     await using running = await server();
     const { status, reports, stderr } = await provoke(fault, "driver", running.connectString);
     expect(reports, stderr).toMatchObject(driver);

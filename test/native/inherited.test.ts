@@ -11,7 +11,7 @@ const config = fileURLToPath(new URL("../../node_modules/zookeeper/deps/zookeepe
 const isCompiledSo = existsSync(config) && readFileSync(config, "utf8").includes("#define SOCK_CLOEXEC_ENABLED 1");
 
 test.skipIf(!isCompiledSo)(
-  "a child process gets no connection, which would keep this process busy once it is lost",
+  "a child process does not inherit the C client's sockets",
   async () => {
     await using server = await EmbeddedServer.start();
     await using client = await connect(server.connectString);
@@ -19,7 +19,7 @@ test.skipIf(!isCompiledSo)(
     const child = spawn("ls", ["-l", "/proc/self/fd"], { stdio: ["ignore", "pipe", "inherit"] });
     const [files] = await Promise.all([text(child.stdout), once(child, "close")]);
     expect(files).toContain("/dev/null");
-    // The first three are its own.
+    // Descriptors 0 to 2 are the child's standard streams.
     expect(files).not.toMatch(/ (?:[3-9]|\d{2,}) -> socket:/);
   },
 );

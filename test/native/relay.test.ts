@@ -7,12 +7,12 @@ import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { holdEventLoop } from "../support/hold-event-loop.ts";
 import { addressOf } from "../support/wire.ts";
-import { altered } from "./support/altered.ts";
-import { OddServer } from "./support/odd-server.ts";
+import { withOverrides } from "./support/altered.ts";
+import { ScriptedTcpServer } from "./support/odd-server.ts";
 
-/** The driver, with somebody else of this machine at each port before the C client is. */
-function outrun(by: (port: number) => Promise<void>): Driver {
-  return altered((handle) => {
+/** The native driver, with `by` connecting to each relay port before the C client does. */
+function withIntruder(by: (port: number) => Promise<void>): Driver {
+  return withOverrides((handle) => {
     let isStarted = false;
     return {
       get state() {
@@ -31,14 +31,14 @@ function outrun(by: (port: number) => Promise<void>): Driver {
 /** A state of the C client. */
 const connecting = 1;
 
-test("somebody else who is at the port before the C client gets neither the session nor its password", async () => {
+test("another process that reaches the relay's port first gets neither the session nor its password", async () => {
   await using server = await EmbeddedServer.start();
-  const heard: Buffer[] = [];
+  const received: Buffer[] = [];
   const sockets: Socket[] = [];
-  const driver = outrun(async (port) => {
+  const driver = withIntruder(async (port) => {
     const socket = connectTcp(port, "127.0.0.1").on("error", () => {});
     sockets.push(socket);
-    socket.on("data", (chunk: Buffer) => heard.push(chunk));
+    socket.on("data", (chunk: Buffer) => received.push(chunk));
     await once(socket, "connect");
     const writer = new Writer();
     const passwd = Buffer.alloc(16);
@@ -50,13 +50,13 @@ test("somebody else who is at the port before the C client gets neither the sess
   await using client = await connect(server.connectString, { driver });
   await client.create("/a", "", { mode: "ephemeral" });
   expect(sockets).toHaveLength(1);
-  expect(Buffer.concat(heard)).toHaveLength(0);
+  expect(Buffer.concat(received)).toHaveLength(0);
 });
 
-test("a session is resumed by a new C client: its id, its password and the last zxid are told to the server", async () => {
-  await using server = await OddServer.start({
-    answer: ({ type, xid, say, socket }) => {
-      if (type === 3) say(xid, -101);
+test("a new C client resumes the session with its id, password and last zxid", async () => {
+  await using server = await ScriptedTcpServer.start({
+    respond: ({ type, xid, reply, socket }) => {
+      if (type === 3) reply(xid, -101);
       else socket.destroy();
     },
   });
@@ -66,12 +66,12 @@ test("a session is resumed by a new C client: its id, its password and the last 
   await client.whenConnected();
   await expect.poll(() => server.handshakes.length).toBe(2);
   const [, resumed] = server.handshakes;
-  // The answers to the question for the version, and to `exists`.
+  // The two zxids are those of the version probe and of `exists`.
   expect(resumed).toMatchObject({ sessionId: 0x1234n, lastZxidSeen: 2n });
   expect(Buffer.from(resumed?.passwd ?? [])).toEqual(Buffer.alloc(16, 7));
 });
 
-test("a server that falls silent is given up while the session lives", async () => {
+test("the native driver drops a silent server and keeps its session", async () => {
   await using server = await EmbeddedServer.start();
   await using proxy = await FaultProxy.listen({ target: addressOf(server.connectString) });
   await using client = await connect(proxy.connectString, { driver: native(), sessionTimeoutMs: 10_000 });
@@ -84,11 +84,11 @@ test("a server that falls silent is given up while the session lives", async () 
   expect(client.session).toBe(session);
 });
 
-test("credentials that are no text are presented, again over each connection", async () => {
+test("the native driver sends binary credentials on every connection", async () => {
   let isFirst = true;
-  const server = await OddServer.start({
-    answer: ({ type, xid, say, socket }) => {
-      if (type !== 3 || !isFirst) return say(xid, type === 3 ? -101 : 0);
+  const server = await ScriptedTcpServer.start({
+    respond: ({ type, xid, reply, socket }) => {
+      if (type !== 3 || !isFirst) return reply(xid, type === 3 ? -101 : 0);
       isFirst = false;
       socket.destroy();
     },
@@ -101,18 +101,18 @@ test("credentials that are no text are presented, again over each connection", a
   expect(server.handshakes).toHaveLength(2);
 });
 
-test("more requests at once than the C client may fall behind with are all answered, and the session is closed behind them", async () => {
+test("51,000 concurrent requests exceed the backlog limit, and all complete before close()", async () => {
   await using server = await EmbeddedServer.start();
   const client = await connect(server.connectString, { driver: native(), sessionTimeoutMs: 40_000 });
   await client.create("/a");
-  let answered = 0;
-  for (let count = 0; count < 51_000; count++) void client.exists("/a").then(() => answered++);
+  let responded = 0;
+  for (let count = 0; count < 51_000; count++) void client.exists("/a").then(() => responded++);
   await client.close({ timeoutMs: 280_000 });
-  expect(answered).toBe(51_000);
-  // The C client takes an answer for each turn of the event loop, and a busy machine has few of them.
+  expect(responded).toBe(51_000);
+  // The C client processes one response per turn of the event loop, and a busy machine has few turns.
 }, 300_000);
 
-test("a busy process keeps its connection while the C client is far behind with the answers", async () => {
+test("a busy process keeps its connection while the C client lags far behind the responses", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString, { driver: native(), sessionTimeoutMs: 40_000 });
   await client.create("/a", Buffer.alloc(2000));
@@ -121,7 +121,7 @@ test("a busy process keeps its connection while the C client is far behind with 
   const watching = (async () => {
     for await (const state of client.states({ signal: abort.signal })) states.push(state);
   })();
-  // Each turn of the event loop takes a millisecond or more, and the C client one answer.
+  // Each turn of the event loop now takes at least a millisecond, and the C client processes one response per turn.
   let turn: NodeJS.Immediate;
   const work = (): void => {
     holdEventLoop(1);
@@ -129,7 +129,7 @@ test("a busy process keeps its connection while the C client is far behind with 
   };
   turn = setImmediate(work);
   try {
-    // The answers to pings come behind these: in time, also where a machine with much else to do takes a quarter of a minute.
+    // Ping responses queue up after these, but still arrive in time, even if a loaded machine needs 15 s.
     await Promise.all(Array.from({ length: 15_000 }, () => client.get("/a")));
   } finally {
     clearImmediate(turn);

@@ -16,11 +16,11 @@ export type Fault =
   | "empty frames"
   | "no such host";
 
-/** Those that take connections. */
-type Talker = Exclude<Fault, "closed port" | "resets" | "no such host">;
+/** The faults whose servers accept connections. */
+type ListeningFault = Exclude<Fault, "closed port" | "resets" | "no such host">;
 
-/** What each says to whoever asks. Undefined: it hangs up. */
-const words: Readonly<Record<Talker, Buffer | undefined>> = {
+/** The bytes that each server responds with. Undefined means that it closes the connection. */
+const responses: Readonly<Record<ListeningFault, Buffer | undefined>> = {
   "hangs up": undefined,
   "black hole": Buffer.alloc(0),
   HTTP: Buffer.from("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"),
@@ -35,7 +35,7 @@ const words: Readonly<Record<Talker, Buffer | undefined>> = {
   "empty frames": Buffer.alloc(64),
 };
 
-/** Servers one cannot talk to, each with an address of its own. */
+/** A set of broken servers, one per fault, each with its own address. */
 export class BadServers implements AsyncDisposable {
   readonly addresses: ReadonlyMap<Fault, string>;
   readonly #open: readonly AsyncDisposable[];
@@ -60,11 +60,11 @@ export class BadServers implements AsyncDisposable {
     resets.mode = "refuse";
     open.push(resets);
     addresses.set("resets", resets.connectString);
-    for (const fault of Object.keys(words) as Talker[]) {
+    for (const fault of Object.keys(responses) as ListeningFault[]) {
       const server = createServer((socket) => {
         sockets.add(socket);
         socket.on("error", () => {}).on("close", () => sockets.delete(socket));
-        socket.on("data", () => answer(socket, words[fault]));
+        socket.on("data", () => respond(socket, responses[fault]));
       });
       await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
       open.push(server);
@@ -74,7 +74,7 @@ export class BadServers implements AsyncDisposable {
     return new BadServers(addresses, open, sockets);
   }
 
-  /** All of them. */
+  /** The connect string of all the servers. */
   get connectString(): string {
     return [...this.addresses.values()].join(",");
   }
@@ -83,7 +83,7 @@ export class BadServers implements AsyncDisposable {
     return this.addresses.get(fault) ?? "";
   }
 
-  /** Connections somebody still holds. */
+  /** The number of open connections. */
   get liveConnections(): number {
     return this.#open.reduce(
       (sum, server) => sum + (server instanceof FaultProxy ? server.stats().liveConnections : 0),
@@ -97,7 +97,7 @@ export class BadServers implements AsyncDisposable {
   }
 }
 
-function answer(socket: Socket, bytes: Buffer | undefined): void {
+function respond(socket: Socket, bytes: Buffer | undefined): void {
   if (bytes === undefined) socket.end();
   else socket.write(bytes);
 }

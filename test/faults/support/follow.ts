@@ -1,6 +1,6 @@
 import type { Client, ConnectionState, Watch, ZnodeEvent } from "@quorate/core";
 
-/** The client's states from now on, as they come; ends with the client. */
+/** Records the client's states from now until it is closed. */
 export function statesOf(client: Client): readonly ConnectionState[] {
   const states: ConnectionState[] = [];
   void (async () => {
@@ -9,25 +9,25 @@ export function statesOf(client: Client): readonly ConnectionState[] {
   return states;
 }
 
-/** A watch's events, read as they come: `type` and `path` in one word, such as `deleted /a`. */
+/** Records a watch's events as strings such as `deleted /a`. */
 export function eventsOf(watch: Watch): readonly string[] {
   const events: string[] = [];
   void (async () => {
-    for await (const event of watch) events.push(inWords(event));
+    for await (const event of watch) events.push(formatEvent(event));
   })();
   return events;
 }
 
-function inWords({ type, path }: ZnodeEvent): string {
+function formatEvent({ type, path }: ZnodeEvent): string {
   return `${type} ${path}`;
 }
 
-/** What came after the last gap. */
+/** The events after the last resync. */
 export function sinceResync(events: readonly string[]): readonly string[] {
   return events.slice(events.findLastIndex((event) => event.startsWith("resync ")) + 1);
 }
 
-/** How a promise ended. */
+/** The result of a settled promise. */
 export type Ending<T> = { readonly value: T } | { readonly error: Error & { code?: string; outcome?: string } };
 
 export async function ending<T>(promise: Promise<T>): Promise<Ending<T>> {

@@ -2,7 +2,7 @@ import type { ProxyMode, ReplyMatch } from "@quorate/testing";
 import { openProxy, type Proxy } from "../../support/proxies.ts";
 import type { Servers } from "../../support/servers.ts";
 
-/** One client's own way to every member: a proxy before each of the members' own, so that these faults hit nobody else. */
+/** One client's private proxies to all members, so that faults injected here affect only that client. */
 export class Routes implements AsyncDisposable {
   readonly proxies: ReadonlyMap<number, Proxy>;
 
@@ -41,7 +41,7 @@ export class Routes implements AsyncDisposable {
     for (const proxy of this.proxies.values()) proxy.cut();
   }
 
-  /** Drops the reply of one matching request, whichever way it takes. `cancel` lets it pass again. */
+  /** Drops the reply to one matching request, on whichever route it takes. `cancel` disarms the fault. */
   dropReply(match: ReplyMatch): { readonly dropped: Promise<void>; cancel(): void } {
     const drops = [...this.proxies.values()].map((proxy) => proxy.dropReply(match));
     const cancel = (): void => {
@@ -50,7 +50,7 @@ export class Routes implements AsyncDisposable {
     return { dropped: Promise.race(drops.map(({ settled }) => settled)).then(cancel), cancel };
   }
 
-  /** Connections accepted so far, on all ways together. */
+  /** The number of connections accepted so far, across all routes. */
   get connections(): number {
     return this.#sum("connections");
   }

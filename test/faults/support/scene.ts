@@ -5,24 +5,24 @@ import { type Servers, startServers } from "../../support/servers.ts";
 import { Routes } from "./routes.ts";
 import { SessionThief } from "./session-thief.ts";
 
-/** Servers for the file, and for each test two clients of them. */
+/** The servers of a test file, and two clients for each test. */
 export interface Scene {
   readonly ensemble: Servers;
-  /** The way of `client`. */
+  /** The proxies that `client` connects through. */
   readonly routes: Routes;
-  /** Behind faults. */
+  /** The client under test. */
   readonly client: Client;
-  /** At the servers themselves. */
+  /** A client that is connected directly to the servers. */
   readonly observer: Client;
-  /** A path of the test's own. */
+  /** A path that is unique to the test. */
   readonly path: string;
-  /** The servers end the session: of `client`, unless another is named. */
+  /** Ends a session on the servers; by default that of `client`. */
   expire(session?: bigint): Promise<void>;
-  /** The connection of `client` breaks and cannot be had again until `routes.mode` is `pass`. */
+  /** Disconnects `client` and refuses new connections until `routes.mode` is set to `pass`. */
   cut(until?: "suspended" | "lost"): Promise<void>;
 }
 
-/** Sets the scene before each test of a file, and clears it away. */
+/** Registers hooks that set up the fixture before each test of a file and tear it down afterwards. */
 export function setScene(name: string, arrange: (scene: Scene) => void | Promise<void>): void {
   let ensemble: Servers;
   let clear: () => Promise<void>;

@@ -1,4 +1,4 @@
-/** Numbers that are the same in every run: Mulberry32. */
+/** A seeded random number generator (Mulberry32). */
 export class Seeded {
   #state: number;
 

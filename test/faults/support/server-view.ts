@@ -3,14 +3,14 @@ import { eventually } from "../../support/eventually.ts";
 import type { Servers } from "../../support/servers.ts";
 
 /**
- * The sessions that live, in the leader's words: only the leader ends them. It is asked twice, as it walks its sessions by the time they
- * end at without stopping them: one whose time is moved on meanwhile can be missing from the list.
+ * The live sessions according to the leader, which is the only server that expires them. Asks twice, because the leader
+ * lists sessions by expiry time without locking them, and can miss one whose expiry is extended during the listing.
  */
 export async function liveSessions(ensemble: Servers): Promise<ReadonlySet<bigint>> {
   return new Set([...(await listedSessions(ensemble)), ...(await listedSessions(ensemble))]);
 }
 
-/** Waits for a leader that answers: another fault may kill or depose one right after it was found. */
+/** Retries until a leader responds, because another fault may kill or depose it right after it was found. */
 function listedSessions(ensemble: Servers): Promise<readonly bigint[]> {
   return eventually(async () => {
     const leader = await ensemble.leader();
@@ -25,7 +25,7 @@ export async function isLive(ensemble: Servers, sessionId: bigint): Promise<bool
   return (await liveSessions(ensemble)).has(BigInt.asUintN(64, sessionId));
 }
 
-/** The members that have a connection of this session, in their own words. Those that do not answer are left out. */
+/** The members that report a connection of this session. Unresponsive members are omitted. */
 export async function membersServing(ensemble: Servers, sessionId: bigint): Promise<readonly number[]> {
   const sid = `sid=0x${BigInt.asUintN(64, sessionId).toString(16)},`;
   const serving: number[] = [];
@@ -48,12 +48,15 @@ export async function idOf(ensemble: Servers, mode: "leader" | "follower"): Prom
   return eventually(async () => (await ensemble.status()).find((member) => member.mode === mode)?.id);
 }
 
-/** Resolves once every member has what the others have: whichever a client comes back to, it tells nothing of the past as news. */
+/**
+ * Resolves once all members have the same zxid, so that a reconnecting client gets no events for old changes from any
+ * of them.
+ */
 export async function allCaughtUp(ensemble: Servers): Promise<void> {
   await eventually(async () => new Set((await ensemble.status()).map(({ zxid }) => zxid)).size === 1);
 }
 
-/** Paths and data of everything at and below `path` as one member has it, behind all that is under way. */
+/** The paths and data of the subtree at `path` on the observer's member, after a quorum sync. */
 export async function treeAt(observer: Client, path: string): Promise<ReadonlyMap<string, string>> {
   await observer.sync(path, { quorum: true });
   const tree = new Map<string, string>();

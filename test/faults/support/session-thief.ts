@@ -5,12 +5,15 @@ import { RawConnection } from "../../conformance/support/raw-connection.ts";
 import { driverOver } from "../../support/by-driver/driver-over.ts";
 import type { Proxy } from "../../support/proxies.ts";
 
-/** Takes note of a client's session passwords, and can end its sessions at the servers behind its back: what expiry looks like to it. */
+/**
+ * Simulates session expiry. Records a client's session passwords, and uses them to close its sessions from another
+ * connection.
+ */
 export class SessionThief {
-  /** The driver for the client: the usual one. */
+  /** The driver to pass to `connect()`. */
   readonly driver: Driver;
   readonly #passwords = new Map<bigint, Uint8Array>();
-  /** How to hang up on a client, by the session that its open connection serves. */
+  /** For each session, a function that closes the client's current connection. */
   readonly #hangUps = new Map<bigint, () => void>();
 
   constructor() {
@@ -46,13 +49,14 @@ export class SessionThief {
   }
 
   /**
-   * Resolves when the servers say that the session is gone, and the client has no connection of it any more: of a thousand connections that resume
-   * a session while its last one breaks, servers keep about one open when the session is closed, and go on answering its pings.
+   * Resolves when the servers report that the session is gone and the client's connection is closed. The connection is
+   * closed explicitly because, about once in a thousand times, a server keeps it open after the session is closed and
+   * still responds to its pings.
    */
   async endSession(sessionId: bigint, server: Proxy): Promise<void> {
     const passwd = this.#passwords.get(sessionId);
     if (passwd === undefined) throw new Error(`session ${sessionId} was not opened through this driver`);
-    // The client may take its session back before the server has read that it is to be closed.
+    // Retry, because the client may resume its session before the server has processed the close.
     while (await resumeAndClose(server, sessionId, passwd));
     this.#hangUps.get(sessionId)?.();
   }
@@ -64,13 +68,13 @@ export class SessionThief {
   }
 }
 
-/** @returns false if there is no such session any more */
+/** @returns false if the session no longer exists */
 async function resumeAndClose({ connectString }: Proxy, sessionId: bigint, passwd: Uint8Array): Promise<boolean> {
   const connection = new RawConnection(connectString);
-  const answer = await connection.hello({ timeOut: 10_000, sessionId, passwd });
-  // Hung up before it was answered: the client has its session back.
-  if (answer === undefined) return true;
+  const reply = await connection.hello({ timeOut: 10_000, sessionId, passwd });
+  // The server disconnected before responding, because the client resumed its session.
+  if (reply === undefined) return true;
   connection.request({ op: "closeSession" });
   while ((await connection.next()).kind !== "closed");
-  return answer.response.timeOut > 0;
+  return reply.response.timeOut > 0;
 }

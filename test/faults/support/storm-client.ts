@@ -3,20 +3,20 @@ import { Mutex } from "@quorate/lock";
 import { type Ending, ending } from "./follow.ts";
 import type { Routes } from "./routes.ts";
 
-/** What an operation may end with while servers and connections come and go. */
+/** The error codes that are expected while servers and connections fail. */
 const expected = new Set(["CONNECTION_LOSS", "TIMEOUT", "LEASE_LOST", "BAD_VERSION"]);
 
-/** What the storm's clients share. */
+/** The state that the storm's clients share. */
 export interface Storm {
   isOver: boolean;
   readonly holders: Set<Lease>;
-  /** Of the counter, as its writers were told them. */
+  /** The counter versions that successful writes returned. */
   readonly versions: Set<number>;
-  /** What must never happen, in words. */
+  /** Descriptions of the invariant violations found. */
   readonly violations: string[];
 }
 
-/** One client in the storm: counts, reads and locks without a pause, and keeps the books. */
+/** A client that continuously increments, reads and locks, and counts its results. */
 export class StormClient {
   readonly routes: Routes;
   readonly client: Client;
@@ -39,7 +39,7 @@ export class StormClient {
     return new StormClient(routes, await connect(routes.connectString, { sessionTimeoutMs: 4_000 }), storm);
   }
 
-  /** Resolves some time after the storm is over, when everything that was asked has ended. */
+  /** Resolves after the storm is over and all calls have settled. */
   async run(): Promise<void> {
     await Promise.all([this.#repeat(() => this.#count()), this.#repeat(() => this.#lock()), this.#watchReads()]);
   }
@@ -48,7 +48,7 @@ export class StormClient {
     while (!this.#storm.isOver) {
       this.sessions.add(this.client.session.id);
       await step();
-      // Lets timers and sockets have their turn, whatever failed at once.
+      // Yield to timers and sockets, even if the step failed immediately.
       await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -66,7 +66,7 @@ export class StormClient {
   #counted(version: number): void {
     this.increments++;
     const { versions, violations } = this.#storm;
-    if (versions.has(version)) violations.push(`two writes were told version ${version}`);
+    if (versions.has(version)) violations.push(`two writes returned version ${version}`);
     versions.add(version);
   }
 
@@ -79,9 +79,9 @@ export class StormClient {
     }
     this.#storm.holders.add(lease);
     this.isHolding = true;
-    // Bound to the session, it may end with it.
+    // The write is bound to the session, so it may fail when the session ends.
     if ("value" in (await this.#expecting(this.#note(lease), "SESSION_EXPIRED"))) this.holds++;
-    // Suspended, it is held on to for as long as it lets itself be.
+    // While suspended, keep the lock for as long as the lease is valid.
     while (this.client.state === "suspended" && isHeld(lease)) await new Promise((resolve) => setTimeout(resolve, 10));
     this.#storm.holders.delete(lease);
     this.isHolding = false;
@@ -97,14 +97,14 @@ export class StormClient {
         .create(...entry)
         .commit();
     } else {
-      // The session that has the lock's znode: who holds the lock now has had no other since.
+      // Write through the session that owns the lock's znode. If the lease is still held, that is the current session.
       const { session } = this.client;
       lease.assertHeld();
       await session.create(...entry);
     }
   }
 
-  /** One session never sees the past again, whichever members it reads from. */
+  /** Checks that a session's reads never go back in time, whichever members serve them. */
   async #watchReads(): Promise<void> {
     let session: bigint | undefined;
     let newest = 0n;
@@ -113,7 +113,7 @@ export class StormClient {
       const read = await this.#expecting(this.client.get("/storm/counter"));
       if ("error" in read || this.client.session.id !== before) return;
       const { mzxid } = read.value.stat;
-      if (session === before && mzxid < newest) this.#storm.violations.push("read the past");
+      if (session === before && mzxid < newest) this.#storm.violations.push("a read went back in time");
       session = before;
       newest = mzxid;
       this.reads++;

@@ -1,7 +1,7 @@
 import { connect as connectTcp, createServer, type Server, type Socket } from "node:net";
 
-/** Passes everything on to a member until told to say something of its own to the client. */
-export class Ventriloquist implements AsyncDisposable {
+/** A TCP proxy to a member that can inject arbitrary bytes into the stream to the client. */
+export class InjectingProxy implements AsyncDisposable {
   readonly #server: Server;
   readonly #clients = new Set<Socket>();
 
@@ -9,9 +9,9 @@ export class Ventriloquist implements AsyncDisposable {
     this.#server = server;
   }
 
-  static async listen(port: number): Promise<Ventriloquist> {
+  static async listen(port: number): Promise<InjectingProxy> {
     const server = createServer();
-    const ventriloquist = new Ventriloquist(server);
+    const proxy = new InjectingProxy(server);
     server.on("connection", (client) => {
       const member = connectTcp(port, "127.0.0.1");
       for (const [from, to] of [
@@ -21,11 +21,11 @@ export class Ventriloquist implements AsyncDisposable {
         from.on("error", () => {}).on("close", () => to.destroy());
         from.pipe(to);
       }
-      ventriloquist.#clients.add(client);
-      client.on("close", () => ventriloquist.#clients.delete(client));
+      proxy.#clients.add(client);
+      client.on("close", () => proxy.#clients.delete(client));
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    return ventriloquist;
+    return proxy;
   }
 
   get connectString(): string {
@@ -33,7 +33,7 @@ export class Ventriloquist implements AsyncDisposable {
     return typeof address === "object" && address !== null ? `127.0.0.1:${address.port}` : "";
   }
 
-  say(bytes: Buffer): void {
+  inject(bytes: Buffer): void {
     for (const client of this.#clients) client.write(bytes);
   }
 

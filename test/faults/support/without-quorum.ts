@@ -1,6 +1,6 @@
 import type { Servers } from "../../support/servers.ts";
 
-/** Two of three servers are killed, and are back when it resolves. */
+/** Kills two of the three servers, runs `meanwhile`, and restarts them. */
 export async function withoutQuorum(ensemble: Servers, meanwhile: () => Promise<void>): Promise<void> {
   const killed = ensemble.members.slice(0, 2).map(({ id }) => id);
   for (const id of killed) await ensemble.kill(id);

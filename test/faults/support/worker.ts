@@ -7,11 +7,11 @@ import { text } from "node:stream/consumers";
 import { inject } from "vitest";
 import { bundled } from "../../support/bundled.ts";
 
-/** A process of its own that runs a file of `workers/` by the driver of the suite, and tells one JSON line after the other. */
+/** A child process that runs a file in `workers/` with the suite's driver, and prints its reports as JSON lines. */
 export class Worker<Report> implements AsyncDisposable {
   readonly reports: Report[] = [];
   readonly #child: ChildProcess;
-  /** Resolves when it has ended by itself with status 0; rejects with its stderr otherwise. */
+  /** Resolves when the process exits with status 0; otherwise rejects with its stderr. */
   readonly ended: Promise<void>;
 
   static async start<Report>(file: string, args: readonly string[], connectString: string): Promise<Worker<Report>> {
@@ -29,10 +29,10 @@ export class Worker<Report> implements AsyncDisposable {
     this.ended.catch(() => {});
   }
 
-  /** Rejects if the process ends before that has settled: with its stderr, if it has failed. */
+  /** Waits for `other`, but rejects if the process exits first (with its stderr if it failed). */
   async outlives<T>(other: Promise<T>): Promise<T> {
     const end = this.ended.then((): never => {
-      throw new Error("the process has ended too early");
+      throw new Error("the process exited too early");
     });
     return Promise.race([other, end]);
   }
@@ -41,7 +41,7 @@ export class Worker<Report> implements AsyncDisposable {
     this.#child.kill(signal);
   }
 
-  /** SIGSTOP: not one instruction more until `thaw()`. */
+  /** Suspends the process with SIGSTOP until `thaw()`. */
   freeze(): void {
     this.signal("SIGSTOP");
   }

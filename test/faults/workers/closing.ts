@@ -1,6 +1,7 @@
 /**
- * A process of close.test.ts: connects, does a bit of everything, and when it gets SIGUSR2 waits for the state it is told, asks for much
- * more, closes in the middle of that, three times over, and ends by itself.
+ * The worker of close.test.ts. Connects and sets up znodes, watches and locks. On SIGUSR2 it waits for the given state,
+ * starts many requests, and closes the client three times concurrently while they are pending. It must then exit on its
+ * own.
  */
 import { argv, env } from "node:process";
 import { connect } from "@quorate/core";
@@ -11,9 +12,9 @@ export type Report =
   | { readonly kind: "prepared"; readonly session: string }
   | {
       readonly kind: "closed";
-      /** How each kind of request ended: error codes with their outcome, or `done`. */
+      /** The results of each kind of request: error codes with their outcome, or `done`. */
       readonly endings: Readonly<Record<string, readonly string[]>>;
-      /** What has not ended. */
+      /** The requests that have not settled. */
       readonly open: readonly string[];
     };
 
@@ -22,7 +23,7 @@ const [root = "", state = "", sessionTimeoutMs = "", closeMs = ""] = argv.slice(
 const endings: Record<string, string[]> = {};
 const open: string[] = [];
 
-function follow(name: string, promise: Promise<unknown>): void {
+function track(name: string, promise: Promise<unknown>): void {
   open.push(name);
   void promise
     .then(
@@ -47,33 +48,33 @@ await client.create(`${root}/ephemeral`, "", { mode: "ephemeral" });
 const mutex = new Mutex(client, `${root}-lock`);
 const lease = await mutex.acquire();
 const watches = [client.watch(root), client.watch(root, { mode: "recursive" }), client.watch(`${root}/missing`)];
-for (const watch of watches) follow("watch", readAll(watch));
+for (const watch of watches) track("watch", readAll(watch));
 await Promise.all(watches.map(({ ready }) => ready));
-follow("states", readAll(client.states()));
-follow("acquire", mutex.acquire());
+track("states", readAll(client.states()));
+track("acquire", mutex.acquire());
 const go = new Promise((resolve) => process.once("SIGUSR2", resolve));
 console.log(JSON.stringify({ kind: "prepared", session: String(client.session.id) } satisfies Report));
 await go;
 
 for await (const now of client.states()) if (now === state) break;
 for (let count = 0; count < 100; count++) {
-  follow("create", client.create(`${root}/${count}`));
-  follow("ephemeral", client.create(`${root}/e-`, "", { mode: "ephemeral-sequential", protected: count % 2 === 0 }));
+  track("create", client.create(`${root}/${count}`));
+  track("ephemeral", client.create(`${root}/e-`, "", { mode: "ephemeral-sequential", protected: count % 2 === 0 }));
 }
-follow("read", client.get(root));
-follow("bounded read", client.get(root, { timeoutMs: 60_000 }));
-follow("pinned", client.session.set(root, "1", { version: 0 }));
+track("read", client.get(root));
+track("bounded read", client.get(root, { timeoutMs: 60_000 }));
+track("pinned", client.session.set(root, "1", { version: 0 }));
 if (client.capabilities.has("transactions")) {
-  follow("transaction", client.transaction().create(`${root}/transacted`).commit());
+  track("transaction", client.transaction().create(`${root}/transacted`).commit());
 }
-follow("late acquire", new Mutex(client, `${root}-late`).acquire());
-follow("release", lease.release());
+track("late acquire", new Mutex(client, `${root}-late`).acquire());
+track("release", lease.release());
 await Promise.all([client.close({ timeoutMs: Number(closeMs) }), client.close(), client[Symbol.asyncDispose]()]);
 await client.close();
-follow("after", client.get(root));
-follow("after", client.create(`${root}/after`));
-follow("after", mutex.acquire());
-follow("after", client.whenConnected());
-follow("watch", readAll(client.watch(root)));
+track("after", client.get(root));
+track("after", client.create(`${root}/after`));
+track("after", mutex.acquire());
+track("after", client.whenConnected());
+track("watch", readAll(client.watch(root)));
 await new Promise((resolve) => setImmediate(resolve));
 console.log(JSON.stringify({ kind: "closed", endings, open } satisfies Report));

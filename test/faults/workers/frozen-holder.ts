@@ -1,6 +1,6 @@
 /**
- * The process that freeze.test.ts stops while it holds a lock. Tells every 20 ms, one JSON line each, whether it believes to hold it; when
- * it does not any more it tries a fenced write all the same, takes the lock once more, and ends by itself.
+ * The worker that freeze.test.ts suspends while it holds a lock. Every 20 ms it reports whether its lease is held. Once
+ * it is not, the worker attempts a fenced write anyway, acquires the lock again, and exits.
  */
 import { argv, env } from "node:process";
 import { connect, type Lease } from "@quorate/core";
@@ -9,14 +9,14 @@ import { driverOfRun } from "../../support/by-driver/driver-of-run.ts";
 
 export type Report =
   | { readonly kind: "acquired"; readonly token: string; readonly session: string }
-  /** `at`: `performance.now()` before the look at the lease. */
-  | { readonly kind: "belief"; readonly at: number; readonly isHeld: boolean }
-  /** Error codes; null for what succeeded. */
+  /** `at` is `performance.now()` just before the lease was checked. */
+  | { readonly kind: "check"; readonly at: number; readonly isHeld: boolean }
+  /** Error codes, or null if the write succeeded. */
   | { readonly kind: "refused"; readonly fenced: string | null; readonly pinned: string | null };
 
 const [lockPath = "", guardedPath = ""] = argv.slice(2);
 
-function tell(report: Report): void {
+function print(report: Report): void {
   console.log(JSON.stringify(report));
 }
 
@@ -43,7 +43,7 @@ const mutex = new Mutex(client, lockPath);
 
 async function acquire(): Promise<Lease> {
   const lease = await mutex.acquire();
-  tell({ kind: "acquired", token: String(lease.fencingToken), session: String(client.session.id) });
+  print({ kind: "acquired", token: String(lease.fencingToken), session: String(client.session.id) });
   return lease;
 }
 
@@ -52,15 +52,15 @@ const { session } = client;
 await new Promise<void>((resolve) => {
   const timer = setInterval(() => {
     const at = performance.now();
-    const belief = isHeld(lease);
-    tell({ kind: "belief", at, isHeld: belief });
-    if (belief) return;
+    const isStillHeld = isHeld(lease);
+    print({ kind: "check", at, isHeld: isStillHeld });
+    if (isStillHeld) return;
     clearInterval(timer);
     resolve();
   }, 20);
 });
 const fenced = codeOf(lease.transaction().set(guardedPath, "stale").commit());
 const pinned = codeOf(session.set(guardedPath, "stale"));
-tell({ kind: "refused", fenced: await fenced, pinned: await pinned });
+print({ kind: "refused", fenced: await fenced, pinned: await pinned });
 await lease.release();
 await (await acquire()).release();

@@ -6,11 +6,11 @@ import { loadBinding } from "../../../packages/native/src/binding/load-binding.t
 import { NativeConnection } from "../../../packages/native/src/connection/native-connection.ts";
 
 /**
- * The driver over the real binding but for some members of each C client: what no server can make it do.
+ * The native driver with some members of each C client overridden, to provoke behaviour that no server can.
  *
- * @param alter members to have in place of the C client's own
+ * @param alter returns the members to override
  */
-export function altered(alter: (handle: Handle) => Partial<Handle>, transport: Transport = netTransport): Driver {
+export function withOverrides(alter: (handle: Handle) => Partial<Handle>, transport: Transport = netTransport): Driver {
   const Real = loadBinding();
   const binding = function binding(): Handle {
     const handle = new Real();

@@ -1,29 +1,29 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { ConnectRequest, ConnectResponse, FrameDecoder, OpCode, Reader, Writer } from "@quorate/protocol";
 
-/** Sends a frame: any xid, any code, any body. */
-export type Say = (xid: number, errorCode?: number, body?: Uint8Array) => void;
+/** Sends a response with an arbitrary xid, error code and body. */
+export type Reply = (xid: number, errorCode?: number, body?: Uint8Array) => void;
 
-export interface Asked {
+export interface ReceivedRequest {
   readonly xid: number;
-  /** On the wire. */
+  /** The opcode. */
   readonly type: number;
-  readonly say: Say;
+  readonly reply: Reply;
   readonly socket: Socket;
 }
 
-export interface Manners {
-  /** Granted to everyone, milliseconds. Default 6 000. */
+export interface ScriptOptions {
+  /** The timeout granted to every session. Default 6,000. */
   readonly sessionTimeoutMs?: number;
-  readonly answer: (asked: Asked) => void;
+  readonly respond: (request: ReceivedRequest) => void;
 }
 
-/** A znode's stat on the wire. */
+/** The encoded size of a stat. */
 const statBytes = 68;
 
-/** A server that opens a session for every client and tells its version, and then answers as the test wants. */
-export class OddServer implements AsyncDisposable {
-  /** Of every connection's handshake. */
+/** A fake server that handles the handshake and the version probe, and leaves all other responses to the test. */
+export class ScriptedTcpServer implements AsyncDisposable {
+  /** The ConnectRequest of every connection. */
   readonly handshakes: ConnectRequest[] = [];
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -33,12 +33,12 @@ export class OddServer implements AsyncDisposable {
     this.#server = server;
   }
 
-  static async start(manners: Manners): Promise<OddServer> {
+  static async start(options: ScriptOptions): Promise<ScriptedTcpServer> {
     const server = createServer();
-    const odd = new OddServer(server);
-    server.on("connection", (socket) => odd.#serve(socket, manners));
+    const scripted = new ScriptedTcpServer(server);
+    server.on("connection", (socket) => scripted.#serve(socket, options));
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    return odd;
+    return scripted;
   }
 
   get connectString(): string {
@@ -51,7 +51,7 @@ export class OddServer implements AsyncDisposable {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  #serve(socket: Socket, { sessionTimeoutMs: timeOut = 6000, answer }: Manners): void {
+  #serve(socket: Socket, { sessionTimeoutMs: timeOut = 6000, respond }: ScriptOptions): void {
     this.#sockets.add(socket);
     socket.on("error", () => {}).on("close", () => this.#sockets.delete(socket));
     const decoder = new FrameDecoder();
@@ -60,7 +60,7 @@ export class OddServer implements AsyncDisposable {
       writer.frame(() => fill(writer));
       socket.write(writer.take());
     };
-    const say: Say = (xid, errorCode = 0, body = new Uint8Array(0)) => {
+    const reply: Reply = (xid, errorCode = 0, body = new Uint8Array(0)) => {
       const head = Buffer.alloc(20);
       head.writeInt32BE(16 + body.length, 0);
       head.writeInt32BE(xid, 4);
@@ -81,9 +81,9 @@ export class OddServer implements AsyncDisposable {
         return;
       }
       const [xid, type] = [reader.int(), reader.int()];
-      // Before it uses a connection, a client asks whether the server is of 3.5 or newer.
-      if (type === OpCode.exists && reader.string() === "/zookeeper/config") say(xid, 0, new Uint8Array(statBytes));
-      else answer({ xid, type, say, socket });
+      // The driver's probe for version 3.5 or newer.
+      if (type === OpCode.exists && reader.string() === "/zookeeper/config") reply(xid, 0, new Uint8Array(statBytes));
+      else respond({ xid, type, reply, socket });
     };
     socket.on("data", (chunk) => decoder.push(chunk, onFrame));
   }

@@ -9,12 +9,12 @@ export interface Ended {
   readonly status: number | undefined;
   /** Such as SIGABRT. */
   readonly signal: NodeJS.Signals | undefined;
-  /** What it printed, a JSON value a line. */
+  /** The JSON lines that the process printed. */
   readonly reports: readonly unknown[];
   readonly stderr: string;
 }
 
-/** Runs `workers/provoke.ts` in a process of its own, which the fault may kill, until it has ended. */
+/** Runs `workers/provoke.ts` in a child process, which the bug may crash, and waits for it to exit. */
 export async function provoke(fault: string, by: "driver" | "binding", connectString: string): Promise<Ended> {
   const path = await bundled(new URL("../workers/provoke.ts", import.meta.url));
   const child = spawn(execPath, ["--expose-gc", path, fault, by, connectString], {

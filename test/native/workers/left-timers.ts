@@ -1,4 +1,6 @@
-/** Connects, asks and closes, and then prints the origin of each timer that is still set. `left-timers.ts <connect string>` */
+/**
+ * Connects, sends a request, closes, and prints the origin of each remaining timer. `left-timers.ts <connect string>`
+ */
 import { createHook } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { connect } from "@quorate/core";

@@ -1,6 +1,6 @@
 /**
- * A process that provokes one fault of the npm package `zookeeper`, by the driver over it or by the bare binding, and tells what came of
- * it. Where the fault ends the process, nothing is told.
+ * Provokes one bug of the npm package `zookeeper`, through the driver or the bare binding, and prints the result. It
+ * prints nothing if the bug crashes the process.
  *
  *   provoke.ts <fault> driver|binding <connect string>
  */
@@ -38,7 +38,7 @@ interface Zk extends NodeJS.EventEmitter {
   a_get_acl(path: string, done: Done): number;
 }
 
-/** The bare binding, connected unless the server is not there. */
+/** Creates a bare C client and, unless `waits` is false, waits for it to connect. */
 async function bare(options: { readonly servers?: string; readonly waits?: boolean } = {}): Promise<Zk> {
   const Zookeeper = createRequire(import.meta.url)("zookeeper") as new (config: object) => Zk;
   const { servers = connectString, waits = true } = options;
@@ -54,10 +54,10 @@ function driven(options: ConnectOptions = {}): Promise<Client> {
   return connect(connectString, { driver: native(), sessionTimeoutMs: 6000, retry: false, ...options });
 }
 
-/** More than a socket takes at once, also while the other end reads. */
+/** More than a socket accepts in one write, even while the other end is reading. */
 const largeBytes = 32_000_000;
 
-function tell(report: object): void {
+function print(report: object): void {
   console.log(JSON.stringify(report));
 }
 
@@ -65,8 +65,8 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** What a promise comes to, if it comes to anything in time. */
-async function fate(promise: Promise<unknown>, withinMs: number): Promise<string> {
+/** Returns "done", the error code, or "nothing" if the promise does not settle in time. */
+async function outcome(promise: Promise<unknown>, withinMs: number): Promise<string> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<string>((resolve) => {
     timer = setTimeout(resolve, withinMs, "nothing");
@@ -80,12 +80,12 @@ async function fate(promise: Promise<unknown>, withinMs: number): Promise<string
   return first;
 }
 
-/** Asks until no answer comes. */
+/** Repeats a request until it gets no response. */
 async function untilFrozen(ask: () => Promise<unknown>): Promise<void> {
-  while ((await fate(ask(), 500)) !== "nothing");
+  while ((await outcome(ask(), 500)) !== "nothing");
 }
 
-/** Whether timers go on while `work` is done. */
+/** Whether timers keep firing while `work` runs. */
 async function ticksDuring(work: () => unknown): Promise<boolean> {
   let ticks = 0;
   const timer = setInterval(() => ticks++, 10);
@@ -102,25 +102,25 @@ async function setUp<T>(work: (client: Client) => Promise<T>): Promise<T> {
 type Scenario = { readonly driver: () => Promise<void>; readonly binding: () => Promise<void> };
 
 const scenarios: Readonly<Record<string, Scenario>> = {
-  "a large answer in small segments": {
+  "a large response in small segments": {
     async driver() {
       const client = await driven();
       const { data } = await client.get("/large");
-      tell({ bytes: data?.length, state: client.state, isSameSession: client.session.id === 0x1234n });
+      print({ bytes: data?.length, state: client.state, isSameSession: client.session.id === 0x1234n });
       process.exit(0);
     },
     async binding() {
       const zk = await bare();
       const code = await new Promise<number>((resolve) => zk.a_get("/large", false, resolve));
-      tell({ code });
+      print({ code });
       process.exit(0);
     },
   },
   "get_acl on a missing node": {
     async driver() {
       const client = await driven();
-      tell({
-        fate: await fate(client.getAcl("/missing"), 5000),
+      print({
+        outcome: await outcome(client.getAcl("/missing"), 5000),
         alive: (await client.exists("/missing")) === undefined,
       });
       await client.close();
@@ -130,7 +130,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       await new Promise((resolve) => zk.a_get_acl("/missing", resolve));
     },
   },
-  "two watchers due, and the first closes": {
+  "closing the client from one of two triggered watchers": {
     async driver() {
       const client = await driven();
       await setUp((other) => other.transaction().create("/w1").create("/w2").commit());
@@ -146,12 +146,12 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       const following = watches.map((watch) => follow(watch));
       await setUp((other) => other.transaction().set("/w1", "1").set("/w2", "1").commit());
       await Promise.all(following.map((each) => each.catch(() => {})));
-      tell({ isTold: events > 0, state: client.state });
+      print({ isNotified: events > 0, state: client.state });
     },
     async binding() {
       const zk = await bare();
       await setUp((other) => other.transaction().create("/w1").create("/w2").commit());
-      // Of one znode, so that one event is due to both.
+      // Both watch the same znode, so one event triggers both.
       const watch = (): Promise<unknown> => new Promise((resolve) => zk.aw_exists("/w1", () => zk.close(), resolve));
       await Promise.all([watch(), watch()]);
       await setUp((other) => other.transaction().set("/w1", "1").set("/w2", "1").commit());
@@ -172,7 +172,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       }
       await setUp((other) => other.set("/w", "1"));
       while (events < 2) await pause(10);
-      tell({ events });
+      print({ events });
       for (const client of clients) await client.close();
     },
     async binding() {
@@ -187,7 +187,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   },
   "a version that is a BigInt": {
     async driver() {
-      // Past the client, which checks it as well.
+      // Bypass the client, which validates the version too.
       let session: DriverSession | undefined;
       const { name, capabilities, open } = native();
       const opened = (...given: Parameters<Driver["open"]>): DriverSession => {
@@ -196,7 +196,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       };
       const client = await driven({ driver: { name, capabilities, open: opened } });
       const version = 1n as unknown as number;
-      tell({ fate: await fate(session?.request({ op: "delete", path: "/x", version }) ?? pause(0), 5000) });
+      print({ outcome: await outcome(session?.request({ op: "delete", path: "/x", version }) ?? pause(0), 5000) });
       await client.close();
     },
     async binding() {
@@ -204,17 +204,17 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       zk.a_delete_("/x", 1n, () => {});
     },
   },
-  "an answer nobody asked for": {
+  "an unsolicited response": {
     async driver() {
       const client = await driven();
       const states: string[] = [];
       for await (const state of client.states()) {
         states.push(state);
-        // The server's stray answer comes behind that to this.
+        // The server sends its unsolicited response after the response to this request.
         if (states.length === 1) client.exists("/x").catch(() => {});
         if (states.length >= 3) break;
       }
-      tell({ states });
+      print({ states });
       process.exit(0);
     },
     async binding() {
@@ -223,68 +223,68 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       await pause(3000);
     },
   },
-  "an answer that cannot be decoded": {
+  "a malformed response": {
     async driver() {
       const client = await driven();
-      tell({ fate: await fate(client.get("/x"), 5000) });
+      print({ outcome: await outcome(client.get("/x"), 5000) });
       process.exit(0);
     },
     async binding() {
       const zk = await bare();
-      const answered = new Promise((resolve) => zk.a_get("/x", false, (...answer) => resolve(tell({ answer }))));
-      tell({ fate: await fate(answered, 3000) });
+      const responded = new Promise((resolve) => zk.a_get("/x", false, (...respond) => resolve(print({ respond }))));
+      print({ outcome: await outcome(responded, 3000) });
       process.exit(0);
     },
   },
-  "a request that the socket does not take at once": {
+  "a request larger than the socket buffer": {
     async driver() {
       const client = await driven({ maxRequestBytes: 2 * largeBytes });
-      // Asked from within its callback, the C client would go on by itself.
+      // Wait, because the C client would flush a request made from within its own callback without help.
       await pause(300);
-      tell({ fate: await fate(client.set("/large", new Uint8Array(largeBytes)), 5000) });
+      print({ outcome: await outcome(client.set("/large", new Uint8Array(largeBytes)), 5000) });
       process.exit(0);
     },
     async binding() {
       const zk = await bare();
       await pause(300);
-      const answered = new Promise((resolve) => zk.a_set("/large", new Uint8Array(largeBytes), -1, resolve));
-      tell({ fate: await fate(answered, 5000) });
+      const responded = new Promise((resolve) => zk.a_set("/large", new Uint8Array(largeBytes), -1, resolve));
+      print({ outcome: await outcome(responded, 5000) });
       process.exit(0);
     },
   },
-  "a refused credential": {
+  "a rejected credential": {
     async driver() {
       const client = await driven();
       let refused = "";
       const isTicking = await ticksDuring(async () => {
-        refused = await fate(client.addAuth({ scheme: "nosuch", credential: "secret" }), 5000);
+        refused = await outcome(client.addAuth({ scheme: "nosuch", credential: "secret" }), 5000);
         await pause(500);
       });
-      tell({ refused, isTicking });
+      print({ refused, isTicking });
       await client.close();
     },
     async binding() {
       const zk = await bare();
       zk.add_auth("nosuch", "secret", () => {});
       zk.a_exists("/", false, (code) => {
-        tell({ code });
+        print({ code });
         process.exit(0);
       });
     },
   },
-  "a name that DNS does not know": {
+  "an unknown host name": {
     async driver() {
       const isTicking = await ticksDuring(async () => {
         const failed = await connect("no-such-host.invalid:2181", { driver: native(), connectTimeoutMs: 1500 }).catch(
           (error: QuorateError) => error,
         );
-        tell({ code: (failed as QuorateError).code });
+        print({ code: (failed as QuorateError).code });
       });
-      tell({ isTicking });
+      print({ isTicking });
     },
     async binding() {
       const zk = await bare({ servers: "no-such-host.invalid:2181", waits: false });
-      tell({ fate: await fate(once(zk, "close"), 3000), state: zk.state });
+      print({ outcome: await outcome(once(zk, "close"), 3000), state: zk.state });
       process.exit(0);
     },
   },
@@ -293,7 +293,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       const failed = await connect(connectString, { driver: native(), connectTimeoutMs: 1500 }).catch(
         (error: QuorateError) => error,
       );
-      tell({
+      print({
         code: (failed as QuorateError).code,
         says: new RegExp(`${connectString} .*ECONNREFUSED`).test((failed as Error).message),
       });
@@ -301,7 +301,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     async binding() {
       const zk = await bare({ waits: false });
       const any = Promise.race(["connect", "connecting", "close", "error"].map((event) => once(zk, event)));
-      tell({ fate: await fate(any, 3000) });
+      print({ outcome: await outcome(any, 3000) });
       process.exit(0);
     },
   },
@@ -309,32 +309,32 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     async driver() {
       const client = await driven();
       await untilFrozen(() => client.get("/freezing"));
-      tell({ isTicking: await ticksDuring(() => client.close()), state: client.state });
+      print({ isTicking: await ticksDuring(() => client.close()), state: client.state });
     },
     async binding() {
       const zk = await bare();
       await untilFrozen(() => new Promise((resolve) => zk.a_get("/freezing", false, resolve)));
-      tell({ isTicking: await ticksDuring(() => zk.close()) });
+      print({ isTicking: await ticksDuring(() => zk.close()) });
     },
   },
-  "closing twice, and calls afterwards": {
+  "using a client that was closed twice": {
     async driver() {
       const client = await driven();
       const { session } = client;
       const pending = Array.from({ length: 200 }, (_, index) => client.create(`/many-${index}`));
-      const fates = pending.map((each) => fate(each, 5000));
+      const outcomes = pending.map((each) => outcome(each, 5000));
       await Promise.all([client.close(), client.close()]);
       await client.close();
-      const settled = await Promise.all(fates);
-      tell({ unsettled: settled.filter((each) => each === "nothing").length, kinds: [...new Set(settled)].sort() });
-      tell({ after: [await fate(client.get("/x"), 5000), await fate(session.get("/x"), 5000)] });
+      const settled = await Promise.all(outcomes);
+      print({ unsettled: settled.filter((each) => each === "nothing").length, kinds: [...new Set(settled)].sort() });
+      print({ after: [await outcome(client.get("/x"), 5000), await outcome(session.get("/x"), 5000)] });
     },
     async binding() {
       const zk = await bare();
       zk.close();
       zk.close();
       const after = new Promise((resolve) => zk.a_exists("/x", false, resolve));
-      tell({ after: await fate(after, 2000) });
+      print({ after: await outcome(after, 2000) });
       process.exit(0);
     },
   },
@@ -343,21 +343,21 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       const client = await driven({ sessionTimeoutMs: 1000 });
       const { session } = client;
       holdEventLoop(3000);
-      // Before anything else had a chance to run.
-      tell({ isStillValid: performance.now() < session.validUntil });
+      // Check synchronously, before any timer or I/O callback has run.
+      print({ isStillValid: performance.now() < session.validUntil });
       await new Promise((resolve) => session.signal.addEventListener("abort", resolve, { once: true }));
       const next = await client.whenConnected();
-      tell({ isNew: next.id !== session.id });
+      print({ isNew: next.id !== session.id });
       await client.close();
     },
     async binding() {
       const zk = await bare();
       holdEventLoop(7000);
-      tell({ state: zk.state });
+      print({ state: zk.state });
       process.exit(0);
     },
   },
-  "an event loop blocked for two thirds of the session's time": {
+  "an event loop blocked for two thirds of the session timeout": {
     async driver() {
       const client = await driven({ sessionMarginMs: 500 });
       const states: string[] = [];
@@ -367,18 +367,18 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       await client.exists("/");
       holdEventLoop(4200);
       await client.exists("/");
-      tell({ states });
+      print({ states });
       await client.close();
     },
     async binding() {
       const zk = await bare();
-      const told = Promise.race(["connecting", "close"].map((event) => once(zk, event).then(() => event)));
+      const firstEvent = Promise.race(["connecting", "close"].map((event) => once(zk, event).then(() => event)));
       holdEventLoop(4200);
-      tell({ told: await told });
+      print({ event: await firstEvent });
       process.exit(0);
     },
   },
-  "watch functions that are kept": {
+  "releasing watch callbacks": {
     async driver() {
       const client = await driven();
       await setUp((other) => other.create("/w"));
@@ -390,8 +390,8 @@ const scenarios: Readonly<Record<string, Scenario>> = {
         await watch.close();
         await setUp((other) => other.set("/w", String(round)));
       }
-      // The last one may still be in a register.
-      tell({ areKept: (await stillThere(kept)) > 1 });
+      // The last watch may still be referenced from a register.
+      print({ areKept: (await countAlive(kept)) > 1 });
       await client.close();
     },
     async binding() {
@@ -405,7 +405,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
           zk.aw_exists("/w", watcher, () => void setUp((other) => other.set("/w", String(round))));
         });
       }
-      tell({ areKept: (await stillThere(kept)) > 1 });
+      print({ areKept: (await countAlive(kept)) > 1 });
       process.exit(0);
     },
   },
@@ -419,7 +419,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
         native();
       } catch (error) {
         const { code, message } = error as QuorateError;
-        tell({ code, message });
+        print({ code, message });
       }
     },
     async binding() {
@@ -434,7 +434,7 @@ async function inThread(what: string): Promise<void> {
   await once(thread, "exit");
 }
 
-async function stillThere(refs: readonly WeakRef<object>[]): Promise<number> {
+async function countAlive(refs: readonly WeakRef<object>[]): Promise<number> {
   for (let turn = 0; turn < 10; turn++) {
     await pause(20);
     (globalThis as { gc?: () => void }).gc?.();

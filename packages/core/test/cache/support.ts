@@ -9,7 +9,7 @@ export function cached(path: string, czxid = 1, mzxid = czxid, mtime = 0): Cache
   return { path, data: null, stat: { ...stat({ czxid, mzxid }), mtime: BigInt(mtime) } };
 }
 
-/** What the caches of one client share. */
+/** The dependencies that the caches of one client share. */
 export function sharedBy(hub: WatchHub): Pick<CacheReader, "watch" | "aclPoller" | "logger"> {
   return { watch: (path, options) => hub.watch(path, options), aclPoller: new AclPoller(), logger: silentLogger };
 }
