@@ -36,27 +36,33 @@ const releases: readonly (readonly [string, ServerVersion])[] = [
   ["3.9.6", "3.7"],
 ];
 
-test.each(releases)("the client detects the version of a %s server before the first request", async (version, known) => {
-  await serve(version, async ({ client }) => {
-    expect(client.serverVersion).toBe(known);
-    expect(client.capabilities.has("transactions")).toBe(true);
-    expect(client.capabilities.has("create2")).toBe(known >= "3.5");
-    expect(client.capabilities.has("persistent-watches")).toBe(known >= "3.6");
-    expect(client.capabilities.has("who-am-i")).toBe(known >= "3.7");
-  });
-});
+test.each(releases)(
+  "the client detects the version of a %s server before the first request",
+  async (version, known) => {
+    await serve(version, async ({ client }) => {
+      expect(client.serverVersion).toBe(known);
+      expect(client.capabilities.has("transactions")).toBe(true);
+      expect(client.capabilities.has("create2")).toBe(known >= "3.5");
+      expect(client.capabilities.has("persistent-watches")).toBe(known >= "3.6");
+      expect(client.capabilities.has("who-am-i")).toBe(known >= "3.7");
+    });
+  },
+);
 
-test.each(releases)("on %s the first watch does not fail the creates in flight, and reports changes", async (version) => {
-  await serve(version, async ({ client }) => {
-    await client.create("/jobs");
-    const creating = Array.from({ length: 20 }, (_, index) => client.create(`/jobs/${index}`));
-    const watch = client.watch("/jobs", { mode: "recursive" });
-    creating.push(client.create("/jobs/last"));
-    await Promise.all([...creating, watch.ready]);
-    await client.set("/jobs/last", "done");
-    for await (const event of watch) if (event.type === "dataChanged" && event.path === "/jobs/last") break;
-  });
-});
+test.each(releases)(
+  "on %s the first watch does not fail the creates in flight, and reports changes",
+  async (version) => {
+    await serve(version, async ({ client }) => {
+      await client.create("/jobs");
+      const creating = Array.from({ length: 20 }, (_, index) => client.create(`/jobs/${index}`));
+      const watch = client.watch("/jobs", { mode: "recursive" });
+      creating.push(client.create("/jobs/last"));
+      await Promise.all([...creating, watch.ready]);
+      await client.set("/jobs/last", "done");
+      for await (const event of watch) if (event.type === "dataChanged" && event.path === "/jobs/last") break;
+    });
+  },
+);
 
 test.each(releases)("on %s create() returns the znode's stat", async (version) => {
   await serve(version, async ({ client }) => {
@@ -90,7 +96,11 @@ test("a feature that the server lacks rejects with the required version, without
     };
     await expectUnsupported(client.create("/t", null, { ttlMs: 1000 }), "ttl", "3.5");
     await expectUnsupported(client.create("/c", null, { mode: "container" }), "containers", "3.5");
-    await expectUnsupported(client.transaction().create("/c", null, { mode: "container" }).commit(), "containers", "3.5");
+    await expectUnsupported(
+      client.transaction().create("/c", null, { mode: "container" }).commit(),
+      "containers",
+      "3.5",
+    );
     await expectUnsupported(client.whoAmI(), "who-am-i", "3.7");
     await expectUnsupported(client.ephemerals(), "ephemerals", "3.6");
     await expectUnsupported(client.countDescendants("/"), "count-descendants", "3.6");

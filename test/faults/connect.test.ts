@@ -5,9 +5,9 @@ import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { BadServers, type Fault } from "./support/bad-servers.ts";
 import { ending, statesOf } from "./support/follow.ts";
+import { InjectingProxy } from "./support/injecting-proxy.ts";
 import { Routes } from "./support/routes.ts";
 import { membersServing } from "./support/server-view.ts";
-import { InjectingProxy } from "./support/ventriloquist.ts";
 import { Worker } from "./support/worker.ts";
 import type { Report } from "./workers/failing-connect.ts";
 
@@ -122,23 +122,20 @@ function bytesOf(hex: string): Buffer {
   return Buffer.from(hex.replaceAll(" ", ""), "hex");
 }
 
-test.each(malformedFrames)(
-  "the client reconnects and keeps its session after receiving %s",
-  async (_, hex) => {
-    const [member] = ensemble.members;
-    await using proxy = await InjectingProxy.listen(member?.proxy.port ?? 0);
-    await using client = await connect(proxy.connectString, { sessionTimeoutMs: 10_000 });
-    const { id } = client.session;
-    const states = statesOf(client);
-    proxy.inject(bytesOf(hex));
-    await eventually(() => states.includes("suspended"));
-    await client.whenConnected();
-    expect(await client.exists("/")).toBeDefined();
-    expect(client.session.id).toBe(id);
-    expect(states).toEqual(["connected", "suspended", "connected"]);
-    expect(await membersServing(ensemble, id)).toEqual([member?.id]);
-  },
-);
+test.each(malformedFrames)("the client reconnects and keeps its session after receiving %s", async (_, hex) => {
+  const [member] = ensemble.members;
+  await using proxy = await InjectingProxy.listen(member?.proxy.port ?? 0);
+  await using client = await connect(proxy.connectString, { sessionTimeoutMs: 10_000 });
+  const { id } = client.session;
+  const states = statesOf(client);
+  proxy.inject(bytesOf(hex));
+  await eventually(() => states.includes("suspended"));
+  await client.whenConnected();
+  expect(await client.exists("/")).toBeDefined();
+  expect(client.session.id).toBe(id);
+  expect(states).toEqual(["connected", "suspended", "connected"]);
+  expect(await membersServing(ensemble, id)).toEqual([member?.id]);
+});
 
 test("the client ignores a watch event of an unknown type", async () => {
   const [member] = ensemble.members;

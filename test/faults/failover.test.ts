@@ -64,94 +64,98 @@ test.each([
   ["stop", "leader"],
   ["pause", "follower"],
   ["pause", "leader"],
-] as const)("after %s of the %s that it is connected to, a client keeps its session, watches and reads", async (verb, role) => {
-  const member = await idOf(ensemble, role);
-  // Election time depends on the machine. The client detects a paused server by its silence, long before this timeout.
-  await using client = await connectTo(member, 20_000);
-  await using observer = await connectToOthers(member);
-  const { id } = client.session;
-  const states = statesOf(client);
-  const root = `/${verb}-${role}`;
-  await client.create(root, "");
-  await client.create(`${root}/node`, "0");
-  await client.create(`${root}/written`, "0");
-  await client.create(`${root}/mine`, "", { mode: "ephemeral" });
-  const watches = [
-    client.watch(`${root}/node`),
-    client.watch(root, { mode: "children" }),
-    client.watch(root, { mode: "recursive" }),
-  ] as const;
-  const [node, children, recursive] = [eventsOf(watches[0]), eventsOf(watches[1]), eventsOf(watches[2])];
-  await Promise.all(watches.map(({ ready }) => ready));
-  expect(await membersServing(ensemble, id)).toEqual([member]);
-  await observer.set(`${root}/node`, "1");
-  await eventually(() => recursive.length > 0 && node.length > 0);
-  expect(recursive).toEqual([`dataChanged ${root}/node`]);
+] as const)(
+  "after %s of the %s that it is connected to, a client keeps its session, watches and reads",
+  async (verb, role) => {
+    const member = await idOf(ensemble, role);
+    // Election time depends on the machine. The client detects a paused server by its silence, long before this timeout.
+    await using client = await connectTo(member, 20_000);
+    await using observer = await connectToOthers(member);
+    const { id } = client.session;
+    const states = statesOf(client);
+    const root = `/${verb}-${role}`;
+    await client.create(root, "");
+    await client.create(`${root}/node`, "0");
+    await client.create(`${root}/written`, "0");
+    await client.create(`${root}/mine`, "", { mode: "ephemeral" });
+    const watches = [
+      client.watch(`${root}/node`),
+      client.watch(root, { mode: "children" }),
+      client.watch(root, { mode: "recursive" }),
+    ] as const;
+    const [node, children, recursive] = [eventsOf(watches[0]), eventsOf(watches[1]), eventsOf(watches[2])];
+    await Promise.all(watches.map(({ ready }) => ready));
+    expect(await membersServing(ensemble, id)).toEqual([member]);
+    await observer.set(`${root}/node`, "1");
+    await eventually(() => recursive.length > 0 && node.length > 0);
+    expect(recursive).toEqual([`dataChanged ${root}/node`]);
 
-  const writing = writer(client, `${root}/written`);
-  routes.mode = "refuse";
-  await ensemble[verb](member);
-  await ensemble.ready();
-  await eventually(() => observer.set(`${root}/node`, "while away"));
-  await eventually(async () => (await observer.exists(`${root}/away`)) ?? (await observer.create(`${root}/away`)));
-  const read = client.get(`${root}/node`);
-  await eventually(() => client.state === "suspended");
-  routes.mode = "pass";
-  expect(Buffer.from((await read).data ?? []).toString()).toBe("while away");
-  const writes = await writing.stop();
-  expect(await memberOf(ensemble, client)).not.toBe(member);
+    const writing = writer(client, `${root}/written`);
+    routes.mode = "refuse";
+    await ensemble[verb](member);
+    await ensemble.ready();
+    await eventually(() => observer.set(`${root}/node`, "while away"));
+    await eventually(async () => (await observer.exists(`${root}/away`)) ?? (await observer.create(`${root}/away`)));
+    const read = client.get(`${root}/node`);
+    await eventually(() => client.state === "suspended");
+    routes.mode = "pass";
+    expect(Buffer.from((await read).data ?? []).toString()).toBe("while away");
+    const writes = await writing.stop();
+    expect(await memberOf(ensemble, client)).not.toBe(member);
 
-  // Each watch reports the missed changes as one resync, and later changes individually.
-  for (const events of [node, children, recursive]) {
-    await eventually(() => events.some((event) => event.startsWith("resync ")));
-    expect(events.filter((event) => event.startsWith("resync "))).toHaveLength(1);
-  }
-  await Promise.all(watches.map((watch) => eventually(() => watch.current)));
-  // This sync completes after the watches are armed on the new member. That member may have lagged, so old changes may
-  // still arrive after the resync. The event for `caught-up` marks their end.
-  await client.sync(root);
-  const before = children.length;
-  await observer.create(`${root}/caught-up`);
-  await eventually(() => recursive.includes(`created ${root}/caught-up`) && children.length > before);
-  await client.sync(root);
-  const seen = [node.length, children.length, recursive.length] as const;
-  const changes: string[] = [];
-  for (let count = 1; count <= 20; count++) {
-    await observer.set(`${root}/node`, `after ${count}`);
-    await observer.create(`${root}/child-${count}`);
-    changes.push(`dataChanged ${root}/node`, `created ${root}/child-${count}`);
-  }
-  const newEvents = (): string[][] => [node.slice(seen[0]), children.slice(seen[1]), recursive.slice(seen[2])];
-  if (client.capabilities.has("persistent-watches")) {
-    await eventually(() => recursive.length - seen[2] >= changes.length && children.length > seen[1]);
-    const [ofNode, ofList, ofTree] = newEvents();
-    expect([ofNode, ofTree]).toEqual([Array(20).fill(changes[0]), changes]);
-    // Next to a recursive watch, the child list uses a one-shot watch, which may merge changes in quick succession.
-    expect(new Set(ofList)).toEqual(new Set([`childrenChanged ${root}`]));
-  } else {
-    // One-shot watches reread after each event, so they may merge changes of one type in quick succession.
-    const once = [new Set([changes[0]]), new Set([`childrenChanged ${root}`]), new Set(changes)];
-    await eventually(() => {
-      expect(newEvents().map((events) => new Set(events))).toEqual(once);
-      return true;
-    });
-  }
+    // Each watch reports the missed changes as one resync, and later changes individually.
+    for (const events of [node, children, recursive]) {
+      await eventually(() => events.some((event) => event.startsWith("resync ")));
+      expect(events.filter((event) => event.startsWith("resync "))).toHaveLength(1);
+    }
+    await Promise.all(watches.map((watch) => eventually(() => watch.current)));
+    // This sync completes after the watches are armed on the new member. That member may have lagged, so old changes may
+    // still arrive after the resync. The event for `caught-up` marks their end.
+    await client.sync(root);
+    const before = children.length;
+    await observer.create(`${root}/caught-up`);
+    await eventually(() => recursive.includes(`created ${root}/caught-up`) && children.length > before);
+    await client.sync(root);
+    const seen = [node.length, children.length, recursive.length] as const;
+    const changes: string[] = [];
+    for (let count = 1; count <= 20; count++) {
+      await observer.set(`${root}/node`, `after ${count}`);
+      await observer.create(`${root}/child-${count}`);
+      changes.push(`dataChanged ${root}/node`, `created ${root}/child-${count}`);
+    }
+    const newEvents = (): string[][] => [node.slice(seen[0]), children.slice(seen[1]), recursive.slice(seen[2])];
+    if (client.capabilities.has("persistent-watches")) {
+      await eventually(() => recursive.length - seen[2] >= changes.length && children.length > seen[1]);
+      const [ofNode, ofList, ofTree] = newEvents();
+      expect([ofNode, ofTree]).toEqual([Array(20).fill(changes[0]), changes]);
+      // Next to a recursive watch, the child list uses a one-shot watch, which may merge changes in quick succession.
+      expect(new Set(ofList)).toEqual(new Set([`childrenChanged ${root}`]));
+    } else {
+      // One-shot watches reread after each event, so they may merge changes of one type in quick succession.
+      const once = [new Set([changes[0]]), new Set([`childrenChanged ${root}`]), new Set(changes)];
+      await eventually(() => {
+        expect(newEvents().map((events) => new Set(events))).toEqual(once);
+        return true;
+      });
+    }
 
-  // Both the client and the servers agree that the session survived.
-  expect(client.session.id).toBe(id);
-  expect(states).toEqual(["connected", "suspended", "connected"]);
-  await observer.sync(root);
-  expect((await observer.exists(`${root}/mine`))?.ephemeralOwner).toBe(id);
+    // Both the client and the servers agree that the session survived.
+    expect(client.session.id).toBe(id);
+    expect(states).toEqual(["connected", "suspended", "connected"]);
+    await observer.sync(root);
+    expect((await observer.exists(`${root}/mine`))?.ephemeralOwner).toBe(id);
 
-  // Each write was applied at most once, and its result was reported correctly.
-  const unknown = writes.filter((write) => "error" in write);
-  for (const write of unknown) expect(write).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "unknown" } });
-  expect(unknown.length).toBeLessThanOrEqual(1);
-  const { version } = (await observer.exists(`${root}/written`)) ?? expect.fail("gone");
-  expect(version).toBeGreaterThanOrEqual(writes.length - unknown.length);
-  expect(version).toBeLessThanOrEqual(writes.length);
-  expect(await treeAt(client, root)).toEqual(await treeAt(observer, root));
-});
+    // Each write was applied at most once, and its result was reported correctly.
+    const unknown = writes.filter((write) => "error" in write);
+    for (const write of unknown)
+      expect(write).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "unknown" } });
+    expect(unknown.length).toBeLessThanOrEqual(1);
+    const { version } = (await observer.exists(`${root}/written`)) ?? expect.fail("gone");
+    expect(version).toBeGreaterThanOrEqual(writes.length - unknown.length);
+    expect(version).toBeLessThanOrEqual(writes.length);
+    expect(await treeAt(client, root)).toEqual(await treeAt(observer, root));
+  },
+);
 
 test("setServers() moves the session to another server", async () => {
   await using client = await connectTo(1, 9_000);

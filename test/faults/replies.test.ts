@@ -216,23 +216,20 @@ describe("a lost response to an applied request", () => {
     await alone.close();
   });
 
-  test.each(["node", "recursive"] as const)(
-    "a %s watch is still armed and reports each change once",
-    async (mode) => {
-      const path = `/armed-${mode}`;
-      await client.create(path, "0");
-      const watch = client.watch(path, { mode });
-      const events = eventsOf(watch);
-      await losing([{ op: "addWatch" }], () => watch.ready);
-      await eventually(() => watch.current);
-      const before = events.length;
-      for (let count = 1; count <= 5; count++) await observer.set(path, String(count));
-      await eventually(() => events.length - before >= 5);
-      await client.sync(path);
-      await client.exists(path);
-      expect(events.slice(before)).toEqual(Array(5).fill(`dataChanged ${path}`));
-    },
-  );
+  test.each(["node", "recursive"] as const)("a %s watch is still armed and reports each change once", async (mode) => {
+    const path = `/armed-${mode}`;
+    await client.create(path, "0");
+    const watch = client.watch(path, { mode });
+    const events = eventsOf(watch);
+    await losing([{ op: "addWatch" }], () => watch.ready);
+    await eventually(() => watch.current);
+    const before = events.length;
+    for (let count = 1; count <= 5; count++) await observer.set(path, String(count));
+    await eventually(() => events.length - before >= 5);
+    await client.sync(path);
+    await client.exists(path);
+    expect(events.slice(before)).toEqual(Array(5).fill(`dataChanged ${path}`));
+  });
 });
 
 describe("Mutex with a lost response", () => {

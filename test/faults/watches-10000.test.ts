@@ -61,7 +61,9 @@ async function watchesAtServer(): Promise<number> {
 }
 
 /** Disconnects the client while `during` runs. Returns the connections and bytes that the reconnect needed. */
-async function whileDisconnected(during: () => Promise<void>): Promise<{ readonly connections: number; readonly bytes: number }> {
+async function whileDisconnected(
+  during: () => Promise<void>,
+): Promise<{ readonly connections: number; readonly bytes: number }> {
   const { id } = client.session;
   routes.mode = "refuse";
   routes.cut();

@@ -46,10 +46,13 @@ const identities = async (client: Client): Promise<readonly string[]> =>
   (await client.whoAmI()).filter(({ authScheme }) => authScheme !== "ip").map(({ user }) => user);
 
 describe("SASL DIGEST-MD5", () => {
-  test.each(Object.keys(passwords) as (keyof typeof passwords)[])("authenticates %s with the correct password", async (user) => {
-    await using client = await connect(ensemble.connectString, { auth: as(user) });
-    expect(await client.whoAmI()).toContainEqual({ authScheme: "sasl", user });
-  });
+  test.each(Object.keys(passwords) as (keyof typeof passwords)[])(
+    "authenticates %s with the correct password",
+    async (user) => {
+      await using client = await connect(ensemble.connectString, { auth: as(user) });
+      expect(await client.whoAmI()).toContainEqual({ authScheme: "sasl", user });
+    },
+  );
 
   test("creatorAcl denies access to other users", async () => {
     await using ann = await connect(ensemble.connectString, { auth: as("ann") });

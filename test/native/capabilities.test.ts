@@ -65,7 +65,9 @@ describe("the native driver rejects with UNSUPPORTED and names the default drive
   });
 
   test("for a double barrier and a latch reset, before it creates any znode", async () => {
-    expect(await failureOf(new DoubleBarrier(client, "/gate/double", { members: 2 }).enter())).toMatchObject(unsupported);
+    expect(await failureOf(new DoubleBarrier(client, "/gate/double", { members: 2 }).enter())).toMatchObject(
+      unsupported,
+    );
     expect(await failureOf(new CountDownLatch(client, "/gate/latch", { count: 2 }).reset())).toMatchObject(unsupported);
     expect(await client.exists("/gate")).toBeUndefined();
   });
@@ -122,7 +124,7 @@ test("a LeaderLatch works with the native driver, except for proclaim()", async 
   });
 });
 
-test("the native driver distinguishes null data, empty data and the string \"null\"", async () => {
+test('the native driver distinguishes null data, empty data and the string "null"', async () => {
   for (const [data, found] of [
     [null, null],
     [undefined, null],

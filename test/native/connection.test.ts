@@ -9,8 +9,8 @@ import { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { bundled } from "../support/bundled.ts";
 import { failureOf } from "../support/failures.ts";
-import { withOverrides } from "./support/altered.ts";
-import { ScriptedTcpServer } from "./support/odd-server.ts";
+import { ScriptedTcpServer } from "./support/scripted-tcp-server.ts";
+import { withOverrides } from "./support/with-overrides.ts";
 
 test("the native driver reconnects and keeps its session after SESSION_MOVED", async () => {
   let isFirst = true;
@@ -41,7 +41,8 @@ test("a SESSION_EXPIRED response ends the native driver's session", async () => 
 test("the client closes if a ping fails because the server requires authentication", async () => {
   await using server = await ScriptedTcpServer.start({
     sessionTimeoutMs: 600,
-    respond: ({ type, xid, reply }) => reply(xid, type === OpCode.ping ? ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH : 0),
+    respond: ({ type, xid, reply }) =>
+      reply(xid, type === OpCode.ping ? ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH : 0),
   });
   await using client = await connect(server.connectString, { driver: native() });
   expect(await client.closed).toMatchObject({ code: "SESSION_CLOSED_REQUIRE_SASL_AUTH" });
@@ -120,7 +121,10 @@ test("the native driver rejects requests once 64 MiB are buffered for the server
       };
     },
   };
-  await using client = await connect(server.connectString, { driver: withOverrides(() => ({}), transport), retry: false });
+  await using client = await connect(server.connectString, {
+    driver: withOverrides(() => ({}), transport),
+    retry: false,
+  });
   queuedBytes = 64 * 1024 * 1024;
   expect(await client.exists("/a")).toBeUndefined();
   queuedBytes++;

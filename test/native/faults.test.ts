@@ -3,8 +3,8 @@ import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { refusingPort } from "../support/refusing-port.ts";
 import { addressOf } from "../support/wire.ts";
-import { type ReceivedRequest, type ScriptOptions, ScriptedTcpServer } from "./support/odd-server.ts";
 import { provoke } from "./support/run-worker.ts";
+import { type ReceivedRequest, ScriptedTcpServer, type ScriptOptions } from "./support/scripted-tcp-server.ts";
 
 /**
  * Each bug is provoked twice: with the bare binding, to show that it exists, and with the driver, to show that the
@@ -85,7 +85,12 @@ function strayOnce(): ScriptOptions {
 /** The result with the bare binding: a crash, undefined behaviour, or these reports. */
 type BindingResult = "dies" | "chance" | readonly object[];
 
-const faults: readonly [fault: string, server: () => Promise<Running>, binding: BindingResult, driver: readonly object[]][] = [
+const faults: readonly [
+  fault: string,
+  server: () => Promise<Running>,
+  binding: BindingResult,
+  driver: readonly object[],
+][] = [
   [
     "a large response in small segments",
     () => ScriptedTcpServer.start({ respond: respondSlowly }),

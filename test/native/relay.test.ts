@@ -7,8 +7,8 @@ import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { holdEventLoop } from "../support/hold-event-loop.ts";
 import { addressOf } from "../support/wire.ts";
-import { withOverrides } from "./support/altered.ts";
-import { ScriptedTcpServer } from "./support/odd-server.ts";
+import { ScriptedTcpServer } from "./support/scripted-tcp-server.ts";
+import { withOverrides } from "./support/with-overrides.ts";
 
 /** The native driver, with `by` connecting to each relay port before the C client does. */
 function withIntruder(by: (port: number) => Promise<void>): Driver {

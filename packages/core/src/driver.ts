@@ -1,4 +1,4 @@
-/** Building blocks for driver authors. Applications pass a driver to `connect()` instead. */
+/** Building blocks for driver authors. Applications only pass a driver to `connect()`. */
 
 export { allCapabilities, neededCapabilities } from "./driver/capabilities.ts";
 export type { Credential } from "./driver/driver.ts";

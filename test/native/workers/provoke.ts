@@ -231,7 +231,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     },
     async binding() {
       const zk = await bare();
-      const responded = new Promise((resolve) => zk.a_get("/x", false, (...respond) => resolve(print({ respond }))));
+      const responded = new Promise((resolve) => zk.a_get("/x", false, (...args) => resolve(print({ args }))));
       print({ outcome: await outcome(responded, 3000) });
       process.exit(0);
     },

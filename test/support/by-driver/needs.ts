@@ -14,16 +14,18 @@ export const needs: Readonly<Record<string, Needs>> = {
   native: {
     "faults/replies": {
       // The request whose response should be lost is never sent.
-      "the servers apply it, the answer is lost > transaction: unknown, applied once": "transactions",
-      "the servers apply it, the answer is lost > arming a watch, mode node: armed, and each change is told once":
+      "a lost response to an applied request > a transaction reports outcome unknown and is applied once":
+        "transactions",
+      "a lost response to an applied request > a node watch is still armed and reports each change once":
         "persistent-watches",
-      "the servers apply it, the answer is lost > arming a watch, mode recursive: armed, and each change is told once":
+      "a lost response to an applied request > a recursive watch is still armed and reports each change once":
         "persistent-watches",
-      "a mutex, the answer lost > to a fenced write: unknown, applied once, the lock still held": "transactions",
+      "Mutex with a lost response > a fenced write reports outcome unknown, is applied once, and keeps the lock":
+        "transactions",
     },
     "integration/caches": {
       // One-shot watches merge rapid changes into one event, and cause one more read for each.
-      "a cache > of thousands of znodes opens in a few round trips with one watch, and compares without reading data again":
+      "cache() > loads 3,000 znodes with batched reads and one watch, and rereads only changed data after a reconnect":
         "persistent-watches",
     },
     "integration/config": {
@@ -39,17 +41,18 @@ export const needs: Readonly<Record<string, Needs>> = {
       "of two transactions on one version, one is applied": "transactions",
     },
     "integration/watches-modes": {
-      "on a server with persistent watches > nothing is left at the server when the loop is left": "remove-watches",
+      "on a server with persistent watches > breaking out of the loop removes the watch from the server":
+        "remove-watches",
     },
     "integration/watches-once": {
-      "cancelled, it leaves no watch at the server": "remove-watches",
+      "cancel() removes a one-shot watch from the server": "remove-watches",
     },
   },
   "simulated-3.5": {
     "faults/replies": {
-      "the servers apply it, the answer is lost > arming a watch, mode node: armed, and each change is told once":
+      "a lost response to an applied request > a node watch is still armed and reports each change once":
         "persistent-watches",
-      "the servers apply it, the answer is lost > arming a watch, mode recursive: armed, and each change is told once":
+      "a lost response to an applied request > a recursive watch is still armed and reports each change once":
         "persistent-watches",
     },
   },

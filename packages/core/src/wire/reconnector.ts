@@ -157,10 +157,10 @@ export class Reconnector {
   }
 
   #status(now: number): AttemptStatus {
-    const { duplicateAfterMs: againMs } = this.#plan.pace;
+    const { duplicateAfterMs } = this.#plan.pace;
     // One open stream per address is enough. More would only add to the load of a slow server.
     const isEnough = ({ stage, startedAt }: Attempt): boolean =>
-      stage === "resolving" || stage === "ready" || now - startedAt < againMs;
+      stage === "resolving" || stage === "ready" || now - startedAt < duplicateAfterMs;
     return {
       isReady: this.#ready !== undefined,
       turnEndsAt:
@@ -179,9 +179,9 @@ export class Reconnector {
    * A server with high latency gets a longer turn. Turns double after each round in which no server responded, since
    * the servers are then probably slow rather than dead.
    */
-  #turnMs({ latencyMs: answersAfterMs }: Attempt): number {
+  #turnMs({ latencyMs }: Attempt): number {
     const rounds = Math.floor(this.#unresponsive / Math.max(1, this.servers.length));
-    return Math.max(this.#plan.pace.turnMs, 3 * answersAfterMs) * 2 ** Math.min(rounds, 10);
+    return Math.max(this.#plan.pace.turnMs, 3 * latencyMs) * 2 ** Math.min(rounds, 10);
   }
 
   #requestSession(): void {

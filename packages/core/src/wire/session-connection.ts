@@ -43,7 +43,7 @@ export interface ConnectionEvents {
   /** A watch fired. `type` is the number on the wire. */
   watch(event: WatcherEvent, zxid: bigint): void;
   /** The server reported that the session has expired, or rejected a credential. The session cannot continue. */
-  verdict(verdict: SessionFailure): void;
+  verdict(failure: SessionFailure): void;
   /** The connection broke, and nothing more is sent or received. The owner must still call `end`. */
   broken(cause: Error): void;
 }

@@ -17,7 +17,11 @@ describe("coalesce", () => {
   it.each([
     ["merges added and updated into added", [added(one), updated(one, two)], [added(two)]],
     ["drops a znode that was added and then removed", [added(one), removed(one)], []],
-    ["merges two updates into one that starts from the first state", [updated(one, two), updated(two, three)], [updated(one, three)]],
+    [
+      "merges two updates into one that starts from the first state",
+      [updated(one, two), updated(two, three)],
+      [updated(one, three)],
+    ],
     ["merges updated and removed into removed", [updated(one, two), removed(two)], [removed(two)]],
     ["merges removed and added into updated", [removed(one), added(two)], [updated(one, two)]],
     ["merges removed, added and removed into removed", [removed(one), added(two), removed(two)], [removed(two)]],

@@ -63,14 +63,17 @@ describe("errors in responses to control frames", () => {
     expect(network.dialled).toHaveLength(2);
   });
 
-  it.each(["SESSION_EXPIRED", "UNKNOWN_SESSION"] as const)("a ping that fails with %s ends the session", async (name) => {
-    refuse(Xid.ping, ErrorCode[name]);
-    const { acknowledgedAt } = opened.session;
-    await advance(1000);
-    expect(opened.events.names).toEqual(["connected", "expired"]);
-    // The failed ping does not count as an acknowledgement.
-    expect(opened.session.acknowledgedAt).toBe(acknowledgedAt);
-  });
+  it.each(["SESSION_EXPIRED", "UNKNOWN_SESSION"] as const)(
+    "a ping that fails with %s ends the session",
+    async (name) => {
+      refuse(Xid.ping, ErrorCode[name]);
+      const { acknowledgedAt } = opened.session;
+      await advance(1000);
+      expect(opened.events.names).toEqual(["connected", "expired"]);
+      // The failed ping does not count as an acknowledgement.
+      expect(opened.session.acknowledgedAt).toBe(acknowledgedAt);
+    },
+  );
 
   it("a ping that fails with SESSION_MOVED causes a reconnect", async () => {
     refuse(Xid.ping, ErrorCode.SESSION_MOVED, false);

@@ -148,7 +148,9 @@ function saslServer(server: ScriptedServer, challenge: string, rspauth?: string)
       digestUri,
     });
     const isRight =
-      directives.get("response") === response && directives.get("nc") === "00000001" && directives.get("qop") === "auth";
+      directives.get("response") === response &&
+      directives.get("nc") === "00000001" &&
+      directives.get("qop") === "auth";
     if (isRight) connection.reply(xid, "sasl", { token: Buffer.from(`rspauth=${rspauth ?? proof}`) }, 0n);
     else connection.fail(xid, ErrorCode.AUTH_FAILED, 0n);
     return true;

@@ -72,7 +72,11 @@ describe("ReconnectPlan", () => {
     expect(describeStep(plan.next(0, { ...noAttempts, isReady: true }))).toBe("request");
     plan.next(0, noAttempts);
     const asked = { ...noAttempts, isReady: true, turnEndsAt: 70 };
-    expect([0, 69, 70].map((now) => describeStep(plan.next(now, asked)))).toEqual(["wait until 70", "wait until 70", "request"]);
+    expect([0, 69, 70].map((now) => describeStep(plan.next(now, asked)))).toEqual([
+      "wait until 70",
+      "wait until 70",
+      "request",
+    ]);
   });
 });
 

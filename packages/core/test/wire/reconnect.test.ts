@@ -289,24 +289,30 @@ describe("reconnect timing", () => {
     const { session, events } = open(network, { servers });
     await advance(10);
     const causes = events.all("attemptFailed").map(({ cause }) => cause.message);
-    expect(causes.toSorted()).toEqual(["DNS returned no addresses for empty.test", "getaddrinfo ENOTFOUND missing.test"]);
+    expect(causes.toSorted()).toEqual([
+      "DNS returned no addresses for empty.test",
+      "getaddrinfo ENOTFOUND missing.test",
+    ]);
     await session.close();
   });
 
-  it.each(["connecting", "handshaking"])("times out an attempt that is still %s after attemptTimeoutMs", async (phase) => {
-    const server = new ScriptedServer(network);
-    if (phase === "connecting") server.reachable = "silent";
-    server.onHandshake = () => true;
-    const { session, events } = open(network, { attemptTimeoutMs: 700 });
-    await advance(699);
-    expect(events.names).toEqual([]);
-    await advance(1);
-    expect(events.all("attemptFailed")[0]?.cause).toMatchObject({ code: "TIMEOUT" });
-    // The connection stays open if the server may still create a session.
-    expect(network.open).toBe(phase === "connecting" ? 0 : 1);
-    await session.close();
-    expect(network.open).toBe(0);
-  });
+  it.each(["connecting", "handshaking"])(
+    "times out an attempt that is still %s after attemptTimeoutMs",
+    async (phase) => {
+      const server = new ScriptedServer(network);
+      if (phase === "connecting") server.reachable = "silent";
+      server.onHandshake = () => true;
+      const { session, events } = open(network, { attemptTimeoutMs: 700 });
+      await advance(699);
+      expect(events.names).toEqual([]);
+      await advance(1);
+      expect(events.all("attemptFailed")[0]?.cause).toMatchObject({ code: "TIMEOUT" });
+      // The connection stays open if the server may still create a session.
+      expect(network.open).toBe(phase === "connecting" ? 0 : 1);
+      await session.close();
+      expect(network.open).toBe(0);
+    },
+  );
 
   it("applies attemptTimeoutMs to DNS, connect and handshake together", async () => {
     network.names.set("slow.test", ["10.0.0.1"]);

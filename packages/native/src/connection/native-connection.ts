@@ -197,8 +197,8 @@ export class NativeConnection implements SessionConnection, HeartbeatTarget {
    */
   #handleFatalError(errorCode: number): boolean {
     if (errorCode === 0) return false;
-    const verdict = sessionFailureOf(errorCode);
-    if (verdict !== undefined) this.#events.verdict(verdict);
+    const failure = sessionFailureOf(errorCode);
+    if (failure !== undefined) this.#events.verdict(failure);
     else if (errorCode === ErrorCode.SESSION_MOVED) this.#break(errorFromServer(errorCode));
     else return false;
     return true;

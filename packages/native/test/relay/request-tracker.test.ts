@@ -119,7 +119,9 @@ describe("RequestTracker's session data", () => {
     writer.long(zxid);
     const body = writer.take();
     expect(new Reader(body).long()).toBe(zxid);
-    expect(tracker.received(responseFrame(5, zxid, 0, body))).toMatchObject({ reply: { stat: { czxid: zxid, pzxid: zxid } } });
+    expect(tracker.received(responseFrame(5, zxid, 0, body))).toMatchObject({
+      reply: { stat: { czxid: zxid, pzxid: zxid } },
+    });
   });
 
   it("pings and requests keep their own send times, whichever response comes first", () => {
