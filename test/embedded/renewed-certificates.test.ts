@@ -33,11 +33,11 @@ function read(): TlsOptions {
   return { ca: file("ca.pem"), cert: file("cert.pem"), key: file("key.pem") };
 }
 
-/** It takes clients of its own authority only. */
+/** Starts a server that accepts only clients with a certificate from its own CA. */
 const serverOf = ({ ca, server }: Certificates): Promise<EmbeddedServer> =>
   EmbeddedServer.start({ tls: { ...server, ca, requestCert: true, rejectUnauthorized: true } });
 
-test("certificates and authorities renewed while a client runs are used from the next connection on", async () => {
+test("a tls function picks up renewed certificates and CAs on the next connection", async () => {
   await using old = await serverOf(before);
   await using renewed = await serverOf(after);
   let { port } = old;
@@ -52,7 +52,7 @@ test("certificates and authorities renewed while a client runs are used from the
   expect(fixed.state).not.toBe("connected");
 });
 
-test("new files that cannot be used are told, and the last good ones go on serving", async () => {
+test("invalid renewed files are logged, and the client keeps using the last valid ones", async () => {
   await using server = await serverOf(before);
   await using proxy = await FaultProxy.listen({ target: { host: "127.0.0.1", port: server.port }, parse: false });
   const warnings: { readonly text: unknown; readonly cause: Error }[] = [];
@@ -64,25 +64,25 @@ test("new files that cannot be used are told, and the last good ones go on servi
   };
   await using client = await connect(proxy.connectString, { tls: read, logger, sessionTimeoutMs: 60_000 });
   const { id } = client.session;
-  const told = (): readonly string[] =>
+  const logged = (): readonly string[] =>
     warnings.filter(({ text }) => String(text).includes("new TLS options")).map(({ cause }) => cause.message);
-  expect(told()).toEqual([]);
-  // The key is still that of the old certificate; then a file is empty, and then it is gone.
+  expect(logged()).toEqual([]);
+  // First the key no longer matches the certificate, then the CA file is empty, then it is missing.
   await writeFile(join(directory, "cert.pem"), after.client.cert);
-  for (const spoil of [
+  for (const corrupt of [
     async () => {},
     () => writeFile(join(directory, "ca.pem"), ""),
     () => rm(join(directory, "ca.pem")),
   ]) {
-    await spoil();
-    const count = told().length;
+    await corrupt();
+    const count = logged().length;
     proxy.cut();
-    await eventually(() => told().length > count);
+    await eventually(() => logged().length > count);
     expect(await client.exists("/")).toBeDefined();
   }
   expect(client.session.id).toBe(id);
-  expect(told().at(-1)).toContain("ca.pem");
-  // A server that cannot be had with them is told with both reasons.
+  expect(logged().at(-1)).toContain("ca.pem");
+  // A failed attempt reports both its own cause and the invalid files.
   proxy.mode = "refuse";
   proxy.cut();
   const [attempt] = await eventually(() => client.failedAttempts.length > 0 && client.failedAttempts);
@@ -97,11 +97,11 @@ test.each<[what: string, tls: () => unknown, reason: string]>([
     },
     "no such secret store",
   ],
-  ["gives a promise", async () => ({}), "promise"],
-  ["gives nothing", () => undefined, "must return an object"],
-  ["gives an authority that is no certificate", () => ({ ca: "certificate" }), "invalid tls options"],
-])("a function that %s at first is refused before anything is sent", async (_what, tls, reason) => {
-  await using nobody = await refusingPort();
-  const error = await failureOf(connect(nobody.connectString, { tls: tls as () => TlsOptions }));
+  ["returns a promise", async () => ({}), "promise"],
+  ["returns undefined", () => undefined, "must return an object"],
+  ["returns a CA that is not a certificate", () => ({ ca: "certificate" }), "invalid tls options"],
+])("connect() rejects a tls function that %s, before it connects", async (_what, tls, reason) => {
+  await using closedPort = await refusingPort();
+  const error = await failureOf(connect(closedPort.connectString, { tls: tls as () => TlsOptions }));
   expect(error).toMatchObject({ code: "INVALID_ARGUMENT", message: expect.stringContaining(reason) });
 });

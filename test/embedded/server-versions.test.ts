@@ -92,7 +92,7 @@ test("a feature that the server lacks rejects with the required version, without
     const expectUnsupported = async (call: Promise<unknown>, capability: string, since: string): Promise<void> => {
       const error: unknown = await call.catch((reason: unknown) => reason);
       expect(error).toBeInstanceOf(UnsupportedError);
-      expect(error).toMatchObject({ capability, message: expect.stringContaining(`ZooKeeper ${since} and newer`) });
+      expect(error).toMatchObject({ capability, message: expect.stringContaining(`ZooKeeper ${since} or newer`) });
     };
     await expectUnsupported(client.create("/t", null, { ttlMs: 1000 }), "ttl", "3.5");
     await expectUnsupported(client.create("/c", null, { mode: "container" }), "containers", "3.5");
