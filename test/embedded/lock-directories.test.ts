@@ -22,7 +22,7 @@ async function start(version?: string): Promise<{ server: EmbeddedServer; client
   return { server, client, warnings };
 }
 
-/** Each has its contenders in /l/locks. */
+/** Each of these locks keeps its contenders in /l/locks. */
 const exclusiveLocks: Record<string, (client: Client) => Pick<Lock, "run" | "acquire" | "tryAcquire">> = {
   mutex: (client) => new Mutex(client, "/l/locks"),
   "mutex with hand-offs": (client) => new Mutex(client, "/l/locks", { handOffs: 4 }),
@@ -44,7 +44,7 @@ describe.each(Object.entries(exclusiveLocks))("a %s", (_, lockOf) => {
     await lockOf(client).run(() => {});
   });
 
-  test("excludes across the wrap-around of a server before 3.6", async () => {
+  test("stays exclusive when the sequence counter of a server before 3.6 wraps", async () => {
     const { server, client } = await start("3.5.10");
     server.setSequenceCounter("/l/locks", max);
     for (let round = 0; round < 2; round++) {
@@ -80,7 +80,7 @@ test("holder() and queue() of a mutex omit nested locks", async () => {
   expect([await mutex.holder(), await mutex.queue()]).toEqual([undefined, []]);
 });
 
-test("a latch elects a leader beside a child named unlatch-0", async () => {
+test("a latch elects a leader even if its directory has a child named unlatch-0", async () => {
   const { client } = await start();
   await client.create("/l/unlatch-0");
   const latch = new LeaderLatch(client, "/l");
@@ -88,7 +88,7 @@ test("a latch elects a leader beside a child named unlatch-0", async () => {
   expect(await latch.run(() => "led")).toBe("led");
 });
 
-test("the contenders of Curator, kazoo, the Go client and the command line count", () => {
+test("sortContenders() accepts the names that Curator, kazoo, the Go client and the command line create", () => {
   const hex = "0123456789abcdef".repeat(2);
   const names = [
     "_c_0e8f4b6c-5d1a-4c7e-9b3f-2a6d8c0e1f47-lock-0000000000",

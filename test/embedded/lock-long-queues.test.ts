@@ -44,7 +44,7 @@ async function start(): Promise<Scene> {
 
 const size = 240;
 const indexes = Array.from({ length: size }, (_, index) => index);
-/** One listing for each call would be half of `size` squared. */
+/** A listing for each call would cost `size` squared, divided by 2. */
 const linearWork = 30 * size;
 
 type Call = (callback: () => unknown, options: { readonly signal?: AbortSignal }, index: number) => Promise<unknown>;
@@ -183,7 +183,7 @@ test.each([1, 2, 3])(
   },
 );
 
-test("a contender does not follow an own contender from before the directory was recreated", async () => {
+test("acquire() does not use an own contender from before the directory was recreated as its predecessor", async () => {
   const { server, client, other } = await start();
   // Readers that hold arm their watches only after 100 ms, so the client does not know of their deletion.
   const count = 40;

@@ -58,12 +58,12 @@ describe.each(Object.entries(kinds))("the implicit owner of run() of a %s", (_, 
     expect(await a.run(() => b.run(() => getsTwice(a)))).toBe(true);
   });
 
-  test("stays for a task that a nested run() started, while the outer run() lasts", async () => {
+  test("applies to a task that a nested run() started, until the outer run() ends", async () => {
     const lock = lockAt("/a");
     expect(await lock.run(() => afterRun(lock, () => getsTwice(lock)))).toBe(true);
   });
 
-  test("yields to runAsOwner(), which spans locks and outlives run()", async () => {
+  test("is overridden by runAsOwner(), which spans locks and outlives run()", async () => {
     const [a, b] = [lockAt("/a"), lockAt("/b")];
     expect(await runAsOwner("job", () => afterRun(a, () => getsTwice(b)))).toBe(true);
     expect(await a.run(() => runAsOwner("other", () => a.tryAcquire()))).toBeUndefined();

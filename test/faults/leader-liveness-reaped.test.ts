@@ -31,7 +31,7 @@ async function isGone(path: string): Promise<boolean> {
   return (await observer.exists(path)) === undefined;
 }
 
-test("a latch's directory is reaped when nobody is in line; tokens grow on, though the sequence starts again", async () => {
+test("fencing tokens keep increasing after the server reaps a latch's empty directory and the sequence restarts", async () => {
   const latch = new LeaderLatch(client, "/reaped/leaders", { id: "a" });
   const tokens: bigint[] = [];
   const names: string[] = [];
@@ -47,13 +47,13 @@ test("a latch's directory is reaped when nobody is in line; tokens grow on, thou
   expect(tokens[1]).toBeGreaterThan(tokens[0] as bigint);
 });
 
-test("a group's directory is reaped when nobody is in, and made again", async () => {
+test("join() recreates a group's directory after the server has reaped it", async () => {
   const group = new Group(client, "/reaped/group");
   const words: string[] = [];
   void (async () => {
-    const inWords = (event: GroupEvent): string =>
+    const describeEvent = (event: GroupEvent): string =>
       "member" in event ? `${event.type} ${event.member.id}` : event.type;
-    for await (const event of new Group(observer, group.path).watch()) words.push(inWords(event));
+    for await (const event of new Group(observer, group.path).watch()) words.push(describeEvent(event));
   })();
   await eventually(() => words.length === 1);
   for (const id of ["a", "b"]) {
@@ -66,13 +66,13 @@ test("a group's directory is reaped when nobody is in, and made again", async ()
   expect(words).toEqual(["snapshot", "joined a", "left a", "joined b", "left b"]);
 });
 
-test("ttl: touched in time, taken over by the next process, gone some time after its process", async () => {
+test("a TTL node is refreshed in time, is adopted by the next process, and expires after that process ends", async () => {
   const options = { mode: "ttl", ttlMs: 3_000 } as const;
   const node = await EphemeralNode.keep(client, "/ttl/node", "1", options);
   const first = await observer.get(node.path);
   await eventually(async () => ((await observer.exists(node.path))?.version ?? 0) >= 4);
   expect((await observer.exists(node.path))?.czxid).toBe(first.stat.czxid);
-  // Without a word, as a process that is killed: nothing is removed.
+  // Closing the client deletes nothing, as if the process were killed.
   await client.close();
   const next = await EphemeralNode.keep(observer, "/ttl/node", "2", options);
   expect(next.state).toMatchObject({ kind: "present", czxid: first.stat.czxid });
@@ -82,7 +82,7 @@ test("ttl: touched in time, taken over by the next process, gone some time after
   await eventually(() => isGone(node.path));
 });
 
-test("a TTL member that is touched is no news; its data is", async () => {
+test("watch() reports a data change of a TTL member, but not its refreshes", async () => {
   const group = new Group(client, "/ttl/group");
   const types: string[] = [];
   void (async () => {
@@ -98,7 +98,7 @@ test("a TTL member that is touched is no news; its data is", async () => {
   expect(types).toEqual(["snapshot", "joined", "updated", "left"]);
 });
 
-test("container: there again after it was reaped", async () => {
+test("a kept container node is recreated after the server reaps it", async () => {
   await using node = await EphemeralNode.keep(client, "/container/node", "1", { mode: "container" });
   const before = (await observer.exists(node.path))?.czxid ?? 0n;
   await observer.create(`${node.path}/child`);

@@ -13,7 +13,7 @@ let ensemble: Servers;
 let routes: Routes;
 let client: Client;
 let observer: Client;
-/** Of the test's own. */
+/** A path for this test only. */
 let root: string;
 let path: string;
 let expire: Scene["expire"];
@@ -29,7 +29,7 @@ interface Node {
   readonly owner: bigint;
 }
 
-/** Who is in line by the servers' word, in the line's order. */
+/** The candidates' znodes on the servers, in queue order. */
 async function nodes(): Promise<Node[]> {
   await observer.sync(path, { quorum: true });
   if ((await observer.exists(path)) === undefined) return [];
@@ -41,7 +41,7 @@ async function nodes(): Promise<Node[]> {
   return found.sort((a, b) => Number(a.czxid - b.czxid));
 }
 
-/** Leads and leads again until the client is closed; `wins` grows with every term, `lost` tells of each end in the order seen. */
+/** Contends until the client is closed. `wins` collects the terms, and `log` records the start and the end of each. */
 function contender(latch: LeaderLatch): { readonly wins: Term[]; readonly log: string[] } {
   const seen = { wins: [] as Term[], log: [] as string[] };
   void (async () => {
@@ -65,7 +65,7 @@ function isHeld(term: Term | undefined): boolean {
   }
 }
 
-test("session ended by the server: the term ends before the next begins, the next in line leads, the old one is back in line", async () => {
+test("when the server expires the leader's session, its term ends, the next candidate leads, and the old leader rejoins", async () => {
   const a = contender(new LeaderLatch(client, path, { id: "a" }));
   await eventually(() => a.wins.length === 1);
   const old = client.session;
@@ -74,7 +74,7 @@ test("session ended by the server: the term ends before the next begins, the nex
   await expire();
   await eventually(() => b.wins.length === 1);
   await eventually(async () => (await nodes()).map(({ id }) => id).join() === "b,a");
-  // The node goes with the session, and a client that is connected just then may hear of that first.
+  // The znode is deleted with the session, and a client that is still connected may see that event first.
   const ended = expect.stringMatching(/^end 1 (session-ended|node-deleted)$/);
   expect(a.log).toEqual(["begin 1", ended]);
   expect((await nodes()).map(({ owner }) => owner)).toEqual([observer.session.id, client.session.id]);
@@ -87,7 +87,7 @@ test("session ended by the server: the term ends before the next begins, the nex
   expect(a.log).toEqual(["begin 1", ended, "begin 2"]);
 });
 
-test("cut off in silence: it ends its term before the servers let another lead", async () => {
+test("a leader in a silent partition ends its term before the servers elect another candidate", async () => {
   const a = contender(new LeaderLatch(client, path, { id: "a" }));
   await eventually(() => a.wins.length === 1);
   const beliefs: boolean[] = [];
@@ -113,7 +113,7 @@ test("cut off in silence: it ends its term before the servers let another lead",
   expect((await nodes()).map(({ owner }) => owner)).toEqual([client.session.id]);
 });
 
-test("its own old node first in line, of a session given up here but not yet there: it does not lead on that", async () => {
+test("a latch does not lead while the znode of its own abandoned session is still first", async () => {
   const a = contender(new LeaderLatch(client, path, { id: "a" }));
   await eventually(() => a.wins.length === 1);
   const old = client.session;
@@ -121,7 +121,7 @@ test("its own old node first in line, of a session given up here but not yet the
   await eventually(() => client.state === "lost");
   routes.mode = "pass";
   await eventually(() => a.wins.length === 2);
-  // The old node went first, whenever the servers said so.
+  // The servers deleted the old znode before the new term began.
   const [first, ...others] = await nodes();
   expect(others).toEqual([]);
   expect(first).toMatchObject({ owner: client.session.id, czxid: a.wins[1]?.fencingToken });
@@ -129,8 +129,8 @@ test("its own old node first in line, of a session given up here but not yet the
   expect(a.log).toEqual(["begin 1", "end 1 deadline-passed", "begin 2"]);
 });
 
-describe("the same session back", () => {
-  async function blink(): Promise<void> {
+describe("a reconnect in the same session", () => {
+  async function reconnect(): Promise<void> {
     routes.mode = "refuse";
     routes.cut();
     await eventually(() => client.state === "suspended");
@@ -138,7 +138,7 @@ describe("the same session back", () => {
     await eventually(() => client.state === "connected");
   }
 
-  test("nothing has happened: neither to who leads nor to who waits, nor to those who watch", async () => {
+  test("has no effect on the leader, on waiting candidates or on watchers", async () => {
     const a = contender(new LeaderLatch(client, path, { id: "a" }));
     const other = `${path}-other`;
     await eventually(() => a.wins.length === 1);
@@ -147,14 +147,14 @@ describe("the same session back", () => {
     const waiter = contender(new LeaderLatch(client, other, { id: "waiter" }));
     await eventually(async () => (await observer.children(other)).length === 2);
     const before = [await nodes(), await observer.children(other)];
-    // Not from farther up: the directories of the tests before are containers, which go when the servers like.
+    // Do not watch an ancestor: the servers may reap the containers of earlier tests at any time.
     await using watch = observer.watch(root, { mode: "recursive" });
     const events = eventsOf(watch);
     await watch.ready;
     const { id } = client.session;
     const states = statesOf(client);
     for (let round = 0; round < 3; round++) {
-      await blink();
+      await reconnect();
       a.wins[0]?.assertHeld();
     }
     await observer.create(`${path}-marker`);
@@ -168,13 +168,13 @@ describe("the same session back", () => {
     await eventually(() => waiter.wins.length === 1);
   });
 
-  test("onSuspended abort: the term ends at once, and a new one is contended for with a new node", async () => {
+  test("ends the term with onSuspended: abort, and the latch rejoins with a new znode", async () => {
     const a = contender(new LeaderLatch(client, path, { id: "a", onSuspended: "abort" }));
     await eventually(() => a.wins.length === 1);
     const [before] = await nodes();
     const b = contender(new LeaderLatch(observer, path, { id: "b" }));
     await eventually(async () => (await nodes()).length === 2);
-    await blink();
+    await reconnect();
     await eventually(() => b.wins.length === 1);
     expect(a.log).toEqual(["begin 1", "end 1 suspended"]);
     await eventually(async () => (await nodes()).map(({ id }) => id).join() === "b,a");
@@ -183,15 +183,15 @@ describe("the same session back", () => {
   });
 });
 
-describe("answers lost", () => {
+describe("lost responses", () => {
   const creates = ["create", "create2"] as const;
 
   test.each([
-    ["the create's", [{ op: creates, path: /\/_c_/ }]],
-    ["the listing's", [{ op: "getChildren" }]],
-    ["the create's, and that of the search for it", [{ op: creates, path: /\/_c_/ }, { path: /_sync_/ }]],
+    ["the create", [{ op: creates, path: /\/_c_/ }]],
+    ["the listing", [{ op: "getChildren" }]],
+    ["the create and the search for its znode", [{ op: creates, path: /\/_c_/ }, { path: /_sync_/ }]],
   ] as readonly (readonly [string, readonly ReplyMatch[]])[])(
-    "%s: it leads, with one node; none is left",
+    "terms() leads with one znode and leaves none behind if the response to %s is lost",
     async (_, matches) => {
       await observer.create(path, "", { parents: true });
       const dropped = (async () => {
@@ -208,7 +208,7 @@ describe("answers lost", () => {
     },
   );
 
-  test("withdrawn at any moment of lining up: no node is left", async () => {
+  test("return() leaves no znode at whatever point of the enqueue it is called", async () => {
     await observer.create(path, "", { parents: true });
     for (const proxy of routes.proxies.values()) proxy.delayMs = 20;
     for (let afterMs = 0; afterMs <= 100; afterMs += 20) {
@@ -217,17 +217,17 @@ describe("answers lost", () => {
       await new Promise((resolve) => setTimeout(resolve, afterMs));
       await terms.return?.();
       await waiting;
-      // Behind whatever is under way.
+      // Wait for any request that is still in flight.
       await client.sync(path);
       await eventually(async () => (await nodes()).length === 0);
     }
   });
 });
 
-test("the server of a waiting candidate killed: it goes on waiting at another, and leads in its turn", async () => {
+test("a waiting candidate keeps its position and later leads after its server is killed", async () => {
   const holder = contender(new LeaderLatch(observer, path, { id: "holder" }));
   await eventually(() => holder.wins.length === 1);
-  // Its session outlasts the election of another leader.
+  // This session outlasts the ensemble's own leader election.
   await using patient = await connect(routes.connectString, { sessionTimeoutMs: 20_000 });
   const a = contender(new LeaderLatch(patient, path, { id: "a" }));
   await eventually(async () => (await nodes()).length === 2);
@@ -242,7 +242,7 @@ test("the server of a waiting candidate killed: it goes on waiting at another, a
   expect(a.wins[0]?.fencingToken).toBe(before[1]?.czxid);
 });
 
-test("all members restarted, again and again: there is one leader, and everyone is in line", async () => {
+test("there is exactly one leader and both candidates are queued after each restart of all servers", async () => {
   const seen = [
     contender(new LeaderLatch(client, path, { id: "a" })),
     contender(new LeaderLatch(observer, path, { id: "b" })),

@@ -42,23 +42,23 @@ afterAll(async () => {
 
 const count = async (directory: string): Promise<number> => (await lineAt(observer, directory)).length;
 
-/** How many znodes of any kind are below `path`. */
+/** The number of children of `path`, contenders or not. */
 async function left(): Promise<number> {
   await observer.sync(path);
   return (await observer.exists(path))?.numChildren ?? 0;
 }
 
-/** Ends the client's session at the servers, behind its back. */
+/** Ends the client's session on the servers without the client's knowledge. */
 async function expire(): Promise<void> {
   const [member] = ensemble.members;
   await thief.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
 }
 
-/** The znode goes with the session, and a client that is connected just then may hear of that first. */
+/** The znode is deleted with the session, and a client that is still connected may see that event first. */
 const sessionEnded = { code: "LEASE_LOST", reason: expect.stringMatching(/^(session-ended|node-deleted)$/) };
 
-describe("the holder's session ends at the servers", () => {
-  test("of a read-write lock: the waiting writer writes, then the old reader's process reads in its next session", async () => {
+describe("when the servers expire a session", () => {
+  test("a waiting writer gets the lock from the expired reader, whose client can read again in its next session", async () => {
     const mine = new ReadWriteLock(client, path);
     const theirs = new ReadWriteLock(observer, path);
     const reader = await mine.read.acquire();
@@ -76,7 +76,7 @@ describe("the holder's session ends at the servers", () => {
     expect(await count(path)).toBe(0);
   });
 
-  test("of a writer: it cannot become a reader any more", async () => {
+  test("downgrade() of the expired writer rejects with LeaseLostError", async () => {
     const writer = await new ReadWriteLock(client, path).write.acquire();
     await expire();
     await eventually(() => writer.signal.aborted);
@@ -84,7 +84,7 @@ describe("the holder's session ends at the servers", () => {
     await lined(observer, path, 0);
   });
 
-  test("of a semaphore: all of its permits are free again, and the limit is kept", async () => {
+  test("all semaphore permits of that session are freed, and the limit is never exceeded", async () => {
     const lost = await new Semaphore(client, path, { limit: 3 }).acquire({ permits: 3 });
     const theirs = new Semaphore(observer, path, { limit: 3 });
     const waiting = await queued(observer, `${path}/locks`, () => theirs.acquire({ permits: 3 }));
@@ -102,7 +102,7 @@ describe("the holder's session ends at the servers", () => {
     expect(await observer.exists(`${path}/late`)).toBeUndefined();
   });
 
-  test("of the first in a semaphore's line: it lines up behind the others in its next session", async () => {
+  test("the first waiter of a semaphore rejoins at the end of the queue in its next session", async () => {
     const theirs = new Semaphore(observer, path, { limit: 1 });
     const held = await theirs.acquire();
     const first = await queued(observer, `${path}/locks`, () => new Semaphore(client, path, { limit: 1 }).acquire());
@@ -111,8 +111,8 @@ describe("the holder's session ends at the servers", () => {
     const [before] = await lineAt(observer, `${path}/locks`);
     await expire();
     await eventually(async () => {
-      const line = await lineAt(observer, `${path}/locks`);
-      return line.length === 2 && line[0] !== before;
+      const contenderNames = await lineAt(observer, `${path}/locks`);
+      return contenderNames.length === 2 && contenderNames[0] !== before;
     });
     expect(await isLive(ensemble, old)).toBe(false);
     await held.release();
@@ -124,7 +124,7 @@ describe("the holder's session ends at the servers", () => {
     expect(await count(`${path}/leases`)).toBe(0);
   });
 
-  test("of a multi-lock that holds one and waits for another: all or none in the next session", async () => {
+  test("a multi-lock that holds one lock and waits for another acquires both in its next session", async () => {
     const locks = [`${path}-a`, `${path}-b`] as const;
     const held = await new Mutex(observer, locks[1]).acquire();
     const waiting = await queued(observer, locks[1], () => new MultiLock(client, locks).acquire());
@@ -142,7 +142,7 @@ describe("the holder's session ends at the servers", () => {
     expect([await count(locks[0]), await count(locks[1])]).toEqual([0, 0]);
   });
 
-  test("with a lock-delay: nobody follows before it is over; after a clean release at once", async () => {
+  test("the next holder waits for lockDelayMs, but does not wait after a clean release", async () => {
     const lockDelayMs = 1_500;
     await new Mutex(client, path, { lockDelayMs }).acquire();
     const waiting = await queued(observer, path, () => new Mutex(observer, path, { lockDelayMs }).acquire());
@@ -157,8 +157,8 @@ describe("the holder's session ends at the servers", () => {
   });
 });
 
-describe("answers get lost", () => {
-  /** Runs it while the answer to one such request is lost: the servers apply it. */
+describe("lost responses", () => {
+  /** Calls `run` and drops the response to one matching request, which the servers still apply. */
   async function losing<T>(match: ReplyMatch, run: () => Promise<T>): Promise<T> {
     const drop = routes.dropReply(match);
     const result = await run();
@@ -168,7 +168,7 @@ describe("answers get lost", () => {
 
   const creates = ["create", "create2"] as const;
 
-  test("of a permit: it is taken once, not twice", async () => {
+  test("acquire() of a semaphore takes each permit once if the response to a create is lost", async () => {
     const semaphore = new Semaphore(client, path, { limit: 3 });
     await (await semaphore.acquire()).release();
     const match = { op: creates, path: /\/leases\// };
@@ -180,7 +180,7 @@ describe("answers get lost", () => {
     expect(await count(`${path}/leases`)).toBe(0);
   });
 
-  test("of a downgrade: there is one reader, and no writer", async () => {
+  test("downgrade() leaves one reader znode and no writer znode if the response to its create is lost", async () => {
     const writer = await new ReadWriteLock(client, path).write.acquire();
     const next = await queued(observer, path, () => new ReadWriteLock(observer, path).write.acquire());
     const reader = await losing({ op: creates, path: /__READ__/ }, () => writer.downgrade());
@@ -190,22 +190,25 @@ describe("answers get lost", () => {
     await (await next.lease).release();
   });
 
-  test.each(["to acquire", "to release"])("of a lock with a delay, %s: it was clean all the same", async (step) => {
-    const patient = new Mutex(client, path, { lockDelayMs: 600_000 });
-    await (await patient.acquire()).release();
-    const match = { op: "multi", path: /\/held$/ } as const;
-    if (step === "to acquire") await (await losing(match, () => patient.acquire())).release();
-    else {
-      const lease = await patient.acquire();
-      await losing(match, () => lease.release());
-    }
-    expect(await left()).toBe(0);
-    await (await new Mutex(observer, path, { lockDelayMs: 600_000 }).acquire({ timeoutMs: 60_000 })).release();
-  });
+  test.each(["to acquire", "to release"])(
+    "a lost response to the transaction %s a lock with lockDelayMs does not delay the next holder",
+    async (step) => {
+      const patient = new Mutex(client, path, { lockDelayMs: 600_000 });
+      await (await patient.acquire()).release();
+      const match = { op: "multi", path: /\/held$/ } as const;
+      if (step === "to acquire") await (await losing(match, () => patient.acquire())).release();
+      else {
+        const lease = await patient.acquire();
+        await losing(match, () => lease.release());
+      }
+      expect(await left()).toBe(0);
+      await (await new Mutex(observer, path, { lockDelayMs: 600_000 }).acquire({ timeoutMs: 60_000 })).release();
+    },
+  );
 });
 
-describe("the connection goes away and comes back in the same session", () => {
-  test("leases are not told of anything, and those who wait miss nothing meanwhile", async () => {
+describe("a reconnect in the same session", () => {
+  test("keeps leases held, and waiters acquire the locks that were released during the disconnect", async () => {
     const own: Lease[] = [
       await new ReadWriteLock(client, `${path}-rw`).read.acquire(),
       await new Semaphore(client, `${path}-s`, { limit: 2 }).acquire({ permits: 2 }),
@@ -233,7 +236,7 @@ describe("the connection goes away and comes back in the same session", () => {
     }
   });
 
-  test("the member that serves a waiting one dies: it is let in all the same", async () => {
+  test("a semaphore's waiter gets its permit after its server is killed", async () => {
     const held = await new Semaphore(observer, path, { limit: 1 }).acquire();
     const waiting = await queued(observer, `${path}/locks`, () => new Semaphore(client, path, { limit: 1 }).acquire());
     const member = await memberOf(ensemble, client);

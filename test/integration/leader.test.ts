@@ -23,7 +23,7 @@ afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
 });
 
-/** Each at a member of its own. */
+/** Spreads the clients over the ensemble's members. */
 async function connectTo(member: number): Promise<Client> {
   const client = await connect(members[member % members.length] as string);
   clients.push(client);
@@ -34,7 +34,7 @@ async function latchOf(id: string, options: LeaderLatchOptions = {}): Promise<Le
   return new LeaderLatch(await connectTo(clients.length), path, { id, ...options });
 }
 
-/** The nodes as another member has them, in their order. */
+/** The candidates' znodes as the observer's server sees them, in queue order. */
 async function nodes(): Promise<{ name: string; id: string; czxid: bigint }[]> {
   await observer.sync(path, { quorum: true });
   const names = (await ignoreNoNode(observer.children(path))) ?? [];
@@ -52,17 +52,17 @@ async function next(terms: AsyncIterator<Term, void>): Promise<Term> {
   return value;
 }
 
-describe("terms", () => {
-  test("the first leads, in Curator's layout; the others follow in their order, with growing tokens", async () => {
+describe("terms()", () => {
+  test("elects candidates in order of arrival, with increasing tokens and Curator's znode names", async () => {
     const latches = [await latchOf("a"), await latchOf("b"), await latchOf("c")];
     const waiting: Promise<Term>[] = [];
     for (const [index, latch] of latches.entries()) {
       waiting.push(next(latch.terms()));
       await eventually(async () => (await nodes()).length === index + 1);
     }
-    const lined = await nodes();
-    expect(lined.map(({ id }) => id)).toEqual(["a", "b", "c"]);
-    for (const { name } of lined) expect(name).toMatch(/^_c_[0-9a-f-]{36}-latch-\d{10}$/);
+    const initial = await nodes();
+    expect(initial.map(({ id }) => id)).toEqual(["a", "b", "c"]);
+    for (const { name } of initial) expect(name).toMatch(/^_c_[0-9a-f-]{36}-latch-\d{10}$/);
     const tokens: bigint[] = [];
     for (const [index, latch] of latches.entries()) {
       const term = await (waiting[index] as Promise<Term>);
@@ -72,11 +72,11 @@ describe("terms", () => {
       tokens.push(term.fencingToken);
       await term.release();
     }
-    expect(tokens).toEqual(lined.map(({ czxid }) => czxid));
+    expect(tokens).toEqual(initial.map(({ czxid }) => czxid));
     expect(await nodes()).toEqual([]);
   });
 
-  test("the next term of a latch begins when it is asked for and the one before is over", async () => {
+  test("yields the next term only after next() is called and the previous term has ended", async () => {
     const latch = await latchOf("a");
     const terms = latch.terms();
     const first = await next(terms);
@@ -93,7 +93,7 @@ describe("terms", () => {
     expect(await nodes()).toEqual([]);
   });
 
-  test("leaving the loop gives leadership up", async () => {
+  test("gives up leadership when the loop is left", async () => {
     const latch = await latchOf("a");
     let term: Term | undefined;
     for await (const won of latch.terms()) {
@@ -105,7 +105,7 @@ describe("terms", () => {
     expect(() => term?.assertHeld()).toThrow(expect.objectContaining({ code: "LEASE_LOST" }));
   });
 
-  test("the signal ends the term that is held, and the iteration", async () => {
+  test("ends the current term and the iteration when its signal aborts", async () => {
     const latch = await latchOf("a");
     const controller = new AbortController();
     const reasons: unknown[] = [];
@@ -117,7 +117,7 @@ describe("terms", () => {
     expect(await nodes()).toEqual([]);
   });
 
-  test("return() while it waits withdraws", async () => {
+  test("deletes the znode if return() is called during the wait", async () => {
     const [leader, waiter] = [await latchOf("a"), await latchOf("b")];
     const term = await next(leader.terms());
     const terms = waiter.terms();
@@ -129,7 +129,7 @@ describe("terms", () => {
     term.assertHeld();
   });
 
-  test("closing the client finishes it, and ends the term", async () => {
+  test("ends the term and the iteration when the client is closed", async () => {
     const latch = await latchOf("a");
     const terms = latch.terms();
     const term = await next(terms);
@@ -140,7 +140,7 @@ describe("terms", () => {
     await eventually(async () => (await nodes()).length === 0);
   });
 
-  test("a latch contends once at a time", async () => {
+  test("rejects if the latch is already contending", async () => {
     const latch = await latchOf("a");
     const terms = latch.terms();
     await next(terms);
@@ -152,8 +152,8 @@ describe("terms", () => {
   });
 });
 
-describe("it contends again by itself", () => {
-  test("its node deleted while it leads: the term ends, the next in line leads, and it waits behind", async () => {
+describe("automatic recovery", () => {
+  test("deleting the leader's znode ends its term, elects the next candidate, and requeues the old leader", async () => {
     const [a, b] = [await latchOf("a"), await latchOf("b")];
     const termsOfA = a.terms();
     const first = await next(termsOfA);
@@ -175,7 +175,7 @@ describe("it contends again by itself", () => {
     expect(await observer.exists(`${path}/never`)).toBeUndefined();
   });
 
-  test("the one in the middle deleted while it waits: nobody is elected, and it lines up at the end", async () => {
+  test("deleting a waiting candidate's znode elects no new leader, and requeues that candidate at the end", async () => {
     const latches = [await latchOf("a"), await latchOf("b"), await latchOf("c")];
     const elected: string[] = [];
     for (const [index, latch] of latches.entries()) {
@@ -194,7 +194,7 @@ describe("it contends again by itself", () => {
     await eventually(() => elected.join() === "a,c");
   });
 
-  test("the one in the middle dies while it waits: nobody is elected, and the one behind waits for the leader", async () => {
+  test("closing a waiting candidate's client elects no new leader, and its successor waits for the leader", async () => {
     const latches = [await latchOf("a"), await latchOf("b"), await latchOf("c")];
     const terms = latches.map((latch) => latch.terms());
     const first = await next(terms[0] as AsyncIterator<Term, void>);
@@ -205,7 +205,7 @@ describe("it contends again by itself", () => {
     }
     await clients.at(-2)?.close();
     await eventually(async () => (await nodes()).map(({ id }) => id).join() === "a,c");
-    // The one behind watches the leader now.
+    // The last candidate now watches the leader.
     const [leader] = await nodes();
     await eventually(async () => (await watchersBelow(members, path)).get(`${path}/${leader?.name}`)?.size === 2);
     expect(latches.map(({ isLeader }) => isLeader)).toEqual([true, false, false]);
@@ -213,7 +213,7 @@ describe("it contends again by itself", () => {
     expect((await waiting[1])?.done).toBe(false);
   });
 
-  test("the whole path wiped, again and again: everyone is back, one leads", async () => {
+  test("all candidates rejoin and one leads after each deletion of the whole path", async () => {
     const latches = [await latchOf("a"), await latchOf("b"), await latchOf("c")];
     const holds: { id: string; term: Term }[] = [];
     for (const latch of latches) {
@@ -246,8 +246,8 @@ describe("it contends again by itself", () => {
   });
 });
 
-describe("run", () => {
-  test("gives the body's result or error, and leadership back", async () => {
+describe("run()", () => {
+  test("returns the callback's result or error, and gives up leadership", async () => {
     const latch = await latchOf("a");
     expect(await latch.run((term) => term.fencingToken)).toBeTypeOf("bigint");
     expect(await nodes()).toEqual([]);
@@ -256,7 +256,7 @@ describe("run", () => {
     expect(await nodes()).toEqual([]);
   });
 
-  test("runs the body again when the term was lost under it, dropping what came of it", async () => {
+  test("discards the callback's outcome and calls it again if the term was lost", async () => {
     const latch = await latchOf("a");
     const results = ["lost", "kept"];
     let runs = 0;
@@ -274,13 +274,13 @@ describe("run", () => {
     expect(await nodes()).toEqual([]);
   });
 
-  test("timeoutMs bounds the wait, the signal everything; no node is left", async () => {
+  test("applies timeoutMs to the wait and signal to the whole call, and leaves no znode", async () => {
     const [leader, waiter] = [await latchOf("a"), await latchOf("b")];
     const term = await next(leader.terms());
-    const body = (): never => expect.fail("it never led");
-    expect(await failureOf(waiter.run(body, { timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
+    const callback = (): never => expect.fail("it never led");
+    expect(await failureOf(waiter.run(callback, { timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
     const controller = new AbortController();
-    const waiting = failureOf(waiter.run(body, { signal: controller.signal }));
+    const waiting = failureOf(waiter.run(callback, { signal: controller.signal }));
     controller.abort("enough");
     expect(await waiting).toMatchObject({ code: "ABORTED", cause: "enough" });
     await eventually(async () => (await nodes()).length === 1);
@@ -301,8 +301,8 @@ describe("run", () => {
   });
 });
 
-describe("who leads", () => {
-  test("leader() and participants(), by whoever asks", async () => {
+describe("finding the leader", () => {
+  test("leader() and participants() return the candidates on any latch", async () => {
     const [a, b] = [await latchOf("a"), await latchOf("b")];
     expect(await b.leader()).toBeUndefined();
     expect(await b.participants()).toEqual([]);
@@ -318,7 +318,7 @@ describe("who leads", () => {
     ]);
   });
 
-  test("observe(): who leads and what they proclaim; the word of a former leader is not the next one's", async () => {
+  test("observe() yields each leader and its proclamations, and never an earlier leader's data", async () => {
     const [a, b] = [await latchOf("a"), await latchOf("b")];
     const watching = new LeaderLatch(observer, path);
     const controller = new AbortController();
@@ -347,7 +347,7 @@ describe("who leads", () => {
     await a.resign();
     await eventually(() => seen.at(-1) === "b:-");
     expect(await failureOf(a.proclaim("late"))).toMatchObject({ code: "LEASE_LOST" });
-    // The observer may know of the term before the one who has it.
+    // The observer may learn of the term before the new leader does.
     await second;
     await b.resign();
     await eventually(() => seen.at(-1) === undefined && seen.length > 5);
@@ -357,7 +357,7 @@ describe("who leads", () => {
     await observing;
   });
 
-  test("a proclamation is refused where this latch never led", async () => {
+  test("proclaim() rejects with LeaseLostError if the latch has never led", async () => {
     const latch = await latchOf("a");
     expect(await failureOf(latch.proclaim("x"))).toMatchObject({ code: "LEASE_LOST" });
     await latch.resign();
@@ -365,17 +365,17 @@ describe("who leads", () => {
 });
 
 describe("priority", () => {
-  test("the higher goes first; whoever leads is left to lead; one without stands back for nobody", async () => {
+  test("a higher priority is elected first, the leader is not preempted, and a candidate without a priority never yields", async () => {
     const elected: string[] = [];
     const contend = async (id: string, priority?: number): Promise<AbortController> => {
       const latch = await latchOf(id, priority === undefined ? {} : { priority });
       const controller = new AbortController();
       const before = (await nodes()).length;
-      const body = async (term: Term): Promise<void> => {
+      const callback = async (term: Term): Promise<void> => {
         elected.push(id);
         await term.ended;
       };
-      latch.run(body, { signal: controller.signal }).catch(() => {});
+      latch.run(callback, { signal: controller.signal }).catch(() => {});
       await eventually(async () => (await nodes()).length === before + 1);
       return controller;
     };
@@ -396,28 +396,28 @@ describe("priority", () => {
     expect(elected).toEqual(["low"]);
     for (const [index, leaving] of [low, plain, high].entries()) {
       leaving.abort();
-      // Whoever stood back may line up again only after the next one was elected.
+      // A candidate that yielded may rejoin only after the next leader is elected.
       await eventually(async () => elected.length === index + 2 && (await nodes()).length === 4 - index);
     }
-    // The one without a priority was before them in line.
+    // The candidate without a priority was ahead of the higher priorities in the queue.
     expect(elected).toEqual(["low", "plain", "high", "middle"]);
     expect((await nodes()).map(({ id }) => id)).toEqual(["middle", "lower"]);
   });
 });
 
-test("bad options are refused at once", () => {
+test("the LeaderLatch constructor throws on an invalid path or option", () => {
   const make =
     (options: object, at = path) =>
     () =>
       new LeaderLatch(observer, at, options);
-  const refused = expect.objectContaining({ code: "INVALID_ARGUMENT" });
-  expect(make({}, "nowhere")).toThrow(refused);
-  expect(make({ id: 7 })).toThrow(refused);
-  expect(make({ onSuspended: "maybe" })).toThrow(refused);
-  expect(make({ priority: 1.5 })).toThrow(refused);
+  const invalid = expect.objectContaining({ code: "INVALID_ARGUMENT" });
+  expect(make({}, "nowhere")).toThrow(invalid);
+  expect(make({ id: 7 })).toThrow(invalid);
+  expect(make({ onSuspended: "maybe" })).toThrow(invalid);
+  expect(make({ priority: 1.5 })).toThrow(invalid);
 });
 
-test("no herd: each candidate's znode is watched by itself and the one behind it, and a resignation wakes that one alone", async () => {
+test("each znode is watched only by its owner and its successor, so a release wakes one candidate", async () => {
   const candidates = 10;
   const waiting: Promise<Term>[] = [];
   for (let index = 0; index < candidates; index++) {
@@ -427,11 +427,11 @@ test("no herd: each candidate's znode is watched by itself and the one behind it
     await eventually(async () => (await nodes()).length === index + 1);
   }
   const first = await (waiting[0] as Promise<Term>);
-  const lined = await nodes();
-  // By the servers' word, in the order of the line.
+  const initial = await nodes();
+  // The number of watchers of each znode according to the servers, in queue order.
   const watched = async (): Promise<number[]> => {
     const watchers = await watchersBelow(members, path);
-    return lined.map(({ name }) => watchers.get(`${path}/${name}`)?.size ?? 0);
+    return initial.map(({ name }) => watchers.get(`${path}/${name}`)?.size ?? 0);
   };
   const expected = [...Array(candidates - 1).fill(2), 1];
   await eventually(async () => (await watched()).join() === expected.join());

@@ -7,7 +7,7 @@ import { ownPath } from "../support/own-path.ts";
 
 const { connectString } = inject("zookeeper");
 const sessionTimeoutMs = 1_000;
-/** Past the local deadline, a quarter before the servers' own. */
+/** Past the local deadline, which is a quarter of the timeout before the servers' deadline. */
 const blockedMs = 900;
 
 let observer: Awaited<ReturnType<typeof connect>>;
@@ -21,8 +21,8 @@ afterAll(async () => {
 });
 
 /**
- * A driver of a process that stands still right after the first request that names `path` has left: when it goes on, the answers are there,
- * and so is the session's deadline, before any timer could tell.
+ * A driver that blocks the event loop right after it sends the first request that contains `path`. When the process
+ * resumes, the responses have arrived and the session's deadline has passed, but no timer has fired yet.
  */
 function blockedAfter(path: string): { readonly driver: Driver; readonly wasBlocked: () => boolean } {
   let wasBlocked = false;
@@ -49,7 +49,7 @@ function blockedAfter(path: string): { readonly driver: Driver; readonly wasBloc
   return { driver, wasBlocked: () => wasBlocked };
 }
 
-/** Where it lines up is there already: the very first answers are those to be placed in line. */
+/** Creates the lock's directories in advance, so that the first responses are those of the enqueue. */
 async function preparedPath(): Promise<string> {
   const path = `${await ownPath(observer)}/lock`;
   for (const directory of ["locks", "leases"]) await observer.create(`${path}/${directory}`, null, { parents: true });
@@ -57,7 +57,7 @@ async function preparedPath(): Promise<string> {
 }
 
 test.each(["semaphore", "mutex with a delay"] as const)(
-  "a %s is acquired all the same when the session was lost on the way",
+  "acquire() of a %s succeeds in a new session if the deadline passes during the call",
   async (kind) => {
     const path = await preparedPath();
     const { driver, wasBlocked } = blockedAfter("lock-");
@@ -74,12 +74,15 @@ test.each(["semaphore", "mutex with a delay"] as const)(
   },
 );
 
-test.each(["semaphore", "mutex with a delay"] as const)("trying a %s tells that the session was lost", async (kind) => {
-  const path = await preparedPath();
-  const { driver } = blockedAfter("lock-");
-  await using client = await connect(connectString, { driver, sessionTimeoutMs });
-  const lock =
-    kind === "semaphore" ? new Semaphore(client, path, { limit: 1 }) : new Mutex(client, path, { lockDelayMs: 1 });
-  await expect(lock.tryAcquire()).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
-  await lined(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
-});
+test.each(["semaphore", "mutex with a delay"] as const)(
+  "tryAcquire() of a %s rejects with SESSION_EXPIRED if the deadline passes during the call",
+  async (kind) => {
+    const path = await preparedPath();
+    const { driver } = blockedAfter("lock-");
+    await using client = await connect(connectString, { driver, sessionTimeoutMs });
+    const lock =
+      kind === "semaphore" ? new Semaphore(client, path, { limit: 1 }) : new Mutex(client, path, { lockDelayMs: 1 });
+    await expect(lock.tryAcquire()).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+    await lined(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
+  },
+);

@@ -20,22 +20,22 @@ interface Acquirable {
 const kinds: readonly [kind: string, of: (client: Client, id: string) => Acquirable][] = [
   ["a mutex", (client, id) => new Mutex(client, path, { id })],
   ["a semaphore", (client, id) => new Semaphore(client, path, { id, limit: 1 })],
-  ["the writers' side", (client, id) => new ReadWriteLock(client, path, { id }).write],
-  ["the readers' side", (client, id) => new ReadWriteLock(client, path, { id })[id === "holder" ? "write" : "read"]],
+  ["a write lock", (client, id) => new ReadWriteLock(client, path, { id }).write],
+  ["a read lock", (client, id) => new ReadWriteLock(client, path, { id })[id === "holder" ? "write" : "read"]],
   ["a multi-lock", (client, id) => new MultiLock(client, id === "holder" ? [path] : [path, `${path}-0`], { id })],
 ];
 
-test.each(kinds)("%s names a holder when the time is up", async (_, of) => {
+test.each(kinds)("acquire() of %s names the holder in its TimeoutError", async (_, of) => {
   await using _lease = await of(two, "holder").acquire();
   const { message, ...details } = (await failureOf(of(one, "waiter").acquire({ timeoutMs: 50 }))) as Error;
   expect(message).toMatch(/timed out after 50 ms; \/\S+ is held by "holder" \(session 0x[\da-f]+\) since 2\d{3}-\S+Z$/);
   expect(details).toMatchObject({ code: "TIMEOUT", op: "acquire", path });
 });
 
-test("a holder that may not be read is named by its znode", async () => {
+test("the TimeoutError names an unreadable holder by its znode's path", async () => {
   const auth = { scheme: "digest", credential: "holder:secret" };
   await using closed = await connect(inject("zookeeper").connectString, { auth, acl: creatorAcl });
-  // Open to all who contend.
+  // The directory is open to all contenders.
   await one.create(path);
   await using _lease = await new Mutex(closed, path).acquire();
   const { message } = (await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }))) as Error;

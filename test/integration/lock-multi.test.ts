@@ -18,51 +18,51 @@ setLockScene((scene) => {
 });
 
 const paths = (...names: readonly string[]): string[] => names.map((name) => `${root}/${name}`);
-const standing = async (): Promise<number[]> =>
+const contenderCounts = async (): Promise<number[]> =>
   Promise.all(paths("a", "b", "c").map(async (path) => (await lineAt(observer, path)).length));
 
-describe("a multi-lock", () => {
-  test("holds all of its locks, in the order of their paths, and gives all of them back", async () => {
+describe("MultiLock", () => {
+  test("acquire() locks all paths in sorted order, and release() unlocks all of them", async () => {
     const multi = new MultiLock(one, paths("c", "a", "b"));
     expect(multi.paths).toEqual(paths("a", "b", "c"));
     const lease = await multi.acquire();
-    expect(await standing()).toEqual([1, 1, 1]);
+    expect(await contenderCounts()).toEqual([1, 1, 1]);
     const tokens = [...lease.fencingTokens.values()];
     expect(tokens).toEqual([...tokens].sort((x, y) => (x < y ? -1 : 1)));
     expect(lease.fencingToken).toBe(tokens[2]);
-    // It asks a member that may not have heard of it yet.
+    // This client's server may not have applied the creates yet.
     await two.sync(root, { quorum: true });
     expect((await new Mutex(two, `${root}/b`).holder())?.fencingToken).toBe(lease.fencingTokens.get(`${root}/b`));
     expect(await new Mutex(two, `${root}/b`).tryAcquire()).toBeUndefined();
     await Promise.all([lease.release(), lease.release()]);
-    expect(await standing()).toEqual([0, 0, 0]);
+    expect(await contenderCounts()).toEqual([0, 0, 0]);
     expect(() => lease.assertHeld()).toThrow(expect.objectContaining({ reason: "released" }));
     expect(lease.signal.aborted).toBe(false);
   });
 
-  test("tried: all or none", async () => {
+  test("tryAcquire() acquires all locks or none", async () => {
     const held = await new Mutex(two, `${root}/b`).acquire();
     expect(await new MultiLock(one, paths("a", "b", "c")).tryAcquire()).toBeUndefined();
-    expect(await standing()).toEqual([0, 1, 0]);
+    expect(await contenderCounts()).toEqual([0, 1, 0]);
     await held.release();
     const lease = await new MultiLock(one, paths("a", "b", "c")).tryAcquire();
-    expect(await standing()).toEqual([1, 1, 1]);
+    expect(await contenderCounts()).toEqual([1, 1, 1]);
     await lease?.release();
   });
 
-  test("fails on one: those it held are given back, and the error is the first one", async () => {
+  test("acquire() releases the earlier locks and rejects with the original error if one lock fails", async () => {
     await observer.create(`${root}/b`, null, { acl: [digestAcl("stranger", "pw")] });
     const failure = await failureOf(new MultiLock(one, paths("a", "b", "c")).acquire());
     expect(failure).toMatchObject({ code: "NO_AUTH" });
     expect((await lineAt(observer, `${root}/a`)).length).toBe(0);
   });
 
-  test("gives up while it waits for one: those it held are given back", async () => {
+  test("acquire() releases the earlier locks if it is aborted while it waits for one", async () => {
     const held = await new Mutex(two, `${root}/b`).acquire();
     const controller = new AbortController();
     const multi = new MultiLock(one, paths("a", "b", "c"));
     const waiting = await queued(observer, `${root}/b`, () => multi.acquire({ signal: controller.signal }));
-    expect(await standing()).toEqual([1, 2, 0]);
+    expect(await contenderCounts()).toEqual([1, 2, 0]);
     controller.abort();
     expect(await failureOf(waiting.lease)).toMatchObject({ code: "ABORTED" });
     await lined(observer, `${root}/a`, 0);
@@ -70,7 +70,7 @@ describe("a multi-lock", () => {
     await held.release();
   });
 
-  test("whose first lock is lost while it waits for the second starts anew", async () => {
+  test("acquire() starts again if the first lock is lost while it waits for the second", async () => {
     const held = await new Mutex(two, `${root}/b`).acquire();
     const multi = new MultiLock(one, paths("a", "b"));
     const waiting = await queued(observer, `${root}/b`, () => multi.acquire());
@@ -86,10 +86,10 @@ describe("a multi-lock", () => {
     const lease = await waiting.lease;
     lease.assertHeld();
     await lease.release();
-    expect(await standing()).toEqual([0, 0, 0]);
+    expect(await contenderCounts()).toEqual([0, 0, 0]);
   });
 
-  test("is lost as a whole with any of its locks, and writes nothing any more", async () => {
+  test("the lease is lost and its transactions fail if any one lock is lost", async () => {
     const lease = await new MultiLock(one, paths("a", "b", "c")).acquire();
     await lease.transaction().create(`${root}/written`).commit();
     const [middle] = await lineAt(observer, `${root}/b`);
@@ -101,10 +101,10 @@ describe("a multi-lock", () => {
     expect(await observer.exists(`${root}/late`)).toBeUndefined();
     expect(await failureOf(lease.transaction().commit())).toMatchObject(lost);
     await lease.release();
-    expect(await standing()).toEqual([0, 0, 0]);
+    expect(await contenderCounts()).toEqual([0, 0, 0]);
   });
 
-  test("errors of its transactions count the caller's operations", async () => {
+  test("a transaction's error index counts only the caller's operations", async () => {
     await new MultiLock(one, paths("a", "b")).run(async (lease) => {
       const commit = lease.transaction().create(`${root}/new`).delete(`${root}/missing`).commit();
       expect(await failureOf(commit)).toMatchObject({ code: "NO_NODE", index: 1, path: `${root}/missing` });
@@ -112,12 +112,12 @@ describe("a multi-lock", () => {
     });
   });
 
-  test("any order of any two of them never ends in a deadlock", async () => {
+  test("multi-locks with overlapping paths in any order do not deadlock", async () => {
     let holders = 0;
     const sets = [paths("a", "b", "c"), paths("c", "b"), paths("b", "a"), paths("c", "a")];
     const working = [...sets, ...sets].map(async (set, index) => {
       const multi = new MultiLock(index % 2 ? one : two, set);
-      // All of them share a lock with each other but for the first letter's: count those that hold b.
+      // Check exclusion on one of the locks, b.
       for (let round = 0; round < 3; round++) {
         await multi.run(async () => {
           if (!set.includes(`${root}/b`)) return;
@@ -128,15 +128,15 @@ describe("a multi-lock", () => {
       }
     });
     await Promise.all(working);
-    expect(await standing()).toEqual([0, 0, 0]);
+    expect(await contenderCounts()).toEqual([0, 0, 0]);
   });
 
-  test("waits for admitted names, as a mutex of the same options does", async () => {
+  test("acquire() waits for contenders that match extraLockPatterns", async () => {
     const kazoo = await observer.create(`${root}/b/5a0c__lock__`, "kazoo", {
       mode: "ephemeral-sequential",
       parents: true,
     });
-    const options = { admit: ["__lock__"] };
+    const options = { extraLockPatterns: ["__lock__"] };
     expect(await new MultiLock(one, paths("a", "b"), options).tryAcquire()).toBeUndefined();
     expect(await new StripedLock(one, `${root}/s`, { ...options, stripes: 1 }).ofAll(["x"]).tryAcquire()).toBeDefined();
     const waiting = await queued(observer, `${root}/b`, () => new MultiLock(one, paths("a", "b"), options).acquire());
@@ -145,7 +145,7 @@ describe("a multi-lock", () => {
     await (await waiting.lease).release();
   });
 
-  test("with a lock-delay: after a loss of one of them the next holder of that one waits, and of that one alone", async () => {
+  test("with lockDelayMs, each lost lock delays only its own next holder", async () => {
     const lockDelayMs = 700;
     const doomed = await connect(connectString);
     await new MultiLock(doomed, paths("a", "b"), { lockDelayMs }).acquire();
@@ -158,13 +158,13 @@ describe("a multi-lock", () => {
     await (await new MultiLock(one, paths("b", "c"), { lockDelayMs: 600_000 }).acquire()).release();
   });
 
-  test.each([[[]], [["/a", "/a"]], [["/a", "b"]]])("of %j is refused", (locks) => {
+  test.each([[[]], [["/a", "/a"]], [["/a", "b"]]])("the constructor throws for the paths %j", (locks) => {
     expect(() => new MultiLock(one, locks)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
   });
 });
 
-describe("a striped lock", () => {
-  test("gives each key always the same lock, in every process", async () => {
+describe("StripedLock", () => {
+  test("of() maps a key to the same lock in every client", async () => {
     const [here, there] = [one, two].map((client) => new StripedLock(client, `${root}/s`, { stripes: 8 }));
     const keys = Array.from({ length: 200 }, (_, index) => `key ${index} ä`);
     expect(keys.map((key) => here?.of(key).path)).toEqual(keys.map((key) => there?.of(key).path));
@@ -177,14 +177,14 @@ describe("a striped lock", () => {
     expect(await there?.run("key 1", () => "ran")).toBe("ran");
   });
 
-  test("takes several keys at once, each stripe once", async () => {
+  test("ofAll() locks each stripe once for several keys", async () => {
     const striped = new StripedLock(one, `${root}/s`, { stripes: 2 });
     const lease = await striped.ofAll(["a", "b", "c", "d", "e", "f", "g"]).acquire();
     expect(lease.fencingTokens.size).toBe(2);
     await lease.release();
   });
 
-  test.each([0, 1.5, 1_000_001, Number.NaN])("of %d stripes is refused", (stripes) => {
+  test.each([0, 1.5, 1_000_001, Number.NaN])("the constructor throws for %d stripes", (stripes) => {
     expect(() => new StripedLock(one, "/s", { stripes })).toThrow(
       expect.objectContaining({ code: "INVALID_ARGUMENT" }),
     );

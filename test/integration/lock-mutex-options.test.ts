@@ -21,27 +21,27 @@ setLockScene((scene) => {
   path = `${scene.root}/lock`;
 });
 
-const line = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
 const queue = <T>(acquire: () => Promise<T>): ReturnType<typeof queued<T>> => queued(observer, path, acquire);
 
 describe("reentrant", () => {
-  test("an owner that holds acquires again at once; the lock is given back with the last of them", async () => {
+  test("the owner acquires the lock again without waiting, and its last release frees the lock", async () => {
     const mutex = new Mutex(one, path, { reentrant: true });
     const owner = {};
     const leases = [await mutex.acquire({ owner }), await mutex.acquire({ owner }), await mutex.tryAcquire({ owner })];
-    expect(await line()).toHaveLength(1);
+    expect(await contenderNames()).toHaveLength(1);
     expect(new Set(leases.map((lease) => lease?.fencingToken)).size).toBe(1);
     await Promise.all([leases[0]?.release(), leases[0]?.release(), leases[1]?.release()]);
     expect(() => leases[0]?.assertHeld()).toThrow(expect.objectContaining({ reason: "released" }));
     expect(leases[0]?.validUntil).toBeLessThanOrEqual(performance.now());
     leases[2]?.assertHeld();
-    expect(await line()).toHaveLength(1);
+    expect(await contenderNames()).toHaveLength(1);
     await leases[2]?.release();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
     await (await mutex.acquire({ owner })).release();
   });
 
-  test("another owner waits, and so does one that is not known", async () => {
+  test("another owner has to wait, and so does a call without an owner", async () => {
     const mutex = new Mutex(one, path, { reentrant: true });
     const lease = await mutex.acquire({ owner: "a" });
     expect(await mutex.tryAcquire({ owner: "b" })).toBeUndefined();
@@ -51,7 +51,7 @@ describe("reentrant", () => {
     await (await waiting.lease).release();
   });
 
-  test("the body of run() is the owner, however deep; beside it nobody is", async () => {
+  test("the run() callback is the owner in nested asynchronous calls, except inside runAsOwner()", async () => {
     const mutex = new Mutex(one, path, { reentrant: true });
     await mutex.run(async (outer) => {
       await new Promise((resolve) => setImmediate(resolve));
@@ -59,12 +59,12 @@ describe("reentrant", () => {
       outer.assertHeld();
       await runAsOwner("somebody else", async () => expect(await mutex.tryAcquire()).toBeUndefined());
     });
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
     await runAsOwner({}, () => mutex.run(() => mutex.run(() => "ran")));
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("several at once for one owner wait for the first of them, and share what it gets", async () => {
+  test("concurrent calls of one owner wait for the first acquisition and share its hold", async () => {
     const mutex = new Mutex(one, path, { reentrant: true });
     const held = await new Mutex(two, path).acquire();
     const owner = Symbol("job");
@@ -72,31 +72,31 @@ describe("reentrant", () => {
     const impatient = failureOf(mutex.acquire({ owner, timeoutMs: 30 }));
     const second = mutex.acquire({ owner });
     expect(await impatient).toMatchObject({ code: "TIMEOUT" });
-    expect(await line()).toHaveLength(2);
+    expect(await contenderNames()).toHaveLength(2);
     await held.release();
     const leases = [await first.lease, await second];
     expect(leases[0]?.fencingToken).toBe(leases[1]?.fencingToken);
     for (const lease of leases) await lease.release();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("a try waits for nobody, nor for an acquisition of the same owner that does", async () => {
+  test("tryAcquire() does not wait for a pending acquire() of the same owner", async () => {
     const mutex = new Mutex(one, path, { reentrant: true });
     const held = await new Mutex(two, path).acquire();
     const waiting = await queue(() => mutex.acquire({ owner: 1 }));
     expect(await mutex.tryAcquire({ owner: 1 })).toBeUndefined();
-    expect(await line()).toHaveLength(2);
+    expect(await contenderNames()).toHaveLength(2);
     await held.release();
     const leases = [await waiting.lease, await mutex.tryAcquire({ owner: 1 })];
     for (const lease of leases) lease?.assertHeld();
     for (const lease of leases) await lease?.release();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("a lost hold is entered no more: the owner lines up anew", async () => {
+  test("the owner enqueues again after its hold is lost", async () => {
     const mutex = new Mutex(one, path, { reentrant: true });
     const lost = await mutex.acquire({ owner: 1 });
-    const [name] = await line();
+    const [name] = await contenderNames();
     await observer.delete(`${path}/${name}`);
     await eventually(() => lost.signal.aborted);
     const lease = await mutex.acquire({ owner: 1 });
@@ -104,11 +104,11 @@ describe("reentrant", () => {
     await lost.release();
     lease.assertHeld();
     await (await mutex.acquire({ owner: 1 })).release();
-    expect(await line()).toHaveLength(1);
+    expect(await contenderNames()).toHaveLength(1);
     await lease.release();
   });
 
-  test("off: an owner waits for itself like anybody", async () => {
+  test("without the option, the owner cannot acquire the lock twice", async () => {
     const mutex = new Mutex(one, path);
     const lease = await mutex.acquire({ owner: 1 });
     expect(await mutex.tryAcquire({ owner: 1 })).toBeUndefined();
@@ -116,13 +116,13 @@ describe("reentrant", () => {
   });
 });
 
-describe("who holds and who waits", () => {
-  test("is told by id, host, session, token and time", async () => {
+describe("holder() and queue()", () => {
+  test("return each contender's id, host, session, token and arrival time", async () => {
     const mutex = new Mutex(one, path, { id: "first" });
     expect([await mutex.holder(), await mutex.queue()]).toEqual([undefined, []]);
     const lease = await mutex.acquire();
     const waiting = await queue(() => new Mutex(two, path).acquire());
-    const [name] = await line();
+    const [name] = await contenderNames();
     const stat = await observer.exists(`${path}/${name}`);
     expect(await mutex.holder()).toEqual({
       path: `${path}/${name}`,
@@ -132,25 +132,25 @@ describe("who holds and who waits", () => {
       fencingToken: lease.fencingToken,
       since: Number(stat?.ctime),
     });
-    // It asks a member that may not have heard of the other one yet.
+    // This client's server may not have applied the other client's create yet.
     await one.sync(path, { quorum: true });
     expect(await mutex.queue()).toMatchObject([{ id: `${process.pid}@${hostname()}`, sessionId: two.session.id }]);
     await lease.release();
     await (await waiting.lease).release();
   });
 
-  test("is asked within bounds", async () => {
+  test("reject with TimeoutError after timeoutMs, as does revoke()", async () => {
     const proxy = await proxyTo(members[0]);
     const client = await connect(proxy.connectString);
     try {
       proxy.mode = "blackhole";
       const mutex = new Mutex(client, path);
-      for (const [op, asking] of [
+      for (const [op, lookup] of [
         ["holder", mutex.holder({ timeoutMs: 20 })],
         ["queue", mutex.queue({ timeoutMs: 20 })],
         ["revoke", mutex.revoke({ timeoutMs: 20 })],
       ] as const) {
-        expect(await failureOf(asking)).toMatchObject({ code: "TIMEOUT", op, path });
+        expect(await failureOf(lookup)).toMatchObject({ code: "TIMEOUT", op, path });
       }
     } finally {
       proxy.mode = "pass";
@@ -166,30 +166,35 @@ describe("who holds and who waits", () => {
     [null, { id: undefined, host: undefined }],
     ["null", { id: "null", host: undefined }],
     ['{"id":1}', { id: '{"id":1}', host: undefined }],
-  ])("whatever others write: %j", async (data, who) => {
+  ])("parse the znode data %j of another library", async (data, who) => {
     await observer.create(`${path}/_c_x-lock-`, data, { mode: "ephemeral-sequential", parents: true });
-    // Another client may read from a member that has not heard of it yet.
+    // This client's server may not have applied the create yet.
     await one.sync(path, { quorum: true });
     expect(await new Mutex(one, path).holder()).toMatchObject(who);
   });
 
-  test.each([{ id: "" }, { id: 7 }, { admit: "x" }, { admit: [""] }, { lockDelayMs: -1 }, { lockDelayMs: Number.NaN }])(
-    "%j is refused",
-    (options) => {
-      expect(() => new Mutex(one, path, options as never)).toThrow(
-        expect.objectContaining({ code: "INVALID_ARGUMENT" }),
-      );
-    },
-  );
+  test.each([
+    { id: "" },
+    { id: 7 },
+    { extraLockPatterns: "x" },
+    { extraLockPatterns: [""] },
+    { extraLockPatterns: [], admit: [] },
+    { admit: "x" },
+    { admit: [""] },
+    { lockDelayMs: -1 },
+    { lockDelayMs: Number.NaN },
+  ])("the constructor throws for %j", (options) => {
+    expect(() => new Mutex(one, path, options as never)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
+  });
 });
 
 describe("foreign contenders", () => {
-  test("are waited for if their name is admitted, and are nobody if not", async () => {
+  test.each(["extraLockPatterns", "admit"])("block acquire() only if their marker is listed in %s", async (option) => {
     const kazoo = await observer.create(`${path}/5a0c__lock__`, "kazoo", {
       mode: "ephemeral-sequential",
       parents: true,
     });
-    const admitting = new Mutex(one, path, { admit: ["__lock__"] });
+    const admitting = new Mutex(one, path, { [option]: ["__lock__"] });
     await (await new Mutex(two, path).acquire({ timeoutMs: 10_000 })).release();
     expect(await admitting.tryAcquire()).toBeUndefined();
     expect(await admitting.holder()).toMatchObject({ id: "kazoo", path: kazoo.path });
@@ -199,8 +204,8 @@ describe("foreign contenders", () => {
   });
 });
 
-describe("contenders of Go's client", () => {
-  test.each(["lock-", "_c_9f86d081884c7d65-lock-"])("%s counts unasked", async (name) => {
+describe("contenders of the Go client", () => {
+  test.each(["lock-", "_c_9f86d081884c7d65-lock-"])("a znode named %s blocks acquire() by default", async (name) => {
     const go = await observer.create(`${path}/${name}`, null, { mode: "ephemeral-sequential", parents: true });
     const mutex = new Mutex(one, path);
     expect(await mutex.tryAcquire()).toBeUndefined();
@@ -213,63 +218,63 @@ describe("contenders of Go's client", () => {
   });
 });
 
-describe("revoking", () => {
-  test("tells the holder, once; it hands over when it likes", async () => {
-    const heard: Lease[] = [];
+describe("revoke()", () => {
+  test("calls the holder's onRevoke once, and the lock stays held until the holder releases it", async () => {
+    const events: Lease[] = [];
     const mutex = new Mutex(one, path);
     expect(await mutex.revoke()).toBe(false);
-    const lease = await mutex.acquire({ onRevoke: (held) => heard.push(held) });
+    const lease = await mutex.acquire({ onRevoke: (held) => events.push(held) });
     const waiting = await queue(() => new Mutex(two, path).acquire());
     expect(await new Mutex(two, path).revoke()).toBe(true);
-    await eventually(() => heard.length > 0);
-    const [name] = await line();
+    await eventually(() => events.length > 0);
+    const [name] = await contenderNames();
     expect(text((await observer.get(`${path}/${name}`)).data)).toBe("__REVOKE__");
     expect(await mutex.holder()).toMatchObject({ id: undefined, fencingToken: lease.fencingToken });
     expect(await mutex.revoke()).toBe(true);
     lease.assertHeld();
-    expect([heard.length, heard[0]?.fencingToken, waiting.isHeld()]).toEqual([1, lease.fencingToken, false]);
-    await heard[0]?.release();
+    expect([events.length, events[0]?.fencingToken, waiting.isHeld()]).toEqual([1, lease.fencingToken, false]);
+    await events[0]?.release();
     await (await waiting.lease).release();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("one that still waits is told when it holds; one that never asked to be told just goes on", async () => {
+  test("has no effect on a holder without onRevoke, and a waiter's onRevoke is called once it holds the lock", async () => {
     const held = await new Mutex(two, path).acquire();
     await one.sync(path, { quorum: true });
     expect(await new Mutex(one, path).revoke()).toBe(true);
-    let told = 0;
-    const waiting = await queue(() => new Mutex(one, path).acquire({ onRevoke: () => ++told }));
-    await observer.set(`${path}/${(await line())[1]}`, "__REVOKE__");
+    let notified = 0;
+    const waiting = await queue(() => new Mutex(one, path).acquire({ onRevoke: () => ++notified }));
+    await observer.set(`${path}/${(await contenderNames())[1]}`, "__REVOKE__");
     held.assertHeld();
-    expect(told).toBe(0);
+    expect(notified).toBe(0);
     await held.release();
     const lease = await waiting.lease;
-    await eventually(() => told === 1);
+    await eventually(() => notified === 1);
     await lease.release();
   });
 
-  test("other data is no revocation, and what the listener throws stays there", async () => {
-    let told = 0;
+  test("onRevoke ignores other data, and an error in it does not affect the lease", async () => {
+    let notified = 0;
     const lease = await new Mutex(one, path).acquire({
       onRevoke: () => {
-        told++;
+        notified++;
         throw new Error("of the listener");
       },
     });
-    const [name] = await line();
+    const [name] = await contenderNames();
     await observer.set(`${path}/${name}`, "something");
     await observer.set(`${path}/${name}`, "__REVOKE__");
-    await eventually(() => told === 1);
+    await eventually(() => notified === 1);
     lease.assertHeld();
     await lease.release();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 });
 
-describe("lock-delay", () => {
+describe("lockDelayMs", () => {
   const lockDelayMs = 700;
 
-  test("after a clean release the next one waits for nothing, be it in line or not", async () => {
+  test("the next holder is not delayed after a clean release, whether or not it was waiting", async () => {
     const mutexes = [one, two].map((client) => new Mutex(client, path, { lockDelayMs: 600_000 }));
     const lease = await mutexes[0]?.acquire();
     const waiting = await queue(async () => mutexes[1]?.acquire());
@@ -279,7 +284,7 @@ describe("lock-delay", () => {
     expect(await allAt(observer, path)).toEqual([]);
   });
 
-  test("after a loss whoever is first waits, and tells from then on of its own", async () => {
+  test("the next holder is delayed after a loss, and then owns the hold marker", async () => {
     const doomed = await connect(connectString);
     await new Mutex(doomed, path, { lockDelayMs }).acquire();
     const waiting = await queue(() => new Mutex(two, path, { lockDelayMs }).acquire());
@@ -287,18 +292,18 @@ describe("lock-delay", () => {
     await doomed.close();
     const lease = await waiting.lease;
     expect(performance.now() - before).toBeGreaterThanOrEqual(lockDelayMs - 1);
-    const [name] = await line();
+    const [name] = await contenderNames();
     expect(text((await observer.get(`${path}/held`)).data)).toBe(name);
     await lease.release();
     expect(await allAt(observer, path)).toEqual([]);
   });
 
-  test("the mark of a loss removed by someone else meanwhile: the next one has the lock all the same", async () => {
+  test("acquire() succeeds if another client deletes the hold marker during the delay", async () => {
     const doomed = await connect(connectString);
     await new Mutex(doomed, path, { lockDelayMs }).acquire();
     await doomed.close();
     const waiting = await queue(() => new Mutex(two, path, { lockDelayMs }).acquire());
-    // Time to find the mark; one who is slower finds none, and has the lock too.
+    // Give the waiter time to find the marker. If it is slower, it finds none and also gets the lock.
     await new Promise((resolve) => setTimeout(resolve, 200));
     await observer.delete(`${path}/held`);
     const lease = await waiting.lease;
@@ -307,7 +312,7 @@ describe("lock-delay", () => {
     expect(await allAt(observer, path)).toEqual([]);
   });
 
-  test("given up meanwhile: no contender stays, and the next one waits as well", async () => {
+  test("a timeout during the delay leaves no znode, and the next contender is delayed too", async () => {
     const doomed = await connect(connectString);
     await new Mutex(doomed, path, { lockDelayMs }).acquire();
     await doomed.close();
@@ -320,23 +325,23 @@ describe("lock-delay", () => {
     await lease?.release();
   });
 
-  test("a holder's znode deleted by someone else is a loss; one deleted while it waits out the delay lines up again", async () => {
+  test("deleting the holder's znode counts as a loss, and a contender that is deleted during the delay enqueues again", async () => {
     const mutex = new Mutex(one, path, { lockDelayMs });
     const lost = await mutex.acquire();
-    await observer.delete(`${path}/${(await line())[0]}`);
+    await observer.delete(`${path}/${(await contenderNames())[0]}`);
     const waiting = await queue(() => new Mutex(two, path, { lockDelayMs }).acquire());
-    const [evicted = ""] = await line();
+    const [evicted = ""] = await contenderNames();
     await observer.delete(`${path}/${evicted}`);
     const lease = await waiting.lease;
-    expect((await line())[0]).not.toBe(evicted);
-    expect(await line()).toHaveLength(1);
+    expect((await contenderNames())[0]).not.toBe(evicted);
+    expect(await contenderNames()).toHaveLength(1);
     await lost.release();
     lease.assertHeld();
     await lease.release();
     expect(await allAt(observer, path)).toEqual([]);
   });
 
-  test("costs one round trip more to acquire, none to release; without the option nothing", async () => {
+  test("adds one round trip to acquire() and none to release()", async () => {
     const proxy = await proxyTo(members[0]);
     const client = await connect(proxy.connectString);
     try {
@@ -351,7 +356,7 @@ describe("lock-delay", () => {
         const acquired = await traffic(proxy, async () => {
           lease = await mutex.acquire();
         });
-        // Its znode is watched once it has been first for a while, which it may be before the mark is made.
+        // The holder watches its znode after 100 ms, which may pass before the marker is created.
         const withoutWatch = { ...acquired, requests: { ...acquired.requests, exists: undefined } };
         expect(withoutWatch).toEqual({ roundTrips: Object.keys(requests).length - 1, requests });
         expect((await traffic(proxy, async () => lease?.release())).roundTrips).toBe(1);

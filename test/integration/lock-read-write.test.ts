@@ -25,28 +25,28 @@ setLockScene((scene) => {
   };
 });
 
-const line = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
 const queue = <T>(acquire: () => Promise<T>): ReturnType<typeof queued<T>> => queued(observer, path, acquire);
 
-/** Who holds, by a member that has heard of what the other client did. */
+/** The holders, read from a server that has applied the other client's writes. */
 const holders = async (): ReturnType<ReadWriteLock["holders"]> => {
   await two.sync(path, { quorum: true });
   return b.holders();
 };
 
-/** Once this client has looked again and watches whoever is first in line now. */
+/** Resolves when this client has listed again and watches the first contender. */
 const watchesFirst = ({ session }: Client): Promise<boolean> =>
   eventually(async () => {
-    const [first] = await line();
+    const [first] = await contenderNames();
     return (await watchersBelow(members, path)).get(`${path}/${first}`)?.has(session.id) ?? false;
   });
 
 describe("readers and writers", () => {
-  test("readers hold together; a writer waits for all of them, and a reader for the writer before it", async () => {
+  test("readers hold the lock together, a writer waits for all of them, and a later reader waits for that writer", async () => {
     const readers = [await b.read.acquire(), await b.read.acquire()];
     const writer = await queue(() => a.write.acquire());
     const late = await queue(() => b.read.acquire());
-    expect((await line()).map((name) => name.replace(/^_c_[\da-f-]{36}-|\d{10}$/g, ""))).toEqual([
+    expect((await contenderNames()).map((name) => name.replace(/^_c_[\da-f-]{36}-|\d{10}$/g, ""))).toEqual([
       "__READ__",
       "__READ__",
       "__WRIT__",
@@ -66,7 +66,7 @@ describe("readers and writers", () => {
     await (await late.lease).release();
   });
 
-  test("nobody but readers ever overlaps, and writers are served in their turn", async () => {
+  test("only readers overlap, and writers hold the lock in token order", async () => {
     await observer.create(`${path}-log`, "0");
     let [readers, writers, together] = [0, 0, 0];
     const tokens: bigint[] = [];
@@ -94,19 +94,19 @@ describe("readers and writers", () => {
     expect(tokens).toEqual([...tokens].sort((x, y) => (x < y ? -1 : 1)));
   });
 
-  test("each waiter watches exactly whoever blocks it: a release of a reader wakes the writer alone", async () => {
+  test("each waiter watches only its blocker, so a reader's release wakes only the writer", async () => {
     const [first, second] = [await a.read.acquire(), await a.read.acquire()];
     const writer = await queue(() => b.write.acquire());
     const waiting = [];
     for (let count = 0; count < 5; count++) waiting.push(await queue(() => a.read.acquire()));
-    const [r1 = "", r2 = "", w = "", ...late] = (await line()).map((name) => `${path}/${name}`);
+    const [r1 = "", r2 = "", w = "", ...late] = (await contenderNames()).map((name) => `${path}/${name}`);
     const [sessionOne, sessionTwo] = [one.session.id, two.session.id];
     await eventually(async () => {
       const watchers = await watchersBelow(members, path);
       expect(watchers.get(r1)?.has(sessionTwo) ?? false).toBe(false);
       expect(watchers.get(r2)?.has(sessionTwo)).toBe(true);
       expect(watchers.get(w)).toEqual(new Set([sessionOne, sessionTwo]));
-      // Each of those waiting watches its own znode, and nobody else does.
+      // Each waiting reader is the only watcher of its own znode.
       for (const reader of late) expect(watchers.get(reader)).toEqual(new Set([sessionOne]));
       return true;
     });
@@ -117,7 +117,7 @@ describe("readers and writers", () => {
     for (const { lease } of waiting) await (await lease).release();
   });
 
-  test("tryAcquire: readers beside readers, nobody beside a writer, nobody overtakes", async () => {
+  test("tryAcquire() lets a reader join readers, but fails if a writer holds the lock or is waiting", async () => {
     const reader = await a.read.tryAcquire();
     const beside = await b.read.tryAcquire();
     expect([reader, beside, await b.write.tryAcquire()]).toEqual([expect.anything(), expect.anything(), undefined]);
@@ -130,7 +130,7 @@ describe("readers and writers", () => {
     await written.release();
   });
 
-  test("a waiting writer that gives up lets the readers behind it in", async () => {
+  test("later readers get the lock when a waiting writer gives up", async () => {
     const reader = await a.read.acquire();
     const controller = new AbortController();
     const writer = await queue(() => b.write.acquire({ signal: controller.signal }));
@@ -144,14 +144,14 @@ describe("readers and writers", () => {
 });
 
 describe("downgrading and upgrading", () => {
-  test("a writer becomes a reader with nobody in between: the waiting writer goes on waiting", async () => {
+  test("downgrade() turns the writer into a reader while the next writer keeps waiting", async () => {
     const writer = await a.write.acquire();
     const next = await queue(() => b.write.acquire());
     const reader = await writer.downgrade();
     expect(() => writer.assertHeld()).toThrow(expect.objectContaining({ reason: "released" }));
     expect(writer.signal.aborted).toBe(false);
     reader.assertHeld();
-    expect((await line()).map((name) => /__(READ|WRIT)__/.exec(name)?.[1])).toEqual(["READ", "WRIT"]);
+    expect((await contenderNames()).map((name) => /__(READ|WRIT)__/.exec(name)?.[1])).toEqual(["READ", "WRIT"]);
     expect(await holders()).toMatchObject([{ id: "a", mode: "read" }]);
     await watchesFirst(two);
     expect(next.isHeld()).toBe(false);
@@ -161,7 +161,7 @@ describe("downgrading and upgrading", () => {
     await successor.release();
   });
 
-  test("a downgrade lets those readers in that waited for this writer alone", async () => {
+  test("downgrade() admits the readers that were waiting only for this writer", async () => {
     const writer = await a.write.acquire();
     const reader = await queue(() => b.read.acquire());
     const own = await writer.downgrade();
@@ -169,7 +169,7 @@ describe("downgrading and upgrading", () => {
     await own.release();
   });
 
-  test("the owner of the write lock reads beside it, and goes on reading when it is released", async () => {
+  test("the write lock's owner can also read, and keeps the read lock after it releases the write lock", async () => {
     const owner = {};
     const writer = await a.write.acquire({ owner });
     const waiting = await queue(() => b.write.acquire());
@@ -185,7 +185,7 @@ describe("downgrading and upgrading", () => {
     });
   });
 
-  test("an owner takes a side again whoever waits, as often as it likes, and others come when the last of it is given back", async () => {
+  test("an owner reacquires either lock ahead of waiters, which proceed after its last release", async () => {
     for (const mode of ["read", "write"] as const) {
       const owner = Symbol(mode);
       const outer = await a[mode].acquire({ owner });
@@ -210,7 +210,7 @@ describe("downgrading and upgrading", () => {
     }
   });
 
-  test("a writer that writes twice becomes a reader, and both are given back", async () => {
+  test("an owner with two write leases is only a reader after it downgrades one and releases the other", async () => {
     const owner = {};
     const outer = await a.write.acquire({ owner });
     const inner = await a.write.acquire({ owner });
@@ -225,16 +225,16 @@ describe("downgrading and upgrading", () => {
     await (await waiting.lease).release();
   });
 
-  test("a writer whose znode was deleted cannot become a reader", async () => {
+  test("downgrade() rejects with LeaseLostError if the writer's znode was deleted", async () => {
     const writer = await a.write.acquire();
-    const [name] = await line();
+    const [name] = await contenderNames();
     await observer.delete(`${path}/${name}`);
     const failure = await failureOf(writer.downgrade());
     expect(failure).toMatchObject({ code: "LEASE_LOST", reason: "node-deleted" });
     await lined(observer, path, 0);
   });
 
-  test("an owner that reads is refused the write lock at once, and leaves no contender", async () => {
+  test("write.acquire() rejects immediately and leaves no znode if its owner holds the read lock", async () => {
     const owner = Symbol("job");
     const reader = await a.read.acquire({ owner });
     const refused = { code: "UPGRADE_REFUSED", path };
@@ -244,14 +244,14 @@ describe("downgrading and upgrading", () => {
     await (await a.write.acquire({ owner })).release();
     await a.read.run(async () => {
       expect(await failureOf(a.write.acquire())).toMatchObject(refused);
-      expect(await line()).toHaveLength(1);
+      expect(await contenderNames()).toHaveLength(1);
     });
     const downgraded = await (await a.write.acquire({ owner })).downgrade();
     expect(await failureOf(a.write.acquire({ owner }))).toMatchObject(refused);
     await downgraded.release();
   });
 
-  test("one that is not known to be the same waits, and times out", async () => {
+  test("write.acquire() times out if the same client holds the read lock without an owner", async () => {
     const reader: Lease = await a.read.acquire();
     expect(await failureOf(a.write.acquire({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
     await lined(observer, path, 1);

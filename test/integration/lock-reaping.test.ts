@@ -26,10 +26,10 @@ beforeEach(async () => {
 
 const isGone = async (znode: string): Promise<boolean> => (await one.exists(znode)) === undefined;
 
-/** When the lock's directory was made. */
-const madeAt = async (): Promise<bigint | undefined> => (await one.exists(path))?.czxid;
+/** The czxid of the lock's directory. */
+const directoryCzxid = async (): Promise<bigint | undefined> => (await one.exists(path))?.czxid;
 
-test("an unused lock leaves nothing at the servers, and comes back with higher tokens", async () => {
+test("the servers reap an unused lock's directories, and tokens keep increasing after they are recreated", async () => {
   const tokens: bigint[] = [];
   for (const client of [one, two, one, two]) {
     const lease = await new Mutex(client, path).acquire();
@@ -40,9 +40,9 @@ test("an unused lock leaves nothing at the servers, and comes back with higher t
   expect(tokens.every((token, index) => index === 0 || token > (tokens[index - 1] as bigint))).toBe(true);
 });
 
-test("a lock in use stays, with those who wait for it", async () => {
+test("the servers do not reap the directory of a lock that has a holder and waiters", async () => {
   const lease = await new Mutex(one, path).acquire();
-  const made = await madeAt();
+  const made = await directoryCzxid();
   const waiting = new Mutex(two, path).acquire();
   await eventually(async () => (await one.children(path)).length === 2);
   for (const bait of ["first", "second"]) {
@@ -51,13 +51,13 @@ test("a lock in use stays, with those who wait for it", async () => {
     await eventually(() => isGone(`${path}-${bait}`));
   }
   lease.assertHeld();
-  expect(await madeAt()).toBe(made);
+  expect(await directoryCzxid()).toBe(made);
   await lease.release();
   await using next = await waiting;
   expect(next.fencingToken).toBeGreaterThan(lease.fencingToken);
 });
 
-test("clients that contend while the lock comes and goes always get it, one at a time, with higher tokens", async () => {
+test("run() stays exclusive with increasing tokens while the directory is repeatedly reaped", async () => {
   const made = new Set<bigint | undefined>();
   const tokens: bigint[] = [];
   let holders = 0;
@@ -65,16 +65,16 @@ test("clients that contend while the lock comes and goes always get it, one at a
     new Mutex(client, path).run(async (lease) => {
       expect(++holders).toBe(1);
       tokens.push(lease.fencingToken);
-      made.add(await madeAt());
+      made.add(await directoryCzxid());
       holders--;
     });
-  // In between the lock is empty for a moment, in which it may go, or be about to.
+  // The directory is briefly empty between rounds, so the server may reap it.
   while (made.size <= 5) await Promise.all([hold(one), hold(two)]);
   expect(tokens.length).toBeGreaterThan(5);
   expect(tokens.every((token, index) => index === 0 || token > (tokens[index - 1] as bigint))).toBe(true);
 });
 
-test("tryAcquire makes what is missing, too", async () => {
+test("tryAcquire() recreates a reaped directory", async () => {
   for (let round = 0; round < 3; round++) {
     const lease = await new Mutex(one, path).tryAcquire();
     expect(lease).toBeDefined();

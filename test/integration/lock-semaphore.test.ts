@@ -32,10 +32,12 @@ beforeEach(async () => {
   };
 });
 
-/** How many permits are taken, by the servers' word. */
+/** The number of permits in use according to the servers. */
 const taken = async (): Promise<number> => (await lineAt(observer, `${path}/leases`)).length;
 
-/** Resolves once nobody else than so many stand in line: who takes permits leaves it a moment later. */
+/**
+ * Resolves when exactly `count` contenders are queued. A contender leaves the queue shortly after it gets its permits.
+ */
 const waiters = (count: number): Promise<boolean> => lined(observer, `${path}/locks`, count);
 
 const queue = (acquire: () => Promise<Lease>): ReturnType<typeof queued<Lease>> =>
@@ -46,13 +48,13 @@ const released = async (leases: readonly (Lease | undefined)[]): Promise<void> =
 };
 
 describe("a fixed limit", () => {
-  test("so many hold together and no more; each permit is a znode as Curator makes it", async () => {
+  test("acquire() grants permits up to the limit, each as a znode with Curator's name", async () => {
     const semaphore = new Semaphore(one, path, { limit: 3, id: "a" });
     const leases = [await semaphore.acquire({ permits: 2 }), await new Semaphore(two, path, { limit: 3 }).acquire()];
     expect(await lineAt(observer, `${path}/leases`)).toEqual(
       Array.from({ length: 3 }, () => expect.stringMatching(/^_c_[0-9a-f-]{36}-lease-\d{10}$/)),
     );
-    // It asks a member that may not have heard of the other one yet.
+    // This client's server may not have applied the other client's create yet.
     await one.sync(path, { quorum: true });
     expect((await semaphore.holders()).map(({ sessionId }) => sessionId)).toEqual([
       one.session.id,
@@ -71,7 +73,7 @@ describe("a fixed limit", () => {
     await released(leases);
   });
 
-  test("never more than the limit while many contend with different weights", async () => {
+  test("the permits in use never exceed the limit while many calls request different amounts", async () => {
     let [now, most] = [0, 0];
     const semaphores = [one, two].map((client) => new Semaphore(client, path, { limit: 4 }));
     const watching = new AbortController();
@@ -102,7 +104,7 @@ describe("a fixed limit", () => {
     expect(Math.max(...counts)).toBeLessThanOrEqual(4);
   });
 
-  test("first come, first served: who wants much is not overtaken by who wants little", async () => {
+  test("a request for few permits does not overtake an earlier request for many", async () => {
     const semaphore = new Semaphore(one, path, { limit: 3 });
     const [first, second] = [await semaphore.acquire({ permits: 2 }), await semaphore.acquire()];
     const much = await queue(() => semaphore.acquire({ permits: 3 }));
@@ -115,7 +117,7 @@ describe("a fixed limit", () => {
     await (await little.lease).release();
   });
 
-  test("no herd: only the first in line watches the permits", async () => {
+  test("the second waiter watches the first waiter's znode", async () => {
     const semaphore = new Semaphore(one, path, { limit: 1 });
     const lease = await semaphore.acquire();
     const waiting = [
@@ -134,7 +136,7 @@ describe("a fixed limit", () => {
     for (const { lease: next } of waiting) await (await next).release();
   });
 
-  test("a weighted lease is lost with any of its permits", async () => {
+  test("a lease with several permits is lost if any of them is deleted", async () => {
     await using lease = await new Semaphore(one, path, { limit: 3 }).acquire({ permits: 3 });
     const [, middle] = await lineAt(observer, `${path}/leases`);
     await observer.delete(`${path}/leases/${middle}`);
@@ -144,7 +146,7 @@ describe("a fixed limit", () => {
     expect(() => lease.assertHeld()).toThrow(expect.objectContaining(lost));
   });
 
-  test("a weighted lease's transactions check all of its permits", async () => {
+  test("a transaction of a lease with several permits checks all of them", async () => {
     await using lease = await new Semaphore(one, path, { limit: 3 }).acquire({ permits: 3 });
     await lease.transaction().create(`${path}/written`).commit();
     await observer.delete(`${path}/written`);
@@ -157,13 +159,16 @@ describe("a fixed limit", () => {
     expect(await observer.exists(`${path}/late`)).toBeUndefined();
   });
 
-  test.each([{ permits: 0 }, { permits: 1.5 }, { permits: 4 }])("%j of 3 is refused at once", async (options) => {
-    const semaphore = new Semaphore(one, path, { limit: 3 });
-    expect(await failureOf(semaphore.acquire(options))).toMatchObject({ code: "INVALID_ARGUMENT" });
-    expect(await failureOf(semaphore.tryAcquire(options))).toMatchObject({ code: "INVALID_ARGUMENT" });
-  });
+  test.each([{ permits: 0 }, { permits: 1.5 }, { permits: 4 }])(
+    "acquire() and tryAcquire() reject %j with a limit of 3",
+    async (options) => {
+      const semaphore = new Semaphore(one, path, { limit: 3 });
+      expect(await failureOf(semaphore.acquire(options))).toMatchObject({ code: "INVALID_ARGUMENT" });
+      expect(await failureOf(semaphore.tryAcquire(options))).toMatchObject({ code: "INVALID_ARGUMENT" });
+    },
+  );
 
-  test("giving up leaves nothing: in the line, and at its head", async () => {
+  test("a cancelled acquire() leaves no znode or watch, at the front of the queue or further back", async () => {
     const semaphore = new Semaphore(one, path, { limit: 2 });
     const lease = await semaphore.acquire();
     const head = new AbortController();
@@ -177,7 +182,7 @@ describe("a fixed limit", () => {
     await eventually(async () => (await watchersBelow(members, path)).size === 0);
   });
 
-  test("whose place at the head of the line is deleted lines up again", async () => {
+  test("the first waiter enqueues again if its znode is deleted", async () => {
     const semaphore = new Semaphore(one, path, { limit: 1 });
     const lease = await semaphore.acquire();
     const waiting = await queue(() => semaphore.acquire());
@@ -198,7 +203,7 @@ describe("a shared limit", () => {
   const limited = (client: Client, initial?: number): Semaphore =>
     new Semaphore(client, path, { limit: { path: `${path}-limit`, ...(initial === undefined ? {} : { initial }) } });
 
-  test("raised: those who wait come in, as many as there is room for", async () => {
+  test("raising the limit admits as many waiters as fit", async () => {
     const semaphore = limited(one, 1);
     const leases = [await semaphore.acquire()];
     const waiting = [];
@@ -213,7 +218,7 @@ describe("a shared limit", () => {
     await released(leases);
   });
 
-  test("lowered: takes nothing away, and lets nobody in until there is room", async () => {
+  test("lowering the limit revokes no permits, and blocks waiters until enough are released", async () => {
     const semaphore = limited(one);
     await semaphore.setLimit(3);
     const leases = [await semaphore.acquire(), await semaphore.acquire(), await semaphore.acquire()];
@@ -228,7 +233,7 @@ describe("a shared limit", () => {
     await (await waiting.lease).release();
   });
 
-  test("missing and without an initial value: waits until there is one; more than there is: waits for more", async () => {
+  test("acquire() waits while the limit is missing without an initial value, or is lower than the request", async () => {
     const waiting = await queue(() => limited(one).acquire({ permits: 2 }));
     await limited(two).setLimit(1);
     expect(waiting.isHeld()).toBe(false);
@@ -236,7 +241,7 @@ describe("a shared limit", () => {
     await (await waiting.lease).release();
   });
 
-  test("unreadable: rejects, and leaves nothing", async () => {
+  test("acquire() rejects with BAD_LIMIT and leaves no znode if the limit is not an int32", async () => {
     await observer.create(`${path}-limit`, "12");
     expect(await failureOf(limited(one).acquire())).toMatchObject({ code: "BAD_LIMIT", path: `${path}-limit` });
     expect(await failureOf(limited(one).tryAcquire())).toMatchObject({ code: "BAD_LIMIT" });
@@ -258,7 +263,7 @@ describe("on the wire", () => {
     };
   });
 
-  test("acquiring free permits takes two round trips, however many they are", async () => {
+  test("acquire() of free permits takes two round trips, whatever their number", async () => {
     const semaphore = new Semaphore(client, path, { limit: 10 });
     await (await semaphore.acquire()).release();
     await waiters(0);

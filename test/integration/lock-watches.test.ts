@@ -9,7 +9,7 @@ import { watchersBelow } from "../support/watched-paths.ts";
 const { members } = inject("zookeeper");
 const contenders = 12;
 
-/** One for each contender, spread over the members: the servers tell watches by session. */
+/** One client for each contender, spread over the members, because the servers report watches by session. */
 let clients: Client[];
 let observer: Client;
 let path: string;
@@ -28,10 +28,10 @@ beforeEach(async () => {
   path = `${await ownPath(observer)}/lock`;
 });
 
-/** Who watches each of those in line, as indexes of the clients, by the servers' word. */
-async function watchers(directory: string, line: readonly string[]): Promise<number[][]> {
+/** For each queued znode, the indexes of the clients that watch it according to the servers. */
+async function watchers(directory: string, contenderNames: readonly string[]): Promise<number[][]> {
   const found = await watchersBelow(members, directory);
-  return line.map((name) => {
+  return contenderNames.map((name) => {
     const sessions = found.get(`${directory}/${name}`) ?? new Set();
     return clients.flatMap(({ session }, index) => (sessions.has(session.id) ? [index] : []));
   });
@@ -48,32 +48,32 @@ async function queue(directory: string, acquire: (client: Client) => Promise<Lea
   return waiting;
 }
 
-/** Each watches its own znode and the one before it. */
+/** Each client watches its own znode and its predecessor's. */
 const inPairs = Array.from({ length: contenders }, (_, index) =>
   index + 1 < contenders ? [index, index + 1] : [index],
 );
 
-test("a mutex: each znode is watched by its owner and by the one behind, whom alone a release wakes", async () => {
+test("each znode of a mutex is watched only by its owner and its successor, so a release wakes one waiter", async () => {
   const waiting = await queue(path, (client) => new Mutex(client, path).acquire());
-  const line = await lineAt(observer, path);
-  await eventually(async () => expect(await watchers(path, line)).toEqual(inPairs));
+  const contenderNames = await lineAt(observer, path);
+  await eventually(async () => expect(await watchers(path, contenderNames)).toEqual(inPairs));
   await (await waiting[0])?.release();
   const next = await waiting[1];
   await observer.sync(path);
-  // The others' watches are as they were: nobody else was told anything.
-  expect(await watchers(path, line)).toEqual([[], ...inPairs.slice(1)]);
+  // The other watches are unchanged, so no other waiter was notified.
+  expect(await watchers(path, contenderNames)).toEqual([[], ...inPairs.slice(1)]);
   await next?.release();
   for (const lease of waiting.slice(2)) await (await lease).release();
   await eventually(async () => (await watchersBelow(members, path)).size === 0);
 });
 
-test("a semaphore: whoever is first in line watches the permits; of those behind each watches the one before it", async () => {
+test("each waiter of a semaphore watches only its own queue znode and its predecessor's", async () => {
   const semaphoreOf = (client: Client): Semaphore => new Semaphore(client, path, { limit: 1 });
   const held = await semaphoreOf(observer).acquire();
   const directory = `${path}/locks`;
   const waiting = await queue(directory, (client) => semaphoreOf(client).acquire());
-  const line = await lineAt(observer, directory);
-  await eventually(async () => expect(await watchers(directory, line)).toEqual(inPairs));
+  const contenderNames = await lineAt(observer, directory);
+  await eventually(async () => expect(await watchers(directory, contenderNames)).toEqual(inPairs));
   await held.release();
   for (const lease of waiting) await (await lease).release();
   await lined(observer, directory, 0);

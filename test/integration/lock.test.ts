@@ -23,27 +23,27 @@ setLockScene((scene) => {
   path = `${scene.root}/lock`;
 });
 
-const line = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
 
-/** Starts to wait, and resolves once it stands in line. */
-async function lineUp(
+/** Calls `acquire()`, and resolves when its znode is in the queue. */
+async function startAcquire(
   client: Client,
   options: Parameters<Mutex["acquire"]>[0] = {},
 ): Promise<{ lease: Promise<Lease> }> {
-  const before = (await line()).length;
+  const before = (await contenderNames()).length;
   const lease = new Mutex(client, path).acquire(options);
   lease.catch(() => {});
   await lined(observer, path, before + 1);
   return { lease };
 }
 
-/** Whether this session watches the znode, by the servers' word. */
+/** Whether this session watches the znode according to the servers. */
 async function isWatchedBy({ session }: Client, znode: string): Promise<boolean> {
   return (await watchersBelow(members, znode)).get(znode)?.has(session.id) ?? false;
 }
 
-describe("many locks at once", () => {
-  test("each has the czxid of its znode as token, whatever others write meanwhile", async () => {
+describe("concurrent acquire() calls on many locks", () => {
+  test("each lease has its znode's czxid as token, even during other writes", async () => {
     const paths = Array.from({ length: 40 }, (_, index) => `${path}/${index}`);
     let isOver = false;
     const writing = [one, observer].map(async (client) => {
@@ -56,7 +56,7 @@ describe("many locks at once", () => {
       await Promise.all(leases.map((lease) => lease.release()));
     };
     try {
-      // The first time their directories are missing.
+      // The directories do not exist yet in the first round.
       for (let round = 0; round < 4; round++) await holdAll(round % 2 === 0 ? one : two);
     } finally {
       isOver = true;
@@ -65,7 +65,7 @@ describe("many locks at once", () => {
     for (const each of paths) expect(await lineAt(observer, each)).toEqual([]);
   });
 
-  test("one that is refused does not keep the others from theirs", async () => {
+  test("one call that fails with NO_AUTH does not affect the others", async () => {
     const closed = `${path}/closed`;
     const opened = ["a", "b"].map((name) => `${path}/${name}`);
     for (const each of opened) await observer.create(each, null, { parents: true });
@@ -76,17 +76,17 @@ describe("many locks at once", () => {
     const leases = await Promise.all(opened.map((each) => new Mutex(one, each).acquire()));
     expect(await refused).toMatchObject({ code: "NO_AUTH", op: "create" });
     for (const each of opened) expect(await lineAt(observer, each)).toHaveLength(1);
-    // One of them is gone already.
+    // Delete one of the znodes before the release.
     await observer.delete((leases[0] as NodeLease).path);
     await Promise.all(leases.map((lease) => lease.release()));
     for (const each of opened) expect(await lineAt(observer, each)).toEqual([]);
   });
 });
 
-describe("holding", () => {
-  test("the holder's znode is what Curator makes, owned by the session, its czxid the fencing token", async () => {
+describe("holding a mutex", () => {
+  test("acquire() creates an ephemeral znode with Curator's name, and its czxid is the fencing token", async () => {
     await using lease = await new Mutex(one, path).acquire();
-    const [name = ""] = await line();
+    const [name = ""] = await contenderNames();
     expect(name).toMatch(/^_c_[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}-lock-\d{10}$/);
     const stat = await observer.exists(`${path}/${name}`);
     expect(stat).toMatchObject({ ephemeralOwner: one.session.id, czxid: lease.fencingToken });
@@ -95,41 +95,41 @@ describe("holding", () => {
     lease.assertHeld();
   });
 
-  test("released: nobody is left, and the lease says so; releasing twice is once", async () => {
+  test("release() deletes the znode, makes assertHeld() throw, and is idempotent", async () => {
     const lease = await new Mutex(one, path).acquire();
     await Promise.all([lease.release(), lease.release()]);
     await lease.release();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
     expect(lease.signal.aborted).toBe(false);
     expect(() => lease.assertHeld()).toThrow(LeaseLostError);
   });
 
-  test("run: holds while the body runs, gives back whatever becomes of it", async () => {
+  test("run() holds the lock during the callback, and releases it whether the callback returns or throws", async () => {
     const mutex = new Mutex(one, path);
     expect(
       await mutex.run(async (lease) => {
-        expect(await line()).toHaveLength(1);
+        expect(await contenderNames()).toHaveLength(1);
         return lease.fencingToken;
       }),
     ).toBeGreaterThan(0n);
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
     await expect(mutex.run(() => Promise.reject(new Error("of the body")))).rejects.toThrow("of the body");
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("closing the client gives everything back", async () => {
+  test("closing the client deletes the znode and aborts the lease's signal", async () => {
     const client = await connect(connectString);
     const lease = await new Mutex(client, path).acquire();
     await client.close();
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
     expect(lease.signal.aborted).toBe(true);
     expect(lease.signal.reason).toMatchObject({ code: "LEASE_LOST", reason: "session-ended" });
     await lease.release();
   });
 });
 
-describe("excluding", () => {
-  test("two clients with several contenders each never hold it together; every token is higher than the last", async () => {
+describe("mutual exclusion", () => {
+  test("run() never overlaps for two clients with several contenders each, and tokens increase", async () => {
     await one.create(`${path}-counter`, "0");
     let holders = 0;
     const tokens: bigint[] = [];
@@ -139,7 +139,7 @@ describe("excluding", () => {
           expect(++holders).toBe(1);
           tokens.push(lease.fencingToken);
           await client.sync(path);
-          // No version is checked: only the lock stands between this and a lost update.
+          // No version is checked, so only the lock prevents a lost update.
           const count = Number(text((await client.get(`${path}-counter`)).data));
           await client.set(`${path}-counter`, String(count + 1));
           holders--;
@@ -151,15 +151,15 @@ describe("excluding", () => {
     expect(text((await observer.get(`${path}-counter`)).data)).toBe("72");
     expect(tokens).toHaveLength(72);
     expect(tokens.every((token, index) => index === 0 || token > (tokens[index - 1] as bigint))).toBe(true);
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("first come, first served, whichever client it is", async () => {
+  test("acquire() grants the lock in order of arrival across clients", async () => {
     const order: number[] = [];
     const holder = await new Mutex(observer, path).acquire();
     const waiting: Promise<void>[] = [];
     for (const [index, client] of [one, two, two, one, two, one].entries()) {
-      const { lease } = await lineUp(client);
+      const { lease } = await startAcquire(client);
       waiting.push(
         lease.then(async (held) => {
           order.push(index);
@@ -170,28 +170,28 @@ describe("excluding", () => {
     await holder.release();
     await Promise.all(waiting);
     expect(order).toEqual([0, 1, 2, 3, 4, 5]);
-    expect(await line()).toEqual([]);
+    expect(await contenderNames()).toEqual([]);
   });
 
-  test("tryAcquire: a lease where nobody is, else nothing, and nobody is left behind", async () => {
+  test("tryAcquire() returns a lease if the lock is free, and otherwise undefined without leaving a znode", async () => {
     const held = await new Mutex(one, path).tryAcquire();
     expect(held?.fencingToken).toBeGreaterThan(0n);
     expect(await new Mutex(two, path).tryAcquire()).toBeUndefined();
     expect(await new Mutex(one, path).tryAcquire()).toBeUndefined();
-    expect(await line()).toHaveLength(1);
+    expect(await contenderNames()).toHaveLength(1);
     await held?.release();
     await using next = await new Mutex(two, path).tryAcquire();
     next?.assertHeld();
-    expect(await line()).toHaveLength(1);
+    expect(await contenderNames()).toHaveLength(1);
   });
 
-  test("znodes beside the contenders do not count", async () => {
+  test("acquire() ignores children that are not contenders", async () => {
     await observer.create(`${path}/settings`, "not a contender", { parents: true });
     await using lease = await new Mutex(one, path).acquire({ timeoutMs: 10_000 });
     lease.assertHeld();
   });
 
-  test("without permission: NO_AUTH, nothing left", async () => {
+  test("acquire() rejects with NO_AUTH and leaves no znode without create permission", async () => {
     await observer.create(path, null, {
       acl: [digestAcl("stranger", "pw"), { perms: Permission.read, id: { scheme: "world", id: "anyone" } }],
     });
@@ -202,7 +202,7 @@ describe("excluding", () => {
   });
 });
 
-describe("giving up while waiting", () => {
+describe("cancelling a waiting acquire()", () => {
   let holder: Lease;
 
   beforeEach(async () => {
@@ -210,15 +210,15 @@ describe("giving up while waiting", () => {
     return () => holder.release();
   });
 
-  test("by time-out: TimeoutError, the place in line is gone", async () => {
+  test("timeoutMs rejects with TimeoutError and deletes the znode", async () => {
     const error = await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }));
     expect(error).toMatchObject({ code: "TIMEOUT", op: "acquire", path });
     await lined(observer, path, 1);
   });
 
-  test("by the signal: AbortedError with its reason, the place in line is gone", async () => {
+  test("an abort rejects with AbortedError, with the signal's reason as cause, and deletes the znode", async () => {
     const controller = new AbortController();
-    const { lease } = await lineUp(one, { signal: controller.signal });
+    const { lease } = await startAcquire(one, { signal: controller.signal });
     const reason = new Error("changed my mind");
     controller.abort(reason);
     const error = await failureOf(lease);
@@ -226,18 +226,18 @@ describe("giving up while waiting", () => {
     await lined(observer, path, 1);
   });
 
-  test("by closing the client: the place in line is gone", async () => {
+  test("closing the client rejects with ClosedError and deletes the znode", async () => {
     const client = await connect(connectString);
-    const { lease } = await lineUp(client);
+    const { lease } = await startAcquire(client);
     await client.close();
     expect((await failureOf(lease)).code).toBe("CLOSED");
-    expect(await line()).toHaveLength(1);
+    expect(await contenderNames()).toHaveLength(1);
   });
 
-  test("in the middle of the line: whoever stands behind does not overtake the holder", async () => {
+  test("the successor of a cancelled waiter keeps waiting for the holder", async () => {
     const controller = new AbortController();
-    const middle = await lineUp(one, { signal: controller.signal });
-    const last = await lineUp(two);
+    const middle = await startAcquire(one, { signal: controller.signal });
+    const last = await startAcquire(two);
     let granted = false;
     void last.lease.then(() => {
       granted = true;
@@ -245,8 +245,8 @@ describe("giving up while waiting", () => {
     controller.abort();
     await failureOf(middle.lease);
     await lined(observer, path, 2);
-    // It has heard that its predecessor is gone, and watches the next one.
-    const [first] = await line();
+    // The last waiter has seen its predecessor's deletion, and now watches the holder.
+    const [first] = await contenderNames();
     await eventually(async () => isWatchedBy(two, `${path}/${first}`));
     expect(granted).toBe(false);
     await holder.release();
@@ -254,56 +254,59 @@ describe("giving up while waiting", () => {
     expect(lease.fencingToken).toBeGreaterThan(holder.fencingToken);
   });
 
-  test("leaves no watch at the servers", async () => {
+  test("leaves no watch on the servers", async () => {
     await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }));
     await lined(observer, path, 1);
-    const { lease } = await lineUp(two);
+    const { lease } = await startAcquire(two);
     await holder.release();
     await (await lease).release();
     await eventually(async () => (await watchersBelow(members, path)).size === 0);
   });
 });
 
-describe("an operator", () => {
+describe("deletion by an operator", () => {
   test.each([
-    ["had the lock at once", (): Promise<Lease> => new Mutex(one, path).acquire()],
+    ["did not have to wait", (): Promise<Lease> => new Mutex(one, path).acquire()],
     [
-      "had to wait for it",
+      "had to wait",
       async (): Promise<Lease> => {
         const before = await new Mutex(observer, path).acquire();
-        const { lease } = await lineUp(one);
+        const { lease } = await startAcquire(one);
         await before.release();
         return lease;
       },
     ],
-  ])("who deletes the znode of a holder that %s: lost, and the next in line holds the lock", async (_when, acquire) => {
-    const lease = await acquire();
-    const { lease: next } = await lineUp(two);
-    const lost = new Promise((resolve) => lease.signal.addEventListener("abort", resolve, { once: true }));
-    await observer.delete(`${path}/${(await line())[0]}`);
-    await lost;
-    expect(lease.signal.reason).toBeInstanceOf(LeaseLostError);
-    expect(lease.signal.reason).toMatchObject({ reason: "node-deleted" });
-    expect(() => lease.assertHeld()).toThrow(LeaseLostError);
-    expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
-    await using successor = await next;
-    expect(successor.fencingToken).toBeGreaterThan(lease.fencingToken);
-    const write = lease.transaction().create(`${path}-late`);
-    expect(await failureOf(write.commit())).toMatchObject({ code: "LEASE_LOST", reason: "node-deleted" });
-    await successor.transaction().create(`${path}-right`).commit();
-    expect(await observer.sync(path, { quorum: true }).then(() => observer.exists(`${path}-late`))).toBeUndefined();
-    await lease.release();
-    expect(await line()).toHaveLength(1);
-  });
+  ])(
+    "deleting the znode of a holder that %s loses its lease and grants the lock to the next waiter",
+    async (_when, acquire) => {
+      const lease = await acquire();
+      const { lease: next } = await startAcquire(two);
+      const lost = new Promise((resolve) => lease.signal.addEventListener("abort", resolve, { once: true }));
+      await observer.delete(`${path}/${(await contenderNames())[0]}`);
+      await lost;
+      expect(lease.signal.reason).toBeInstanceOf(LeaseLostError);
+      expect(lease.signal.reason).toMatchObject({ reason: "node-deleted" });
+      expect(() => lease.assertHeld()).toThrow(LeaseLostError);
+      expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
+      await using successor = await next;
+      expect(successor.fencingToken).toBeGreaterThan(lease.fencingToken);
+      const write = lease.transaction().create(`${path}-late`);
+      expect(await failureOf(write.commit())).toMatchObject({ code: "LEASE_LOST", reason: "node-deleted" });
+      await successor.transaction().create(`${path}-right`).commit();
+      expect(await observer.sync(path, { quorum: true }).then(() => observer.exists(`${path}-late`))).toBeUndefined();
+      await lease.release();
+      expect(await contenderNames()).toHaveLength(1);
+    },
+  );
 
-  test("who deletes a waiting znode: its owner lines up again, behind the others", async () => {
+  test("deleting a waiter's znode requeues that waiter at the end", async () => {
     const holder = await new Mutex(observer, path).acquire();
-    const first = await lineUp(one);
-    const second = await lineUp(two);
-    const before = await line();
+    const first = await startAcquire(one);
+    const second = await startAcquire(two);
+    const before = await contenderNames();
     await observer.delete(`${path}/${before[1]}`);
     await eventually(async () => {
-      const now = await line();
+      const now = await contenderNames();
       return now.length === 3 && now[1] === before[2];
     });
     await holder.release();
@@ -313,21 +316,22 @@ describe("an operator", () => {
     expect(late.fencingToken).toBeGreaterThan(early.fencingToken);
   });
 
-  test("who deletes the whole lock: the holder loses it, those waiting line up anew", async () => {
+  test("deleting the whole directory loses the holder's lease and requeues the waiters", async () => {
     const lease = await new Mutex(observer, path).acquire();
-    const first = await lineUp(one);
-    const second = await lineUp(two);
-    const before = await line();
+    const first = await startAcquire(one);
+    const second = await startAcquire(two);
+    const before = await contenderNames();
     const removal = observer.transaction();
-    // From the end of the line on: who heard first that nobody is ahead any more would have a lease, and lose it, before it stands anew.
+    // Delete from the back. A waiter that first saw its blocker deleted would get a lease and lose it, instead of
+    // enqueuing again.
     for (const name of before.toReversed()) removal.delete(`${path}/${name}`);
     await removal.delete(path).commit();
-    // They line up anew in either order.
+    // The waiters may enqueue again in either order.
     const letGo = first.lease.then((early) => early.release());
     const next = await second.lease;
     next.assertHeld();
     expect(next.fencingToken).toBeGreaterThan(lease.fencingToken);
-    for (const name of await line()) expect(before).not.toContain(name);
+    for (const name of await contenderNames()) expect(before).not.toContain(name);
     await next.release();
     await letGo;
     await eventually(() => lease.signal.aborted);
@@ -348,7 +352,7 @@ describe("on the wire", () => {
     };
   });
 
-  test("acquiring takes one round trip, releasing one more", async () => {
+  test("acquire() takes one round trip, and release() takes one more", async () => {
     const mutex = new Mutex(client, path);
     await client.sync(path, { quorum: true });
     const { roundTrips } = proxy.stats();
@@ -356,14 +360,14 @@ describe("on the wire", () => {
     const whole = await traffic(proxy, async () => {
       const lease = await mutex.acquire();
       acquiring = proxy.stats().roundTrips - roundTrips;
-      // At once: a lease held for longer has its znode watched.
+      // Release immediately, because a longer lease would watch its znode.
       await lease.release();
     });
     expect(acquiring).toBe(1);
     expect(whole).toEqual({ roundTrips: 2, requests: { create2: 1, getChildren: 1, delete: 1 } });
   });
 
-  test("both requests of an acquisition leave in one write", async () => {
+  test("acquire() sends its create and its listing in one socket write", async () => {
     await client.sync(path, { quorum: true });
     const before = proxy.stats();
     const lease = await new Mutex(client, path).acquire();
@@ -373,17 +377,17 @@ describe("on the wire", () => {
     await lease.release();
   });
 
-  test("a hand-over costs the next in line nothing: no second listing", async () => {
+  test("the next waiter sends no request when the holder releases the lock", async () => {
     const holder = await new Mutex(observer, path).acquire();
     await client.sync(path, { quorum: true });
     let waiting: { lease: Promise<Lease> } | undefined;
-    const liningUp = await traffic(proxy, async () => {
-      waiting = await lineUp(client);
-      for (const name of await line()) {
+    const enqueueing = await traffic(proxy, async () => {
+      waiting = await startAcquire(client);
+      for (const name of await contenderNames()) {
         await eventually(async () => isWatchedBy(client, `${path}/${name}`));
       }
     });
-    expect(liningUp).toEqual({ roundTrips: 2, requests: { create2: 1, getChildren: 1, getData: 2 } });
+    expect(enqueueing).toEqual({ roundTrips: 2, requests: { create2: 1, getChildren: 1, getData: 2 } });
     const handedOver = await traffic(proxy, async () => {
       await holder.release();
       const lease = await waiting?.lease;
@@ -393,7 +397,7 @@ describe("on the wire", () => {
     await (await waiting?.lease)?.release();
   });
 
-  test("missing parents cost one more round trip each way, once", async () => {
+  test("only the first acquire() sends requests to create missing parents", async () => {
     const mutex = new Mutex(client, `${path}/made/when/needed`);
     await client.sync(path, { quorum: true });
     const first = await traffic(proxy, async () => (await mutex.acquire()).release());

@@ -50,7 +50,7 @@ async function readHolds(): Promise<Hold[]> {
   return log.split("\n").flatMap((line) => (line === "" ? [] : [JSON.parse(line) as Hold]));
 }
 
-test("processes never hold one lock together while the leader is killed and restarted", async () => {
+test("a mutex stays exclusive across processes while the ensemble's leader is killed and restarted", async () => {
   const running = Array.from({ length: workers }, (_, index) => startWorker(`worker-${index + 1}`));
   const reports = Promise.all(running.map(({ report }) => report));
   try {

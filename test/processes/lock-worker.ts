@@ -1,6 +1,7 @@
 /**
- * One contender of lock-contention.test.ts, a process of its own. Takes the lock again and again; what it does while holding it is safe
- * only if nobody else holds it: adds one to a counter file by reading and writing it, inside a marker file that must not exist yet.
+ * One contender process of lock-contention.test.ts. It acquires the lock repeatedly and does work that is safe only
+ * under mutual exclusion: it creates a marker file that must not exist yet, and increments a counter file with a read
+ * and a write.
  */
 import { appendFile, open, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,7 +22,7 @@ export interface WorkerReport {
   readonly holds: number;
   /** Leases that were lost before the counter was written. */
   readonly lost: number;
-  /** Times somebody else's marker stood there while we held the lock. */
+  /** How often another process's marker file existed while this process held the lock. */
   readonly overlaps: number;
 }
 

@@ -29,7 +29,7 @@ function latch(options: { readonly priority?: number; readonly onSuspended?: "ab
   return new LeaderLatch(client, "/l", { id: "a", ...options });
 }
 
-/** A candidate of somebody else's. */
+/** Creates the znode of another client's candidate. */
 function other(name: string): string {
   return driver.tree.create(`/l/${name}`, 3, 99n).path;
 }
@@ -46,8 +46,8 @@ async function settled<T>(promise: Promise<T>): Promise<T> {
   return promise;
 }
 
-describe("winning", () => {
-  it("a free latch takes one round trip, and a watch on the own node", async () => {
+describe("terms()", () => {
+  it("yields a term after one round trip if there is no leader, and watches its own znode", async () => {
     const terms = latch().terms();
     const next = watched(terms.next());
     await turns();
@@ -59,7 +59,7 @@ describe("winning", () => {
     expect(driver.tree.children("/l")).toEqual([]);
   });
 
-  it("behind the leader takes nothing but its deletion", async () => {
+  it("yields a term without a further request when the leader's znode is deleted", async () => {
     const leader = other("latch-");
     const next = watched(latch().terms().next());
     await driver.session.serve();
@@ -70,7 +70,7 @@ describe("winning", () => {
     expect(driver.session.takeLog()).toEqual([]);
   });
 
-  it("where the one before went after the listing, before it was watched", async () => {
+  it("yields a term if the predecessor is deleted between the listing and the watch", async () => {
     const leader = other("latch-");
     const next = watched(latch().terms().next());
     await driver.session.serve(2);
@@ -80,7 +80,7 @@ describe("winning", () => {
     expect(next.state).toBe("done");
   });
 
-  it("is not: the one before in the line went, but an earlier one is there", async () => {
+  it("keeps waiting if the predecessor is deleted while an earlier candidate remains", async () => {
     const [leader, middle] = [other("latch-"), other("latch-")];
     const next = watched(latch().terms().next());
     await driver.session.serve();
@@ -93,8 +93,8 @@ describe("winning", () => {
   });
 });
 
-describe("a refused create", () => {
-  it("is tried again half a second later, by itself", async () => {
+describe("terms() when the create fails", () => {
+  it("retries after 500 ms on a transient error", async () => {
     const next = watched(latch().terms().next());
     await turns();
     await driver.session.refuse(ErrorCode.QUOTA_EXCEEDED);
@@ -108,7 +108,7 @@ describe("a refused create", () => {
     expect(next.state).toBe("done");
   });
 
-  it("that would be refused again ends the iteration", async () => {
+  it("rejects on a permanent error", async () => {
     const next = rejection(latch().terms().next());
     await turns();
     await driver.session.refuse(ErrorCode.NO_AUTH);
@@ -116,7 +116,7 @@ describe("a refused create", () => {
     expect(await next).toMatchObject({ code: "NO_AUTH" });
   });
 
-  it("waits no longer than the iteration", async () => {
+  it("return() ends the iteration during the retry delay", async () => {
     const terms = latch().terms();
     const next = terms.next();
     await turns();
@@ -128,7 +128,7 @@ describe("a refused create", () => {
 });
 
 describe("the end of a term", () => {
-  it("its node deleted: the signal aborts, and the next term begins only when asked for", async () => {
+  it("deleting the znode aborts the signal, and the latch contends again only on next()", async () => {
     const terms = latch().terms();
     const term = await won(terms);
     await driver.session.serve();
@@ -143,7 +143,7 @@ describe("the end of a term", () => {
     expect(order).toEqual([]);
   });
 
-  it("by resign() aborts the signal before anything is sent", async () => {
+  it("resign() aborts the signal before it sends the delete", async () => {
     const candidate = latch();
     const term = await won(candidate.terms());
     await driver.session.serve();
@@ -161,7 +161,7 @@ describe("the end of a term", () => {
     expect(driver.session.takeLog()).toEqual(["delete /l/_c_uuid1-latch-0000000000"]);
   });
 
-  it("by release() does not abort it", async () => {
+  it("release() ends the term without aborting the signal", async () => {
     const candidate = latch();
     const term = await won(candidate.terms());
     const ended = watched(term.ended);
@@ -170,7 +170,7 @@ describe("the end of a term", () => {
     expect([ended.state, term.signal.aborted, candidate.isLeader]).toEqual(["done", false, false]);
   });
 
-  it("by leaving the loop is known when its znode is gone", async () => {
+  it("return() resolves only after the znode is deleted", async () => {
     const terms = latch().terms();
     await won(terms);
     await driver.session.serve();
@@ -181,7 +181,7 @@ describe("the end of a term", () => {
     expect([ending.state, driver.tree.children("/l")]).toEqual(["done", []]);
   });
 
-  it("suspended, by the policy: over at once, its node removed before the next one is made", async () => {
+  it("a disconnect ends the term with onSuspended: abort, and the old znode is deleted before the next create", async () => {
     const terms = latch({ onSuspended: "abort" }).terms();
     const term = await won(terms);
     await driver.session.serve();
@@ -194,7 +194,7 @@ describe("the end of a term", () => {
     expect(driver.tree.children("/l")).toEqual(["_c_uuid2-latch-0000000001"]);
   });
 
-  it("not by a suspension otherwise", async () => {
+  it("a disconnect does not end the term by default", async () => {
     const candidate = latch();
     const term = await won(candidate.terms());
     await driver.session.serve();
@@ -205,7 +205,7 @@ describe("the end of a term", () => {
     expect(driver.tree.children("/l")).toHaveLength(1);
   });
 
-  it("by the clock, which no timer and no event has told yet", async () => {
+  it("isLeader is false after the deadline, even before any timer has fired", async () => {
     const candidate = latch();
     const term = await won(candidate.terms());
     expect(candidate.isLeader).toBe(true);
@@ -219,7 +219,7 @@ describe("the end of a term", () => {
 });
 
 describe("priority", () => {
-  it("lets a higher one that waits go first, and no other", async () => {
+  it("a candidate yields only to a waiting candidate with a higher priority", async () => {
     const [leader, higher] = [other("latch-"), other("_c_x-p5-latch-")];
     const next = watched(latch({ priority: 1 }).terms().next());
     await driver.session.serve();
@@ -236,7 +236,7 @@ describe("priority", () => {
     expect(driver.tree.children("/l")).toHaveLength(1);
   });
 
-  it("costs a candidate that is first at once no second listing", async () => {
+  it("a candidate with a priority needs no second listing if it is first immediately", async () => {
     const next = watched(latch({ priority: 1 }).terms().next());
     await driver.session.serve(2);
     expect(next.state).toBe("done");
@@ -247,7 +247,7 @@ describe("priority", () => {
     ]);
   });
 
-  it("none asks for no listing when its turn comes", async () => {
+  it("a candidate without a priority leads without a listing, even if a higher priority is waiting", async () => {
     const leader = other("latch-");
     const next = watched(latch().terms().next());
     await driver.session.serve();

@@ -3,13 +3,13 @@ import { expect, it } from "vitest";
 import { stat } from "../../core/test/support/stat.ts";
 import { latchQueue, observeLeader } from "../src/participants.ts";
 
-it("judges contenders once all are read: a later one never leads for a moment", async () => {
+it("observeLeader() waits until all contenders are read, so it never reports a later one as the leader", async () => {
   const contenders: string[] = [];
   let readOthers = (): void => {};
   const cache = {
     children: () => contenders,
     get: (path: string) => ({ data: Buffer.from(path.slice(-1)), stat: stat({ czxid: Number(path.slice(-1)) }) }),
-    // As after a new session: one is read, and of the others it is known that they are not.
+    // As after a new session: one contender has been read, and the others are still pending.
     changes: async function* () {
       contenders.push("latch-0000000002");
       yield {};
@@ -24,8 +24,8 @@ it("judges contenders once all are read: a later one never leads for a moment", 
       }),
     [Symbol.asyncDispose]: async () => {},
   };
-  const word = { ...cache, get: () => undefined, changes: async function* () {} };
-  const client = { cache: async (_: string, { mode }: { mode: string }) => (mode === "node" ? word : cache) };
+  const proclamation = { ...cache, get: () => undefined, changes: async function* () {} };
+  const client = { cache: async (_: string, { mode }: { mode: string }) => (mode === "node" ? proclamation : cache) };
   const leaders = observeLeader(client as unknown as Client, latchQueue("/l"), new AbortController().signal);
   expect((await leaders.next()).value).toBeUndefined();
   const next = leaders.next();

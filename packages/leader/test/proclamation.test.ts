@@ -4,17 +4,17 @@ import { decodeProclamation, encodeProclamation } from "../src/term.ts";
 describe("a proclamation", () => {
   const token = 0x1_0000_00ffn;
 
-  it("is the data behind the token", () => {
+  it("is encoded as the token followed by the data", () => {
     const stored = encodeProclamation(token, Buffer.from("hello"));
     expect(Buffer.from(stored).toString()).toBe("00000001000000ff\nhello");
     expect(decodeProclamation(stored, token)).toEqual(Buffer.from("hello"));
   });
 
-  it("of nothing is empty, not absent", () => {
+  it("of null is decoded as empty data, not as absent", () => {
     expect(decodeProclamation(encodeProclamation(token, null), token)).toHaveLength(0);
   });
 
-  it("is not taken for that of another term, nor is any other data", () => {
+  it("is decoded as null for another term's token or for unrelated data", () => {
     const stored = encodeProclamation(token, Buffer.from("hello"));
     expect(decodeProclamation(stored, token + 1n)).toBeNull();
     expect(decodeProclamation(stored.subarray(0, 10), token)).toBeNull();

@@ -5,11 +5,11 @@ import { errorFromServer } from "../../core/src/errors/server-errors.ts";
 import { stat } from "../../core/test/support/stat.ts";
 import { latchQueue, readLeader, readParticipants } from "../src/participants.ts";
 
-const line = latchQueue("/l");
+const queue = latchQueue("/l");
 
-/** What is asked, in order. */
+/** The requests, in order. */
 let log: string[];
-/** Paths, and what they hold; a leader that goes as soon as it is listed has none. */
+/** Data by path. A leader that is deleted right after the listing has no entry. */
 let nodes: Map<string, string>;
 let listings: string[][];
 
@@ -39,28 +39,28 @@ const client = {
   },
 } as unknown as Client;
 
-describe("reading the leader", () => {
-  it("asks behind a sync, so that one just elected is seen", async () => {
-    expect(await readLeader(client, line, {})).toEqual({ id: "b", fencingToken: 2n, data: null });
+describe("readLeader()", () => {
+  it("syncs before it lists, so that it sees a newly elected leader", async () => {
+    expect(await readLeader(client, queue, {})).toEqual({ id: "b", fencingToken: 2n, data: null });
     expect(log).toEqual(["sync /l", "children /l", "get /l/latch-0000000002", "get /l"]);
   });
 
-  it("looks again when the one listed first has gone meanwhile: the next one leads", async () => {
+  it("lists again and returns the next candidate if the first one was deleted after the listing", async () => {
     listings = [["latch-0000000001", "latch-0000000002"], ["latch-0000000002"]];
-    expect(await readLeader(client, line, {})).toMatchObject({ id: "b" });
+    expect(await readLeader(client, queue, {})).toMatchObject({ id: "b" });
   });
 
-  it("there is none where nobody is in line, or no directory", async () => {
+  it("returns undefined if there are no candidates or the directory is missing", async () => {
     listings = [["config"]];
-    expect(await readLeader(client, line, {})).toBeUndefined();
+    expect(await readLeader(client, queue, {})).toBeUndefined();
     listings = [];
-    expect([await readLeader(client, line, {}), await readParticipants(client, line, {})]).toEqual([undefined, []]);
+    expect([await readLeader(client, queue, {}), await readParticipants(client, queue, {})]).toEqual([undefined, []]);
   });
 });
 
-it("participants come in the order of the line, with their priorities; who has gone meanwhile is left out", async () => {
+it("readParticipants() returns participants in queue order with priorities, and omits deleted ones", async () => {
   listings = [["_c_x-p7-latch-0000000003", "latch-0000000002", "latch-0000000001"]];
-  expect(await readParticipants(client, line, {})).toEqual([
+  expect(await readParticipants(client, queue, {})).toEqual([
     { id: "b", fencingToken: 2n, priority: 0, isLeader: true },
     { id: "c", fencingToken: 3n, priority: 7, isLeader: false },
   ]);

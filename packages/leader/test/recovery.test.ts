@@ -26,9 +26,10 @@ afterEach(async () => {
   vi.useRealTimers();
 });
 
-const line = (): string[] => driver.tree.children("/l").sort((a, b) => (a.slice(-10) < b.slice(-10) ? -1 : 1));
+const contenderNames = (): string[] =>
+  driver.tree.children("/l").sort((a, b) => (a.slice(-10) < b.slice(-10) ? -1 : 1));
 
-/** A candidate of somebody else's. */
+/** Creates the znode of another client's candidate. */
 function other(): string {
   return driver.tree.create("/l/latch-", 3, 99n).path;
 }
@@ -48,8 +49,8 @@ async function loseSession(): Promise<void> {
   await session.expire();
 }
 
-describe("a candidate whose session is lost", () => {
-  it("while it waits lines up in the next one at once, at the end", async () => {
+describe("terms() after a session expiry", () => {
+  it("rejoins a waiting candidate at the end of the queue without a delay", async () => {
     const leader = other();
     const next = watched(latch.terms().next());
     await driver.session.serve();
@@ -57,7 +58,7 @@ describe("a candidate whose session is lost", () => {
     await loseSession();
     await driver.session.connect();
     await driver.session.serve();
-    expect(line().map((name) => name.slice(-10))).toEqual(["0000000000", "0000000002", "0000000003"]);
+    expect(contenderNames().map((name) => name.slice(-10))).toEqual(["0000000000", "0000000002", "0000000003"]);
     driver.tree.delete(leader);
     await driver.session.serve();
     expect(next.state).toBe("pending");
@@ -66,7 +67,7 @@ describe("a candidate whose session is lost", () => {
     expect(next.state).toBe("done");
   });
 
-  it("while it leads: the term has ended before anything is sent in the next one", async () => {
+  it("ends the leader's term before it sends anything in the next session", async () => {
     const terms = latch.terms();
     const term = await won(terms);
     const next = watched(terms.next());
@@ -86,43 +87,43 @@ describe("a candidate whose session is lost", () => {
     ]);
   });
 
-  it("before its create was answered makes one in the next one", async () => {
+  it("creates a znode in the next session if the first create got no response", async () => {
     const next = watched(latch.terms().next());
     await turns();
     await loseSession();
     await driver.session.connect();
     await driver.session.serve();
-    expect([next.state, line()]).toEqual(["done", ["_c_uuid2-latch-0000000000"]]);
+    expect([next.state, contenderNames()]).toEqual(["done", ["_c_uuid2-latch-0000000000"]]);
   });
 });
 
-describe("a candidate whose request fails", () => {
-  it("listing refused: its znode is removed, and it lines up again half a second later", async () => {
+describe("terms() after a failed request", () => {
+  it("deletes the znode and rejoins after 500 ms if the listing fails", async () => {
     const next = watched(latch.terms().next());
     await driver.session.serve(1);
     await driver.session.refuse(ErrorCode.RUNTIME_INCONSISTENCY);
-    // It has been made since: listed once more.
+    // The first listing may have preceded the create, so the latch lists once more.
     await driver.session.refuse(ErrorCode.RUNTIME_INCONSISTENCY);
     await driver.session.serve();
-    expect([next.state, line()]).toEqual(["pending", []]);
+    expect([next.state, contenderNames()]).toEqual(["pending", []]);
     await vi.advanceTimersByTimeAsync(500);
     await driver.session.serve();
-    expect([next.state, line()]).toEqual(["done", ["_c_uuid2-latch-0000000001"]]);
+    expect([next.state, contenderNames()]).toEqual(["done", ["_c_uuid2-latch-0000000001"]]);
   });
 
-  it("answer to the create lost: the znode is found, and leads", async () => {
+  it("finds its znode and leads if the response to the create was lost", async () => {
     const next = watched(latch.terms().next());
     await turns();
     await driver.session.loseAnswers();
     await driver.session.connect();
     await vi.advanceTimersByTimeAsync(1_000);
     await driver.session.serve();
-    expect([next.state, line()]).toEqual(["done", ["_c_uuid1-latch-0000000000"]]);
+    expect([next.state, contenderNames()]).toEqual(["done", ["_c_uuid1-latch-0000000000"]]);
   });
 });
 
-describe("giving up", () => {
-  it("while it waits removes the znode", async () => {
+describe("leaving the election", () => {
+  it("return() deletes the znode of a waiting candidate", async () => {
     other();
     const terms = latch.terms();
     const next = terms.next();
@@ -131,30 +132,30 @@ describe("giving up", () => {
     await driver.session.serve();
     await ending;
     expect(await next).toEqual({ done: true, value: undefined });
-    expect(line()).toHaveLength(1);
+    expect(contenderNames()).toHaveLength(1);
   });
 
-  it("before the create is answered removes the znode as soon as it is there", async () => {
+  it("return() during the create deletes the znode as soon as it exists", async () => {
     const terms = latch.terms();
     const next = terms.next();
     await turns();
     const ending = terms.return?.();
     await driver.session.serve();
     await ending;
-    expect([await next, line()]).toEqual([{ done: true, value: undefined }, []]);
+    expect([await next, contenderNames()]).toEqual([{ done: true, value: undefined }, []]);
   });
 
-  it("resign() of one that does not lead sends nothing, and its place is kept", async () => {
+  it("resign() sends nothing and keeps the position if the latch is not the leader", async () => {
     other();
     void latch.terms().next();
     await driver.session.serve();
     driver.session.takeLog();
     await latch.resign();
     await turns();
-    expect([driver.session.log, line().length]).toEqual([[], 2]);
+    expect([driver.session.log, contenderNames().length]).toEqual([[], 2]);
   });
 
-  it("the end of the client finishes the iteration", async () => {
+  it("closing the client ends the iteration", async () => {
     other();
     const next = latch.terms().next();
     await driver.session.serve();
@@ -164,7 +165,7 @@ describe("giving up", () => {
 });
 
 describe("run()", () => {
-  it("runs the body again in the next term when the one before was lost, whatever came of it", async () => {
+  it("calls the callback again in the next term after a loss, whether it returned or threw", async () => {
     const tokens: bigint[] = [];
     const endings = ["throws", "returns", "keeps"];
     const running = watched(
@@ -180,15 +181,15 @@ describe("run()", () => {
     await driver.session.serve();
     for (let terms = 1; terms <= 2; terms++) {
       expect(tokens).toHaveLength(terms);
-      driver.tree.delete(`/l/${line()[0]}`);
+      driver.tree.delete(`/l/${contenderNames()[0]}`);
       await driver.session.serve();
     }
     expect(await running.promise).toBe("kept");
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => Number(a - b)));
-    expect(line()).toEqual([]);
+    expect(contenderNames()).toEqual([]);
   });
 
-  it("drops what the body returned after a deadline that nobody has told of yet", async () => {
+  it("discards a result that was returned after the deadline, even before any timer has fired", async () => {
     let runs = 0;
     const running = watched(
       latch.run(async () => {
@@ -205,25 +206,25 @@ describe("run()", () => {
     expect([running.state, runs]).toEqual(["done", 2]);
   });
 
-  it("bounds each wait by timeoutMs, and leaves no znode", async () => {
+  it("rejects with TimeoutError after timeoutMs, and leaves no znode", async () => {
     other();
     const running = rejection(latch.run(() => expect.fail("it never led"), { timeoutMs: 50 }));
     await driver.session.serve();
     await vi.advanceTimersByTimeAsync(50);
     await driver.session.serve();
     expect(await running).toMatchObject({ code: "TIMEOUT", op: "lead", path: "/l" });
-    expect(line()).toHaveLength(1);
+    expect(contenderNames()).toHaveLength(1);
   });
 });
 
 describe("proclaim()", () => {
-  it("is one transaction that checks the znode first, the token before the data", async () => {
+  it("sends one transaction that checks the leader's znode and then sets the directory's data", async () => {
     await won(latch.terms());
     const proclaiming = latch.proclaim("here");
     await turns();
-    const [asked] = driver.session.open;
-    const token = line()[0] ?? "";
-    expect(asked?.operation).toMatchObject({
+    const [request] = driver.session.open;
+    const token = contenderNames()[0] ?? "";
+    expect(request?.operation).toMatchObject({
       op: "multi",
       operations: [
         { op: "check", path: `/l/${token}`, version: -1 },
@@ -234,7 +235,7 @@ describe("proclaim()", () => {
     await proclaiming;
   });
 
-  it("of one that does not lead, or not any more, sends nothing", async () => {
+  it("rejects with LeaseLostError and sends nothing if the latch is not the leader", async () => {
     expect(await rejection(latch.proclaim("x"))).toMatchObject({ code: "LEASE_LOST" });
     const term = await won(latch.terms());
     const resigning = latch.resign();

@@ -8,7 +8,7 @@ let loss: AbortController;
 let releases: number;
 let term: LatchTerm;
 
-/** Held until it is lost, whatever else is asked of it. */
+/** A fake lease that stays held until `loss` aborts, even after a release. */
 function lease(): NodeLease {
   return {
     fencingToken: 7n,
@@ -27,8 +27,8 @@ beforeEach(() => {
   term = new LatchTerm(lease(), "/l");
 });
 
-describe("a term", () => {
-  it("of a lease that was lost before it began is over from the beginning", async () => {
+describe("LatchTerm", () => {
+  it("starts as ended if its lease is already lost", async () => {
     loss.abort(new LeaseLostError("gone", { reason: "node-deleted" }));
     const late = new LatchTerm(lease(), "/l");
     expect(late.signal.reason).toMatchObject({ reason: "node-deleted" });
@@ -36,7 +36,7 @@ describe("a term", () => {
     await late.ended;
   });
 
-  it("is lost with its lease, by the same error", async () => {
+  it("ends with the same error when its lease is lost", async () => {
     const ended = watched(term.ended);
     await turns();
     expect([ended.state, term.isHeld, term.isLost]).toEqual(["pending", true, false]);
@@ -46,7 +46,7 @@ describe("a term", () => {
     expect([ended.state, term.isHeld, term.isLost, term.signal.reason]).toEqual(["done", false, true, error]);
   });
 
-  it("resigned is not held any more from the moment its signal aborts, before it is given up", async () => {
+  it("resign() marks the term as not held and aborts the signal before it releases the lease", async () => {
     const seen: unknown[] = [];
     term.signal.addEventListener("abort", () => {
       seen.push(releases, term.isHeld);
@@ -56,7 +56,7 @@ describe("a term", () => {
     expect([seen, releases, term.isLost]).toEqual([[0, false], 1, true]);
   });
 
-  it("released ends without an abort", async () => {
+  it("release() ends the term without aborting the signal", async () => {
     const ended = watched(term.ended);
     await term.release();
     await turns();

@@ -21,7 +21,7 @@ function deleteDirectory(path: string): void {
   tree.delete(path);
 }
 
-/** Serves the requests of `contender` up to the first that starts like this. */
+/** Serves the contender's requests, and stops before the first one with this op and path prefix. */
 async function serveUntil({ session }: Contender, op: string, path: string): Promise<void> {
   for (;;) {
     await turns();

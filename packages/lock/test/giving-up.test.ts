@@ -15,10 +15,10 @@ withThreeContenders((three) => {
   [a, b, c] = three.contenders;
 });
 
-describe("an acquire that is given up", () => {
+describe("a cancelled acquire()", () => {
   beforeEach(() => void tree.create("/l"));
 
-  it("names the lock, its time or the signal's reason", async () => {
+  it("rejects with an error that has the lock's path and the timeout code or the signal's reason", async () => {
     const lease = await acquired(a);
     const timedOut = rejection(mutexOf(b).acquire({ timeoutMs: 50 }));
     await serveAll(b);
@@ -33,17 +33,17 @@ describe("an acquire that is given up", () => {
     await released(a, lease);
   });
 
-  /** How many requests a full wait takes, and a few more. */
+  /** The number of requests in a complete wait, plus a few. */
   const steps = Array.from({ length: 12 }, (_, step) => step);
 
-  it.each(steps)("after %i requests were served leaves no znode, no watch, no listener", async (step) => {
+  it.each(steps)("leaves no znode, watch or listener if it is aborted after %i requests", async (step) => {
     const [first, second] = [await acquired(a), watched(mutexOf(b).acquire())];
     await serveAll(b);
     const controller = new AbortController();
     const listeners = listenersOf(controller.signal);
     const waiting = watched(mutexOf(c).acquire({ signal: controller.signal }));
     for (let served = 0; served < step; served++) {
-      // Somewhere on the way those before it leave, so that listing again and winning are steps too.
+      // The earlier contenders leave along the way, so that the steps also cover the second listing and the grant.
       if (served === 4) await Promise.all([released(a, first), serveAll(b)]);
       if (served === 6) await released(b, await second.promise);
       await c.session.serve(1);
@@ -61,7 +61,7 @@ describe("an acquire that is given up", () => {
     expect(listeners.count).toBe(0);
   });
 
-  it("in the very turn it is won is either handed out or given back", async () => {
+  it("either returns or releases the lease if it is aborted in the same tick as the grant", async () => {
     const ends = new Set<string>();
     for (let delay = 0; delay < 40; delay++) {
       const lease = await acquired(a);
@@ -81,7 +81,7 @@ describe("an acquire that is given up", () => {
     expect(ends).toEqual(new Set(["done", "failed"]));
   });
 
-  it("is given up at once, whatever its session does; the znode goes when the server is back", async () => {
+  it("rejects immediately while disconnected, and deletes its znode after the reconnect", async () => {
     const lease = await acquired(a);
     const controller = new AbortController();
     const waiting = rejection(mutexOf(b).acquire({ signal: controller.signal }));
@@ -97,7 +97,7 @@ describe("an acquire that is given up", () => {
     await released(a, lease);
   });
 
-  it("is told of that once its znode is gone", async () => {
+  it("rejects only after its znode is deleted while connected", async () => {
     const lease = await acquired(a);
     const controller = new AbortController();
     const waiting = watched(mutexOf(b).acquire({ signal: controller.signal }));
@@ -110,7 +110,7 @@ describe("an acquire that is given up", () => {
     await released(a, lease);
   });
 
-  it("whose create's answer is lost leaves no znode either, and is not waited for", async () => {
+  it("rejects after 500 ms if its create gets no response, and deletes the znode later", async () => {
     const controller = new AbortController();
     const waiting = rejection(mutexOf(a).acquire({ signal: controller.signal }));
     await turns();

@@ -23,13 +23,13 @@ afterEach(async () => {
   vi.useRealTimers();
 });
 
-const standing = (): number[] => ["/x", "/y"].map((path) => tree.children(path).length);
+const contenderCounts = (): number[] => ["/x", "/y"].map((path) => tree.children(path).length);
 
-describe("a multi-lock", () => {
-  it("takes one after the other, by path", async () => {
+describe("MultiLock", () => {
+  it("acquire() locks the paths one at a time in sorted order", async () => {
     const acquiring = new MultiLock(a.client, ["/y", "/x"]).acquire();
     await a.session.serve(2);
-    expect([standing(), a.session.log.map((entry) => entry.split("/_c_")[0])]).toEqual([
+    expect([contenderCounts(), a.session.log.map((entry) => entry.split("/_c_")[0])]).toEqual([
       [1, 0],
       ["create2 /x", "getChildren /x", "create2 /y", "getChildren /y"],
     ]);
@@ -37,10 +37,10 @@ describe("a multi-lock", () => {
     const lease = await acquiring;
     expect([...lease.fencingTokens.keys()]).toEqual(["/x", "/y"]);
     await released(a, lease);
-    expect(standing()).toEqual([0, 0]);
+    expect(contenderCounts()).toEqual([0, 0]);
   });
 
-  it("keeps the first error though giving back fails as well", async () => {
+  it("acquire() rejects with the original error if the cleanup fails too", async () => {
     const failing = rejection(new MultiLock(a.client, ["/x", "/y"]).acquire());
     await a.session.serve(2);
     await a.session.refuse(-102);
@@ -52,7 +52,7 @@ describe("a multi-lock", () => {
 
   const steps = Array.from({ length: 12 }, (_, step) => step);
 
-  it.each(steps)("given up after %i requests were served leaves no znode, no watch, no listener", async (step) => {
+  it.each(steps)("acquire() leaves no znode, watch or listener if it is aborted after %i requests", async (step) => {
     const holding = new Mutex(b.client, "/y").acquire();
     await serveAll(b);
     const held = await holding;
@@ -69,10 +69,10 @@ describe("a multi-lock", () => {
     if (acquiring.state === "done") await released(a, await acquiring.promise);
     else expect(await rejection(acquiring.promise)).toMatchObject({ code: "ABORTED" });
     await released(b, held);
-    expect([standing(), tree.watched, listeners.count]).toEqual([[0, 0], [], 0]);
+    expect([contenderCounts(), tree.watched, listeners.count]).toEqual([[0, 0], [], 0]);
   });
 
-  it("is lost once with the session, and told so by its first lock", async () => {
+  it("the lease is lost with the reason session-ended when the session expires", async () => {
     const acquiring = new MultiLock(a.client, ["/x", "/y"]).acquire();
     await serveAll(a);
     const lease = await acquiring;

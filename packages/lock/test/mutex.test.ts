@@ -16,16 +16,16 @@ withThreeContenders((three) => {
   [a, b, c] = three.contenders;
 });
 
-describe("a mutex", () => {
+describe("Mutex", () => {
   it.each([
     ["locks", {}],
     ["/locks/", {}],
     ["/locks", { onSuspended: "ignore" }],
-  ])("on %j with %j is refused at once", (path, options) => {
+  ])("the constructor throws for the path %j with the options %j", (path, options) => {
     expect(() => new Mutex(a.client, path, options as never)).toThrow(InvalidArgumentError);
   });
 
-  it("makes its directory of containers when it is missing", async () => {
+  it("acquire() creates missing parents as containers", async () => {
     const acquiring = new Mutex(a.client, "/deep/l").acquire();
     await serveAll(a);
     const lease = await acquiring;
@@ -45,7 +45,7 @@ describe("a mutex", () => {
 describe("acquire()", () => {
   beforeEach(() => void tree.create("/l"));
 
-  it("costs one round trip while the lock is free: create and listing leave together; release one more", async () => {
+  it("takes one round trip on a free lock, and release() takes one more", async () => {
     const acquiring = mutexOf(a).acquire();
     await turns();
     expect(a.session.open.map(({ operation }) => operation.op)).toEqual(["create2", "getChildren"]);
@@ -58,7 +58,7 @@ describe("acquire()", () => {
     expect(tree.children("/l")).toEqual([]);
   });
 
-  it("gives tokens that grow from holder to holder", async () => {
+  it("returns fencing tokens that increase from holder to holder", async () => {
     const tokens: bigint[] = [];
     for (const contender of [a, b, a, c]) {
       const lease = await acquired(contender);
@@ -69,7 +69,7 @@ describe("acquire()", () => {
     expect(new Set(tokens).size).toBe(4);
   });
 
-  it("is handed over without listing when the predecessor was the lowest", async () => {
+  it("resolves without another listing if its predecessor was the holder", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await serveAll(b);
@@ -88,7 +88,7 @@ describe("acquire()", () => {
     await released(b, next);
   });
 
-  it("is listed again when the predecessor was not the lowest: its going may mean that it gave up", async () => {
+  it("lists again if its predecessor was only a waiter, which may have given up", async () => {
     const lease = await acquired(a);
     const controller = new AbortController();
     const leaving = rejection(mutexOf(b).acquire({ signal: controller.signal }));
@@ -108,7 +108,7 @@ describe("acquire()", () => {
     expect(tree.children("/l")).toEqual([]);
   });
 
-  it("is not mistaken where the predecessor was gone before it could be watched", async () => {
+  it("resolves if the predecessor is deleted before the watch is set", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await b.session.serve(2);
@@ -119,8 +119,8 @@ describe("acquire()", () => {
     await released(b, next);
   });
 
-  it("stands behind whoever came before, across the wrap-around of the server's counter", async () => {
-    // Later servers do not wrap.
+  it("waits for an earlier contender when the server's sequence counter wraps", async () => {
+    // Newer servers do not wrap.
     const wrapping = new ZnodeTree("3.5.10");
     const [first, second] = [await Contender.connect(wrapping), await Contender.connect(wrapping)];
     wrapping.create("/l");
@@ -135,14 +135,14 @@ describe("acquire()", () => {
     for (const { client } of [first, second]) await client.close();
   });
 
-  it("minds no foreign znode in the directory", async () => {
+  it("ignores children that are not contenders", async () => {
     tree.create("/l/config");
     tree.create("/l/_c_x-READ-0000000000");
     await released(a, await acquired(a));
     expect(tree.children("/l")).toHaveLength(2);
   });
 
-  it("serves many in the order they came, one at a time", async () => {
+  it("grants the lock to one contender at a time, in order of arrival", async () => {
     const order: string[] = [];
     let holders = 0;
     const work = (contender: Contender, name: string): Promise<void> =>
@@ -170,7 +170,7 @@ describe("acquire()", () => {
     expect(tree.watched).toEqual([]);
   });
 
-  it("lines up again when someone else deletes its znode while it waits", async () => {
+  it("enqueues again if another client deletes its znode during the wait", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await serveAll(b);
@@ -186,7 +186,7 @@ describe("acquire()", () => {
     expect(tree.children("/l")).toEqual([]);
   });
 
-  it("lines up again though its znode is deleted only while it waits for the second one before it", async () => {
+  it("enqueues again if its znode is deleted while it waits for its second blocker", async () => {
     const lease = await acquired(a);
     const controller = new AbortController();
     const leaving = rejection(mutexOf(b).acquire({ signal: controller.signal }));
@@ -204,7 +204,7 @@ describe("acquire()", () => {
     await released(c, await waiting.promise);
   });
 
-  it("lines up again at once when its znode is deleted in the very turn the others are listed", async () => {
+  it("enqueues again immediately if its znode is deleted in the same tick as a listing arrives", async () => {
     const lease = await acquired(a);
     const controller = new AbortController();
     const leaving = rejection(mutexOf(b).acquire({ signal: controller.signal }));
@@ -226,11 +226,11 @@ describe("acquire()", () => {
     await released(c, await waiting.promise);
   });
 
-  it("never holds by a znode that was deleted together with its predecessor", async () => {
+  it("never returns a lease for a znode that was deleted together with its predecessor", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await serveAll(b);
-    // An operator clears the directory: both deletions are told in one go.
+    // An operator clears the directory, and both events arrive together.
     for (const name of tree.children("/l")) tree.delete(`/l/${name}`);
     await serveAll(b);
     const next = await waiting.promise;
@@ -240,7 +240,7 @@ describe("acquire()", () => {
     await released(b, next);
   });
 
-  it("is told of the deletion of its znode once it holds, by the watch it waited with", async () => {
+  it("returns a lease that reuses the waiter's watch to detect the deletion of its znode", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await serveAll(b);
@@ -254,7 +254,7 @@ describe("acquire()", () => {
     await released(b, next);
   });
 
-  it("lines up in the next session when this one is lost while it waits", async () => {
+  it("enqueues in the next session if the session expires during the wait", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await serveAll(b);
@@ -268,7 +268,7 @@ describe("acquire()", () => {
     expect(next.signal.reason).toMatchObject({ reason: "session-ended" });
   });
 
-  it("does not take the place of its own dying session's znode", async () => {
+  it("waits for the znode of its own expired session until the server deletes it", async () => {
     const lease = await acquired(a);
     const { session } = a;
     await session.expire();
@@ -282,7 +282,7 @@ describe("acquire()", () => {
     await released(a, await waiting.promise);
   });
 
-  it("waits on while suspended, and misses nothing that happened meanwhile", async () => {
+  it("keeps waiting during a disconnect, and resolves if the lock was released in the meantime", async () => {
     const lease = await acquired(a);
     const waiting = watched(mutexOf(b).acquire());
     await serveAll(b);
@@ -294,7 +294,7 @@ describe("acquire()", () => {
     await released(b, await waiting.promise);
   });
 
-  it("goes on though each of its requests is lost once, and leaves no second znode", async () => {
+  it("resolves with a single znode even if each response is lost once", async () => {
     const acquiring = watched(mutexOf(a).acquire());
     for (let round = 0; round < 40 && acquiring.state === "pending"; round++) {
       await turns();
@@ -309,7 +309,7 @@ describe("acquire()", () => {
     expect(tree.children("/l")).toEqual([]);
   });
 
-  it("does not give up waiting because no server is there for longer than an operation would wait", async () => {
+  it("keeps waiting through a disconnect that lasts longer than operationTimeoutMs", async () => {
     const d = await Contender.connect(tree, { operationTimeoutMs: 200 });
     const [x, y] = [await acquired(a), watched(mutexOf(b).acquire())];
     await serveAll(b);
@@ -322,7 +322,7 @@ describe("acquire()", () => {
     await Promise.all(releasing);
     await rejection(y.promise);
     await d.session.connect();
-    // The predecessor's deletion is known; the listing that follows finds no server.
+    // The predecessor's deletion has been reported. The connection is lost during the listing that follows.
     await turns();
     await d.session.disconnect();
     await vi.advanceTimersByTimeAsync(1_000);
@@ -334,7 +334,7 @@ describe("acquire()", () => {
     await d.client.close();
   });
 
-  it("rejects when the client is closed, before or while it waits", async () => {
+  it("rejects with ClosedError if the client is closed before or during the wait", async () => {
     const lease = await acquired(a);
     const waiting = rejection(mutexOf(b).acquire());
     await serveAll(b);
@@ -345,13 +345,13 @@ describe("acquire()", () => {
     await released(a, lease);
   });
 
-  it("rejects as the server refuses, leaving nothing", async () => {
+  it("rejects with the server's error and leaves no znode", async () => {
     const acquiring = rejection(mutexOf(a).acquire());
     await turns();
     await a.session.refuse(-102);
     await a.session.serve();
     expect(await acquiring).toMatchObject({ code: "NO_AUTH" });
-    // May create, may not list.
+    // The create succeeds, but the listing is denied.
     const listing = rejection(mutexOf(a).acquire());
     await a.session.serve(1);
     await a.session.refuse(-102);
@@ -361,13 +361,13 @@ describe("acquire()", () => {
     expect(tree.children("/l")).toEqual([]);
   });
 
-  it("rejects bad bounds", async () => {
+  it("rejects a negative timeoutMs without sending a request", async () => {
     expect(await rejection(mutexOf(a).acquire({ timeoutMs: -1 }))).toMatchObject({ code: "INVALID_ARGUMENT" });
     expect(a.session.log).toEqual([]);
   });
 });
 
-it("a lock that must not be held unseen is lost by suspension", async () => {
+it("a lease with onSuspended: abort is lost on a disconnect", async () => {
   tree.create("/l");
   const acquiring = new Mutex(a.client, "/l", { onSuspended: "abort" }).acquire();
   await serveAll(a);

@@ -24,9 +24,9 @@ afterEach(async () => {
 const at = (index: number): Contender => contenders[index] as Contender;
 const lockOf = (index: number): ReadWriteLock => new ReadWriteLock(at(index).client, "/l");
 
-describe("a read-write lock", () => {
+describe("ReadWriteLock", () => {
   it.each(["read", "write"] as const)(
-    "costs one round trip to %s while it is free, and one to release",
+    "%s.acquire() takes one round trip on a free lock, and release() takes one more",
     async (side) => {
       const acquiring = watched(lockOf(0)[side].acquire());
       await turns();
@@ -38,7 +38,7 @@ describe("a read-write lock", () => {
     },
   );
 
-  it("watches whoever blocks and nobody else; the going of a writer between readers asks them to look again", async () => {
+  it("each waiter watches only its blocker, and readers list again when the writer before them gives up", async () => {
     const reading = lockOf(0).read.acquire();
     await serveAll(at(0));
     const reader = await reading;
@@ -50,7 +50,7 @@ describe("a read-write lock", () => {
     const last = watched(lockOf(4).write.acquire());
     await serveAll(at(4));
     const [r1, w1, r2, r3, w2] = tree.children("/l").sort((x, y) => Number(x.slice(-10)) - Number(y.slice(-10)));
-    // A holder watches its znode only after a while.
+    // A holder watches its own znode only after 100 ms.
     expect(tree.watched.sort()).toEqual([r1, w1, r2, r3, w2].map((name) => `/l/${name}`).sort());
     for (const index of [2, 3, 4]) at(index).session.takeLog();
     controller.abort();
@@ -67,7 +67,7 @@ describe("a read-write lock", () => {
     expect([tree.children("/l"), tree.watched]).toEqual([[], []]);
   });
 
-  it("lets nobody in between when a writer becomes a reader", async () => {
+  it("downgrade() does not let a waiting writer in", async () => {
     const writing = lockOf(0).write.acquire();
     await serveAll(at(0));
     const writer = await writing;

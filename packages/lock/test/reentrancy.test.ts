@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { rejection, turns, watched } from "../../core/test/support/turns.ts";
 import { ReentrantHolds } from "../src/mutex/reentrancy.ts";
 
-/** A lease the test can lose. */
+/** A fake lease that is lost when its controller aborts. */
 function fakeLease(): Lease & { readonly controller: AbortController; releases: number } {
   const controller = new AbortController();
   return {
@@ -27,7 +27,7 @@ function fakeLease(): Lease & { readonly controller: AbortController; releases: 
   };
 }
 
-describe("the holds of owners", () => {
+describe("ReentrantHolds", () => {
   let holds: ReentrantHolds;
   let acquisitions: number;
 
@@ -43,7 +43,7 @@ describe("the holds of owners", () => {
       return lease;
     };
 
-  it("acquire once for each owner, and give back with the last one", async () => {
+  it("acquires once for an owner, and releases with the last handle", async () => {
     const lease = fakeLease();
     const [first, second] = [
       await holds.enter("a", undefined, acquiring(lease)),
@@ -61,13 +61,13 @@ describe("the holds of owners", () => {
     expect(acquisitions).toBe(2);
   });
 
-  it("let no other owner in", async () => {
+  it("acquires separately for each owner", async () => {
     await holds.enter("a", undefined, acquiring(fakeLease()));
     await holds.enter("b", undefined, acquiring(fakeLease()));
     expect(acquisitions).toBe(2);
   });
 
-  it("are entered no more once they are lost, and releasing a lost one leaves the new one alone", async () => {
+  it("acquires again after a loss, and releasing the lost handle does not affect the new hold", async () => {
     const lost = fakeLease();
     const old = await holds.enter("a", undefined, acquiring(lost));
     lost.controller.abort(new Error("lost"));
@@ -79,7 +79,7 @@ describe("the holds of owners", () => {
     own?.assertHeld();
   });
 
-  it("make those wait who come while one acquires; its failure is nobody else's", async () => {
+  it("makes concurrent calls wait for one acquisition, whose failure rejects only its own call", async () => {
     let fail: (error: Error) => void = () => {};
     const failing = rejection(
       holds.enter("a", undefined, () => new Promise<Lease>((_, reject) => void (fail = reject))),
@@ -94,7 +94,7 @@ describe("the holds of owners", () => {
     expect(acquisitions).toBe(1);
   });
 
-  it("keep the order of waiting calls, with constant work for each acquisition that fails", async () => {
+  it("keeps waiting calls in order, with constant work for each failed acquisition", async () => {
     const count = 200;
     const order: number[] = [];
     let checks = 0;
@@ -110,7 +110,7 @@ describe("the holds of owners", () => {
     expect(checks).toBeLessThan(2 * count);
   });
 
-  it("let go of who gives up waiting for another's acquisition", async () => {
+  it("enter() rejects if it is aborted while it waits for another call's acquisition", async () => {
     const controller = new AbortController();
     void holds.enter("a", undefined, () => new Promise<Lease>(() => {}));
     const waiting = rejection(holds.enter("a", controller.signal, acquiring(fakeLease())));
@@ -119,7 +119,7 @@ describe("the holds of owners", () => {
     expect(acquisitions).toBe(0);
   });
 
-  it("a try waits for another try, not for who waits for other holders", async () => {
+  it("tryEnter() waits for another tryEnter(), but not for a blocking enter()", async () => {
     let got: (lease: Lease) => void = () => {};
     const waiting = (): Promise<Lease> =>
       new Promise((resolve) => {

@@ -30,8 +30,8 @@ async function acquired(contender: Contender, permits: number): Promise<Lease> {
   return acquiring;
 }
 
-describe("a semaphore", () => {
-  it("looks at the line and the permits in one write, takes and counts in the next, and waits for no third", async () => {
+describe("Semaphore", () => {
+  it("acquire() takes two round trips, and does not wait for the delete of its queue znode", async () => {
     const acquiring = watched(semaphoreOf(a).acquire({ permits: 2 }));
     await turns();
     expect(a.session.open.map(({ operation }) => operation.op)).toEqual(["create2", "getChildren", "getChildren"]);
@@ -46,7 +46,7 @@ describe("a semaphore", () => {
     expect(tree.children("/s/leases")).toEqual([]);
   });
 
-  it("takes nothing of what is there only in part", async () => {
+  it("tryAcquire() creates no permits if only some of the requested ones are free", async () => {
     const lease = await acquired(a, 2);
     const trying = watched(semaphoreOf(b).tryAcquire({ permits: 2 }));
     await serveAll(b);
@@ -56,7 +56,7 @@ describe("a semaphore", () => {
     await released(a, lease);
   });
 
-  it("gives back what it took if there were others at the head of the line, and the limit is passed", async () => {
+  it("tryAcquire() deletes its permits if concurrently created ones exceed the limit", async () => {
     const trying = watched(semaphoreOf(a).tryAcquire({ permits: 2 }));
     await a.session.serve(3);
     for (let other = 0; other < 2; other++) tree.create(`/s/leases/_c_x-lease-${other}`);
@@ -66,7 +66,7 @@ describe("a semaphore", () => {
     expect(tree.children("/s/locks")).toEqual([]);
   });
 
-  it("gives back what it took if one permit is refused, and says why", async () => {
+  it("acquire() deletes its permits and rejects with the server's error if one create fails", async () => {
     const failing = rejection(semaphoreOf(a).acquire({ permits: 2 }));
     await a.session.serve(4);
     await a.session.refuse(-102);
@@ -77,7 +77,7 @@ describe("a semaphore", () => {
 
   const steps = Array.from({ length: 9 }, (_, step) => step);
 
-  it.each(steps)("given up after %i requests were served leaves nothing", async (step) => {
+  it.each(steps)("acquire() leaves no znode or watch if it is aborted after %i requests", async (step) => {
     const controller = new AbortController();
     const acquiring = watched(semaphoreOf(a).acquire({ permits: 2, signal: controller.signal }));
     await turns();

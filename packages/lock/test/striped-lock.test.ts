@@ -4,7 +4,7 @@ import { StripedLock } from "../src/index.ts";
 
 const test = zookeeperTest({ listen: false });
 
-test("a program that has striped locks is warned once, and keeps them", async ({ zookeeper }) => {
+test("StripedLock emits one deprecation warning and still excludes other clients", async ({ zookeeper }) => {
   const warnings: unknown[] = [];
   const onWarning = (warning: Error & { readonly code?: string }): unknown => warnings.push(warning.code);
   process.on("warning", onWarning);

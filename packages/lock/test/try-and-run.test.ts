@@ -23,7 +23,7 @@ afterEach(async () => {
 describe("tryAcquire()", () => {
   beforeEach(() => void tree.create("/l"));
 
-  it("takes a free lock", async () => {
+  it("returns a lease if the lock is free", async () => {
     const trying = mutexOf(a).tryAcquire();
     await serveAll(a);
     const lease = await trying;
@@ -32,7 +32,7 @@ describe("tryAcquire()", () => {
     await released(a, lease as Lease);
   });
 
-  it("is undefined for a taken one, and leaves no contender", async () => {
+  it("returns undefined and leaves no znode if the lock is taken", async () => {
     const lease = await acquired(a);
     const trying = mutexOf(b).tryAcquire();
     await serveAll(b);
@@ -42,7 +42,7 @@ describe("tryAcquire()", () => {
     await released(a, lease);
   });
 
-  it.each([0, 1, 2, 3])("given up after %i requests leaves no contender", async (step) => {
+  it.each([0, 1, 2, 3])("leaves no znode if it times out after %i requests", async (step) => {
     const lease = step % 2 === 0 ? await acquired(a) : undefined;
     const trying = watched(mutexOf(b).tryAcquire({ timeoutMs: 10 }));
     await turns();
@@ -59,7 +59,7 @@ describe("tryAcquire()", () => {
 describe("run()", () => {
   beforeEach(() => void tree.create("/l"));
 
-  it("holds the lock for the body, gives it back, and passes the result on", async () => {
+  it("holds the lock during the callback, releases it, and returns the callback's result", async () => {
     const running = mutexOf(a).run(async (lease) => {
       lease.assertHeld();
       expect(tree.children("/l")).toHaveLength(1);
@@ -70,23 +70,23 @@ describe("run()", () => {
     expect(tree.children("/l")).toEqual([]);
   });
 
-  it("passes the body's error on, also when giving back is refused", async () => {
+  it("rejects with the callback's error even if the release fails", async () => {
     const running = rejection(
       mutexOf(a).run(() => {
-        throw new Error("the body's");
+        throw new Error("callback failed");
       }),
     );
     await a.session.serve(2);
     await a.session.refuse(-102);
-    expect((await running).message).toBe("the body's");
+    expect((await running).message).toBe("callback failed");
   });
 
-  it("waits for a body that lost the lock, tells it by the signal, and rejects then", async () => {
+  it("aborts the signal when the lock is lost, waits for the callback, and then rejects", async () => {
     let finish: () => void = () => {};
-    const heard: unknown[] = [];
+    const events: unknown[] = [];
     const running = watched(
       mutexOf(a).run(async (lease) => {
-        lease.signal.addEventListener("abort", () => heard.push(lease.signal.reason));
+        lease.signal.addEventListener("abort", () => events.push(lease.signal.reason));
         await new Promise<void>((resolve) => {
           finish = resolve;
         });
@@ -94,21 +94,21 @@ describe("run()", () => {
     );
     await serveAll(a);
     await a.loseSession();
-    expect(heard).toMatchObject([{ code: "LEASE_LOST", reason: "session-ended" }]);
+    expect(events).toMatchObject([{ code: "LEASE_LOST", reason: "session-ended" }]);
     expect(running.state).toBe("pending");
     finish();
-    expect(await rejection(running.promise)).toBe(heard[0]);
+    expect(await rejection(running.promise)).toBe(events[0]);
   });
 
-  it("never starts a body that did not get the lock", async () => {
+  it("does not call the callback if the wait for the lock times out", async () => {
     const lease = await acquired(a);
-    const body = vi.fn();
-    const running = rejection(mutexOf(b).run(body, { timeoutMs: 5 }));
+    const callback = vi.fn();
+    const running = rejection(mutexOf(b).run(callback, { timeoutMs: 5 }));
     await serveAll(b);
     await vi.advanceTimersByTimeAsync(5);
     await serveAll(b);
     expect(await running).toMatchObject({ code: "TIMEOUT" });
-    expect(body).not.toHaveBeenCalled();
+    expect(callback).not.toHaveBeenCalled();
     await released(a, lease);
   });
 });

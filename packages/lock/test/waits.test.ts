@@ -13,45 +13,45 @@ withThreeContenders(({ tree, contenders }) => {
   tree.create("/l");
 });
 
-const heard: [event: string, message: object][] = [];
+const events: [event: string, message: object][] = [];
 const subscribers = {
-  start: (message: object) => void heard.push(["start", { ...message }]),
+  start: (message: object) => void events.push(["start", { ...message }]),
   end: () => {},
   asyncStart: () => {},
-  asyncEnd: (message: object) => void heard.push(["asyncEnd", { ...message }]),
+  asyncEnd: (message: object) => void events.push(["asyncEnd", { ...message }]),
   error: () => {},
 };
 const waits = tracingChannel("quorate:wait");
 
 beforeEach(() => {
-  heard.length = 0;
+  events.length = 0;
   waits.subscribe(subscribers);
 });
 
 afterEach(() => waits.unsubscribe(subscribers));
 
-it("the channel quorate:wait tells of one wait until the lease is there, through a lost session", async () => {
+it("the channel quorate:wait traces one wait for an acquire() that spans two sessions", async () => {
   const first = await acquired(a);
-  heard.length = 0;
+  events.length = 0;
   const waiting = mutexOf(b).acquire();
   await serveAll(a, b);
   await b.loseSession();
   await serveAll(a, b);
   const lock = { kind: "lock", path: "/l", client: b.client };
-  expect(heard).toEqual([["start", lock]]);
+  expect(events).toEqual([["start", lock]]);
   await released(a, first);
   await serveAll(a, b);
   await released(b, await waiting);
-  expect(heard).toEqual([
+  expect(events).toEqual([
     ["start", lock],
     ["asyncEnd", lock],
   ]);
 });
 
-it("tells of a wait that fails, with the error", async () => {
+it("the channel quorate:wait publishes the error of a failed acquire()", async () => {
   const writing = new ReadWriteLock(a.client, "/l").write.acquire({ signal: AbortSignal.abort() });
   const error = await rejection(writing);
-  expect(heard).toEqual([
+  expect(events).toEqual([
     ["start", { kind: "write-lock", path: "/l", client: a.client }],
     ["asyncEnd", { kind: "write-lock", path: "/l", client: a.client, error }],
   ]);

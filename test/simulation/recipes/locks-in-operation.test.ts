@@ -13,7 +13,7 @@ import { calmMs, eventually } from "../support/storm.ts";
 const names = ["a", "b", "c"];
 const path = "/lock";
 
-/** A recipe as a number of permits, of which each hold takes some. */
+/** Models a recipe as a number of permits, of which each hold takes some. */
 interface Recipe {
   readonly limit: number;
   /** Returns a function that waits for one hold, calls `work`, and releases. */
@@ -68,7 +68,11 @@ function isWithin(limit: number): (hold: Hold, others: readonly Hold[]) => boole
   return (hold, others) => others.reduce((sum, { permits }) => sum + permits, hold.permits) <= limit;
 }
 
-/** Lets three processes contend. @returns a function that checks that each holds again, and stops them */
+/**
+ * Starts three contending processes.
+ *
+ * @returns a function that checks that each process holds the lock again, and then stops them
+ */
 function contend(deployment: Deployment, recipe: Recipe, holds: RevocableHolds): () => Promise<void> {
   const { world, zookeeper } = deployment;
   let isOver = false;

@@ -11,7 +11,7 @@ const tasks = { busy: 60, other: 2 };
 const options = { sessionTimeoutMs: 3_000, sessionMarginMs: 2_000, maxRequestBytes: 6_000 };
 
 scenario(
-  "a read-write lock stays exclusive and live while tasks wait locally, give up and downgrade",
+  "a read-write lock stays exclusive and live while tasks wait locally, time out and downgrade",
   2,
   async (world) => {
     const zookeeper = world.ensemble(quick);
@@ -20,13 +20,13 @@ scenario(
     let isOver = false;
     let turns = 0;
     const contend = async (name: string, lock: ReadWriteLock): Promise<void> => {
-      const bounds = Math.random() < 0.2 ? { timeoutMs: 2_000 * Math.random() } : {};
+      const callOptions = Math.random() < 0.2 ? { timeoutMs: 2_000 * Math.random() } : {};
       const act = { ms: 40 * Math.random() };
       if (Math.random() < 0.3) {
-        await using reader = await lock.read.acquire(bounds);
+        await using reader = await lock.read.acquire(callOptions);
         return await holds.act(name, reader, act);
       }
-      await using writer = await lock.write.acquire(bounds);
+      await using writer = await lock.write.acquire(callOptions);
       const writerName = `${name} writing ${++turns}`;
       writers.add(writerName);
       await holds.act(writerName, writer, act);

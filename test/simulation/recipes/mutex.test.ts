@@ -10,7 +10,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 const names = ["a", "b", "c"];
 
 scenario(
-  "a mutex has one holder, in the order of the tokens, and everybody again after the faults",
+  "a mutex has one holder at a time in token order, and every client acquires it again after the faults",
   40,
   async (world) => {
     const zookeeper = world.ensemble(quick);
@@ -35,53 +35,49 @@ scenario(
   },
 );
 
-/** How many tasks of each process hold under one znode; undefined where none share one, as with Curator and older releases. */
+/** The `handOffs` option of each process. Undefined means one znode for each hold, as in Curator and older releases. */
 const sharing = { a: 4, b: 32, c: undefined } as const;
 
-scenario(
-  "a mutex handed on within processes: tokens and fenced writes in the order of the holds",
-  40,
-  async (world) => {
-    const zookeeper = world.ensemble(quick);
-    const holds = new Holds(world);
-    let isOver = false;
-    for (const [name, handOffs] of Object.entries(sharing)) {
-      world.process(name, async () => {
-        await using client = await connected(zookeeper);
-        await client.create("/written").catch(() => {});
-        const mutex = new Mutex(client, "/lock", { handOffs });
-        const work = async (): Promise<void> => {
-          while (!isOver) {
-            await using lease = await mutex.acquire();
-            // Not all look at their token, and not all wait for what they write.
-            if (Math.random() < 0.3) continue;
-            const token = String(lease.fencingToken);
-            await holds.act(name, lease, { ms: 500 * Math.random() ** 3 });
-            const writing = lease.transaction().create("/written/", token, { mode: "persistent-sequential" }).commit();
-            const settled = writing.catch(() => {});
-            if (Math.random() < 0.5) await settled;
-          }
-        };
-        await Promise.all([work(), work(), work()]);
-      });
-    }
-    await throughStorm(world);
-    await eventually(world, () => holds.assertTurnOf(Object.keys(sharing)));
-    isOver = true;
-    await eventually(world, () => {
-      const others = leftBehind(zookeeper).filter((path) => !path.startsWith("/written"));
-      assert.deepEqual(others, []);
+scenario("a mutex with handOffs keeps tokens and fenced writes in the order of the holds", 40, async (world) => {
+  const zookeeper = world.ensemble(quick);
+  const holds = new Holds(world);
+  let isOver = false;
+  for (const [name, handOffs] of Object.entries(sharing)) {
+    world.process(name, async () => {
+      await using client = await connected(zookeeper);
+      await client.create("/written").catch(() => {});
+      const mutex = new Mutex(client, "/lock", { handOffs });
+      const work = async (): Promise<void> => {
+        while (!isOver) {
+          await using lease = await mutex.acquire();
+          // Some holders do not read their token, and some do not wait for their write.
+          if (Math.random() < 0.3) continue;
+          const token = String(lease.fencingToken);
+          await holds.act(name, lease, { ms: 500 * Math.random() ** 3 });
+          const writing = lease.transaction().create("/written/", token, { mode: "persistent-sequential" }).commit();
+          const settled = writing.catch(() => {});
+          if (Math.random() < 0.5) await settled;
+        }
+      };
+      await Promise.all([work(), work(), work()]);
     });
-    assert.deepEqual(holds.clashes(), []);
-    holds.assertOrder();
-    const written = childrenInOrder(zookeeper, "/written").map(BigInt);
-    assert.ok(written.length > 0);
-    assert.deepEqual(
-      written,
-      [...written].sort((one, other) => Number(one - other)),
-    );
-  },
-);
+  }
+  await throughStorm(world);
+  await eventually(world, () => holds.assertTurnOf(Object.keys(sharing)));
+  isOver = true;
+  await eventually(world, () => {
+    const others = leftBehind(zookeeper).filter((path) => !path.startsWith("/written"));
+    assert.deepEqual(others, []);
+  });
+  assert.deepEqual(holds.clashes(), []);
+  holds.assertOrder();
+  const written = childrenInOrder(zookeeper, "/written").map(BigInt);
+  assert.ok(written.length > 0);
+  assert.deepEqual(
+    written,
+    [...written].sort((one, other) => Number(one - other)),
+  );
+});
 
 /** The data of sequential znodes, the oldest first. */
 function childrenInOrder({ members }: SimulatedEnsemble, path: string): string[] {

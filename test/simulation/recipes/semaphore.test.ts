@@ -9,7 +9,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 const names = ["a", "b", "c", "d"];
 const limit = 3;
 
-scenario("a semaphore never gives more permits than it has, and all of them after the faults", 40, async (world) => {
+scenario("a semaphore never exceeds its limit, and all permits are available after the faults", 40, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Holds(world);
   const hadAll = new Set<string>();
@@ -23,7 +23,7 @@ scenario("a semaphore never gives more permits than it has, and all of them afte
         await using lease = await semaphore.acquire({ permits });
         await holds.act(name, lease, { permits });
       }
-      // None of them was lost on the way.
+      // Check that no permit has leaked.
       await using all = await semaphore.acquire({ permits: limit });
       await holds.act(name, all, { permits: limit });
       hadAll.add(name);

@@ -8,7 +8,7 @@ import { eventually, throughStorm } from "../support/storm.ts";
 
 const accounts = ["/locks/a", "/locks/b", "/locks/c"];
 
-scenario("a multi-lock holds all of its locks, and no two wait for each other", 30, async (world) => {
+scenario("a multi-lock holds all of its locks exclusively, and multi-locks never deadlock", 30, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Map(accounts.map((path) => [path, new Holds(world)]));
   let isOver = false;
@@ -44,7 +44,7 @@ scenario("a multi-lock holds all of its locks, and no two wait for each other", 
 const names = ["a", "b", "c"];
 const orders = Array.from({ length: 8 }, (_, index) => `/orders/${index}`);
 
-scenario("many mutexes at once through one client, whose requests leave together", 30, async (world) => {
+scenario("many mutexes stay exclusive when one client batches their requests", 30, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Map(orders.map((path) => [path, new Holds(world)]));
   const served = new Holds(world);
@@ -57,7 +57,7 @@ scenario("many mutexes at once through one client, whose requests leave together
         await holds.get(path)?.act(name, lease, { ms: 200 * Math.random() ** 2 });
         await served.act(name, lease, { ms: 0 });
       };
-      // All line up in one go, and some release in one go.
+      // All acquisitions are batched, and some releases are too.
       while (!isOver) await Promise.all(orders.filter(() => Math.random() < 0.7).map(hold));
     });
   }
@@ -73,7 +73,7 @@ scenario("many mutexes at once through one client, whose requests leave together
 
 const keys = ["ann", "bob", "cy", "dee"];
 
-scenario("a striped lock has one holder for a key", 30, async (world) => {
+scenario("a striped lock has at most one holder for each key", 30, async (world) => {
   const zookeeper = world.ensemble(quick);
   const holds = new Map(keys.map((key) => [key, new Holds(world)]));
   const served = new Holds(world);

@@ -6,68 +6,68 @@ import { clientForEach } from "../support/client-for-each.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 
 const opened = clientForEach({ servers: "zk/app" });
-let told = 0;
+let notified = 0;
 
 function watch(path = "/a"): DeletionWatch {
-  return new DeletionWatch(opened.client.session, path, () => told++);
+  return new DeletionWatch(opened.client.session, path, () => notified++);
 }
 
 beforeEach(() => {
-  told = 0;
+  notified = 0;
   opened.driver.tree.create("/app");
   opened.driver.tree.create("/app/a");
 });
 
-describe("a deletion watch", () => {
-  it("is sent at once, by the server's path, and tells once", async () => {
+describe("DeletionWatch", () => {
+  it("sends its request immediately with the chrooted path, and calls onDeleted once", async () => {
     const deletion = watch();
     expect(opened.driver.session.log).toEqual(["getData /app/a"]);
     await opened.driver.session.serve();
-    expect([told, deletion.isGone]).toEqual([0, false]);
+    expect([notified, deletion.isGone]).toEqual([0, false]);
     opened.driver.tree.delete("/app/a");
     await turns();
-    expect([told, deletion.isGone]).toEqual([1, true]);
+    expect([notified, deletion.isGone]).toEqual([1, true]);
     opened.driver.tree.create("/app/a");
     opened.driver.tree.delete("/app/a");
     await turns();
-    expect(told).toBe(1);
+    expect(notified).toBe(1);
   });
 
-  it("tells of a znode that is gone already, and leaves no watch for its return", async () => {
+  it("reports a znode that is already missing, and leaves no watch on its path", async () => {
     watch("/b");
     await opened.driver.session.serve();
-    expect(told).toBe(1);
+    expect(notified).toBe(1);
     expect(opened.driver.session.log).toEqual(["getData /app/b"]);
     expect(opened.driver.tree.watched).toEqual([]);
   });
 
-  it("leaves none either when it was abandoned before that was known", async () => {
+  it("leaves no watch on a missing znode if abandon() is called before the response", async () => {
     watch("/b").abandon();
     await opened.driver.session.serve();
-    expect([told, opened.driver.tree.watched]).toEqual([0, []]);
+    expect([notified, opened.driver.tree.watched]).toEqual([0, []]);
   });
 
-  it("goes on after other events", async () => {
+  it("sets the watch again after a data change", async () => {
     watch();
     await opened.driver.session.serve();
     await opened.driver.session.fireWatch("dataChanged", "/app/a");
-    expect([told, opened.driver.session.log.length]).toEqual([0, 2]);
+    expect([notified, opened.driver.session.log.length]).toEqual([0, 2]);
     await opened.driver.session.serve();
     opened.driver.tree.delete("/app/a");
     await turns();
-    expect(told).toBe(1);
+    expect(notified).toBe(1);
   });
 
-  it("is armed again when its request was lost", async () => {
+  it("sets the watch again if its request was lost in a disconnect", async () => {
     watch();
     await opened.driver.session.disconnect();
     opened.driver.tree.delete("/app/a");
     await opened.driver.session.connect();
     await opened.driver.session.serve();
-    expect(told).toBe(1);
+    expect(notified).toBe(1);
   });
 
-  it("is armed again after a pause when the server refuses it for the moment", async () => {
+  it("sets the watch again after a delay if the server returns a transient error", async () => {
     watch();
     await opened.driver.session.refuse(ErrorCode.THROTTLED_OP);
     expect(opened.driver.session.log).toHaveLength(1);
@@ -76,13 +76,13 @@ describe("a deletion watch", () => {
     await opened.driver.session.serve();
     opened.driver.tree.delete("/app/a");
     await turns();
-    expect(told).toBe(1);
+    expect(notified).toBe(1);
   });
 
   it.each<[name: string, end: (deletion: DeletionWatch) => void, removed: boolean]>([
     ["stop", (deletion) => deletion.stop(), true],
     ["abandon", (deletion) => deletion.abandon(), false],
-  ])("tells nothing after %s(), whatever was under way", async (_, end, removed) => {
+  ])("does not call onDeleted after %s(), even with a request in flight", async (_, end, removed) => {
     const { session } = opened.driver;
     const armed = watch();
     await session.serve();
@@ -106,10 +106,10 @@ describe("a deletion watch", () => {
     expect(session.log.filter((entry) => entry.startsWith("getData"))).toEqual([]);
     opened.driver.tree.delete("/app/a");
     await turns();
-    expect([told, armed.isGone, unanswered.isGone]).toEqual([0, false, false]);
+    expect([notified, armed.isGone, unanswered.isGone]).toEqual([0, false, false]);
   });
 
-  it("tells nothing once the session has ended", async () => {
+  it("does not call onDeleted after the session has ended", async () => {
     watch();
     const waiting = watch();
     await opened.driver.session.serve(1);
@@ -117,12 +117,12 @@ describe("a deletion watch", () => {
     opened.driver.tree.delete("/app/a");
     await opened.driver.session.connect();
     await opened.driver.session.serve();
-    expect([told, waiting.isGone, opened.driver.session.log]).toEqual([0, false, []]);
+    expect([notified, waiting.isGone, opened.driver.session.log]).toEqual([0, false, []]);
   });
 });
 
-describe("of a znode that the session may not read", () => {
-  it("is told by the directory, which is listed once for all who wait", async () => {
+describe("DeletionWatch without read permission on the znode", () => {
+  it("detects the deletion through one listing of the parent that all watches share", async () => {
     const { session, tree } = opened.driver;
     tree.create("/app/b");
     for (const path of ["/a", "/a", "/b"]) watch(path);
@@ -131,13 +131,13 @@ describe("of a znode that the session may not read", () => {
     expect(session.takeLog().slice(3)).toEqual(["getChildren2 /app"]);
     tree.delete("/app/a");
     await session.serve();
-    expect([told, session.takeLog()]).toEqual([2, ["getChildren2 /app"]]);
+    expect([notified, session.takeLog()]).toEqual([2, ["getChildren2 /app"]]);
     tree.delete("/app/b");
     await session.serve();
-    expect([told, tree.watched]).toEqual([3, []]);
+    expect([notified, tree.watched]).toEqual([3, []]);
   });
 
-  it("leaves no watch on the directory once nobody waits", async () => {
+  it("removes the watch on the parent after the last waiter stops", async () => {
     const { session, tree } = opened.driver;
     const [stopped, abandoned] = [watch(), watch()];
     for (let refused = 0; refused < 2; refused++) await session.refuse(ErrorCode.NO_AUTH);
@@ -146,10 +146,10 @@ describe("of a znode that the session may not read", () => {
     expect(tree.watched).not.toEqual([]);
     abandoned.abandon();
     await session.serve();
-    expect([told, tree.watched]).toEqual([0, []]);
+    expect([notified, tree.watched]).toEqual([0, []]);
   });
 
-  it("is noticed also where it was closed to the session after the watch was armed: nothing tells of that", async () => {
+  it("detects the deletion by polling if read permission was revoked after the watch was set", async () => {
     const { session } = opened.driver;
     watch();
     await session.serve();
@@ -160,10 +160,10 @@ describe("of a znode that the session may not read", () => {
     expect(session.takeLog()).toEqual(["getData /app/a", "getData /app/a", "getChildren2 /app"]);
     opened.driver.tree.delete("/app/a");
     await session.serve();
-    expect(told).toBe(1);
+    expect(notified).toBe(1);
   });
 
-  it("is refused where the directory may not be read either", async () => {
+  it("waitForDeletion() rejects with NoAuthError if the parent is unreadable too", async () => {
     const { session } = opened.driver;
     const waiting = watched(waitForDeletion(opened.client.session, "/a", undefined).done);
     await session.refuse(ErrorCode.NO_AUTH);
@@ -171,7 +171,7 @@ describe("of a znode that the session may not read", () => {
     expect(await rejection(waiting.promise)).toBeInstanceOf(NoAuthError);
   });
 
-  it("is listed the less often the longer the line is", async () => {
+  it("lists a large directory at a limited rate", async () => {
     const { session, tree } = opened.driver;
     for (let index = 0; index < 2_000; index++) tree.create(`/app/n${index}`);
     watch();
@@ -185,6 +185,6 @@ describe("of a znode that the session may not read", () => {
     expect(session.takeLog()).toEqual([]);
     await vi.advanceTimersByTimeAsync(100);
     await session.serve();
-    expect([told, session.takeLog()]).toEqual([1, ["getChildren2 /app", "removeWatches /app"]]);
+    expect([notified, session.takeLog()]).toEqual([1, ["getChildren2 /app", "removeWatches /app"]]);
   });
 });

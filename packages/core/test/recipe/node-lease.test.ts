@@ -48,8 +48,8 @@ beforeEach(() => {
   opened.driver.tree.create(path, 1, 1n);
 });
 
-describe("a lease that is held", () => {
-  it("says so, up to the session's deadline", async () => {
+describe("a held NodeLease", () => {
+  it("has a validUntil that follows the session's deadline", async () => {
     const lease = hold();
     expect(lease.fencingToken).toBe(7n);
     expect(lease.path).toBe(path);
@@ -64,7 +64,7 @@ describe("a lease that is held", () => {
     expect(lease.validUntil).toBe(before + 3_000);
   });
 
-  it("costs no request while it is short, and watches its znode later", async () => {
+  it("sends no request for 100 ms, and then watches its znode", async () => {
     const lease = hold();
     await vi.advanceTimersByTimeAsync(99);
     expect(opened.driver.session.log).toEqual([]);
@@ -74,12 +74,12 @@ describe("a lease that is held", () => {
     const releasing = lease.release();
     await opened.driver.session.serve();
     await releasing;
-    // The deletion uses up the watch: nothing is left to be removed.
+    // The delete consumes the watch, so no removeWatches is needed.
     expect(opened.driver.session.log).toEqual([`delete ${path}`]);
     expect(opened.driver.tree.watched).toEqual([]);
   });
 
-  it("adds no listener to its session's signal: the session has one for all", () => {
+  it("adds no listener of its own to the session's signal", () => {
     const listeners = listenersOf(opened.client.session.signal);
     const leases = Array.from({ length: 50 }, () => hold());
     expect(listeners.count).toBe(0);
@@ -87,7 +87,7 @@ describe("a lease that is held", () => {
     expect(listeners.count).toBe(0);
   });
 
-  it("stays held while suspended, and when the same session is served again", async () => {
+  it("stays held through a disconnect and a reconnect in the same session", async () => {
     const lease = hold();
     await opened.driver.session.disconnect();
     lease.assertHeld();
@@ -97,7 +97,7 @@ describe("a lease that is held", () => {
   });
 });
 
-describe("a lease is lost", () => {
+describe("loss of a NodeLease", () => {
   const losses: [reason: string, lose: (opened: Opened) => Promise<void>, options?: Partial<NodeLeaseOptions>][] = [
     ["session-ended", ({ driver }) => driver.session.expire()],
     ["session-ended", ({ client }) => client.close()],
@@ -126,38 +126,41 @@ describe("a lease is lost", () => {
     ],
     ["suspended", ({ driver }) => driver.session.disconnect(), { onSuspended: "abort" }],
   ];
-  it.each(losses)("for %s: %#", async (reason, lose, options) => {
-    const lease = hold(options);
-    const listeners = listenersOf(opened.client.session.signal);
-    const heard: unknown[] = [];
-    lease.signal.addEventListener("abort", () => heard.push(lease.signal.reason));
-    await lose(opened);
-    const error: unknown = lease.signal.reason;
-    expect(error).toBeInstanceOf(LeaseLostError);
-    expect(error).toMatchObject({ code: "LEASE_LOST", reason, path, retryable: false });
-    expect((error as Error).message).toContain("lock /l is no longer held");
-    expect(heard).toEqual([error]);
-    expect(thrown(() => lease.assertHeld())).toBe(error);
-    expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
-    expect(listeners.count).toBe(0);
-    expect(await rejection(lease.transaction().delete("/x").commit())).toBe(error);
-  });
+  it.each(losses)(
+    "aborts the signal and fails assertHeld() with the reason %s (case %#)",
+    async (reason, lose, options) => {
+      const lease = hold(options);
+      const listeners = listenersOf(opened.client.session.signal);
+      const events: unknown[] = [];
+      lease.signal.addEventListener("abort", () => events.push(lease.signal.reason));
+      await lose(opened);
+      const error: unknown = lease.signal.reason;
+      expect(error).toBeInstanceOf(LeaseLostError);
+      expect(error).toMatchObject({ code: "LEASE_LOST", reason, path, retryable: false });
+      expect((error as Error).message).toContain("lock /l is no longer held");
+      expect(events).toEqual([error]);
+      expect(thrown(() => lease.assertHeld())).toBe(error);
+      expect(lease.validUntil).toBeLessThanOrEqual(performance.now());
+      expect(listeners.count).toBe(0);
+      expect(await rejection(lease.transaction().delete("/x").commit())).toBe(error);
+    },
+  );
 
   it.each([
-    ["of a session that has ended", "session-ended", ({ driver }: Opened) => driver.session.expire(), {}],
+    ["has ended", "session-ended", ({ driver }: Opened) => driver.session.expire(), {}],
     [
-      "of a suspended session, where that counts,",
+      "is suspended and onSuspended is abort",
       "suspended",
       ({ driver }: Opened) => driver.session.disconnect(),
       { onSuspended: "abort" } as const,
     ],
-  ])("%s from the start", async (_, reason, before, options) => {
+  ])("a new lease is already lost if its session %s", async (_, reason, before, options) => {
     const { session } = opened.client;
     await before(opened);
     expect(hold({ session, ...options }).signal.reason).toMatchObject({ reason });
   });
 
-  it("from the start if its znode was found gone before it began", async () => {
+  it("a new lease is already lost if its watch has found the znode deleted", async () => {
     opened.driver.tree.delete(path);
     const watch = new DeletionWatch(opened.client.session, path, () => {});
     await opened.driver.session.serve();
@@ -165,7 +168,7 @@ describe("a lease is lost", () => {
     expect(hold({ watch }).signal.reason).toMatchObject({ reason: "node-deleted" });
   });
 
-  it("when the watch it has taken over tells", async () => {
+  it("a lease is lost when the watch that it took over reports a deletion", async () => {
     const watch = new DeletionWatch(opened.client.session, path, () => {
       throw new Error("the lease took it over");
     });
@@ -177,14 +180,14 @@ describe("a lease is lost", () => {
     expect(opened.driver.session.log).toEqual([`getData ${path}`]);
   });
 
-  it("once: the first reason stays", async () => {
+  it("the signal keeps the reason of the first loss", async () => {
     const lease = hold({ onSuspended: "abort" });
     await opened.driver.session.disconnect();
     await opened.driver.session.expire();
     expect(lease.signal.reason).toMatchObject({ reason: "suspended" });
   });
 
-  it("by the clock, though a blocked event loop let no timer fire", async () => {
+  it("assertHeld() throws after the deadline even if a blocked event loop has delayed the timers", async () => {
     const lease = hold();
     const validUntil = lease.validUntil;
     vi.spyOn(performance, "now").mockReturnValue(validUntil);
@@ -198,7 +201,7 @@ describe("a lease is lost", () => {
 });
 
 describe("release()", () => {
-  it("deletes the znode, once however often it is called, and aborts no signal", async () => {
+  it("deletes the znode once however often it is called, and does not abort the signal", async () => {
     const lease = hold();
     const listeners = listenersOf(opened.client.session.signal);
     const releasing = Promise.all([lease.release(), lease.release(), lease[Symbol.asyncDispose]()]);
@@ -215,7 +218,7 @@ describe("release()", () => {
     expect(lease.signal.aborted).toBe(false);
   });
 
-  it("is kept at over any number of connection losses", async () => {
+  it("retries through any number of connection losses", async () => {
     const lease = hold();
     const releasing = watched(lease.release());
     for (let loss = 0; loss < 20; loss++) {
@@ -230,7 +233,7 @@ describe("release()", () => {
     expect(opened.driver.tree.children("/l")).toEqual([]);
   });
 
-  it("takes a znode that is gone for released", async () => {
+  it("resolves if a retry finds the znode already deleted", async () => {
     const lease = hold();
     const releasing = lease.release();
     await turns();
@@ -251,7 +254,7 @@ describe("release()", () => {
         await vi.advanceTimersByTimeAsync(7_501);
       },
     ],
-  ])("is done when the session ends by %s, before or meanwhile", async (_, end) => {
+  ])("resolves if the session ends by %s before or during the call", async (_, end) => {
     const [lease, other] = [hold(), hold({ path: "/l/other" })];
     const releasing = lease.release();
     await end(opened);
@@ -260,7 +263,7 @@ describe("release()", () => {
     expect(opened.driver.session.log.filter((entry) => entry === "delete /l/other")).toEqual([]);
   });
 
-  it("gives back what was lost by suspension alone", async () => {
+  it("deletes the znode of a lease that was lost only by suspension", async () => {
     const lease = hold({ onSuspended: "abort" });
     await opened.driver.session.disconnect();
     const releasing = lease.release();
@@ -272,7 +275,7 @@ describe("release()", () => {
     expect(thrown(() => lease.assertHeld())).toMatchObject({ reason: "suspended" });
   });
 
-  it("tells of a refusal; disposing logs it instead", async () => {
+  it("rejects with the server's error, which asyncDispose only logs", async () => {
     const lease = hold();
     const releasing = rejection(lease.release());
     await turns();
@@ -282,15 +285,15 @@ describe("release()", () => {
     expect(logged).toEqual(["failed to release the lock /l"]);
   });
 
-  it("is what leaving a block does, and never hides an error of the body", async () => {
+  it("runs at the end of an await using block, and does not hide the block's error", async () => {
     const work = async (): Promise<void> => {
       await using _lease = hold();
-      throw new Error("the body's");
+      throw new Error("callback failed");
     };
     const failing = rejection(work());
     await turns();
     await opened.driver.session.refuse(ErrorCode.NO_AUTH);
-    expect((await failing).message).toBe("the body's");
+    expect((await failing).message).toBe("callback failed");
     expectTypeOf<Lease>().toExtend<AsyncDisposable>();
     expectTypeOf<NodeLease>().toExtend<Lease>();
     expectTypeOf<ReturnType<Lease["transaction"]>>().toExtend<Transaction>();
@@ -298,7 +301,7 @@ describe("release()", () => {
 });
 
 describe("a fenced transaction", () => {
-  it("checks the holder's znode first, and counts results and errors without that", async () => {
+  it("checks the holder's znode first, and excludes that check from results and error indexes", async () => {
     const lease = hold();
     const committing = lease
       .transaction()
@@ -307,8 +310,8 @@ describe("a fenced transaction", () => {
       .delete("/z", { version: 1 })
       .check("/w", 2)
       .commit();
-    const [asked] = opened.driver.session.open;
-    expect(asked?.operation).toMatchObject({
+    const [request] = opened.driver.session.open;
+    expect(request?.operation).toMatchObject({
       operations: [
         { op: "check", path, version: -1 },
         { op: "setData", path: "/x" },
@@ -333,7 +336,7 @@ describe("a fenced transaction", () => {
     lease.assertHeld();
   });
 
-  it("that finds the znode gone loses the lease", async () => {
+  it("rejects with LeaseLostError and aborts the signal if the holder's znode is missing", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
     await opened.driver.session.refuse(ErrorCode.NO_NODE, 0);
@@ -342,7 +345,7 @@ describe("a fenced transaction", () => {
     expect(lease.signal.reason).toBe(error);
   });
 
-  it("tells another refusal of the fence without an index: none of the caller's operations failed", async () => {
+  it("rejects without an index if the fence check fails with another error", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
     await opened.driver.session.refuse(ErrorCode.NO_AUTH, 0);
@@ -350,7 +353,7 @@ describe("a fenced transaction", () => {
     lease.assertHeld();
   });
 
-  it("a missing znode of the caller's is the caller's", async () => {
+  it("rejects with NoNodeError and keeps the lease if the caller's own znode is missing", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
     await opened.driver.session.refuse(ErrorCode.NO_NODE, 1);
@@ -358,7 +361,7 @@ describe("a fenced transaction", () => {
     lease.assertHeld();
   });
 
-  it("that was made before the release and comes after it finds the lease released, aborting nothing", async () => {
+  it("rejects with the reason released if it is applied after release(), and does not abort the signal", async () => {
     const lease = hold();
     const [early, late] = [lease.transaction().delete("/x"), lease.transaction().delete("/y")];
     const failing = rejection(early.commit());
@@ -371,7 +374,7 @@ describe("a fenced transaction", () => {
     expect(await rejection(late.commit())).toMatchObject({ code: "LEASE_LOST", reason: "released" });
   });
 
-  it("is never sent into the next session", async () => {
+  it("is never sent in the next session", async () => {
     const lease = hold();
     await opened.driver.session.disconnect();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
@@ -381,7 +384,7 @@ describe("a fenced transaction", () => {
     expect(opened.driver.session.log).toEqual([]);
   });
 
-  it("passes on that its outcome is unknown", async () => {
+  it("rejects with an unknown outcome if the connection is lost during the commit", async () => {
     const failing = rejection(hold().transaction().set("/x", "1").commit());
     await opened.driver.session.disconnect();
     expect(await failing).toMatchObject({ code: "CONNECTION_LOSS", outcome: "unknown" });
@@ -390,44 +393,44 @@ describe("a fenced transaction", () => {
 
 describe("the channel quorate:lease", () => {
   const resource = { kind: "lock", path: "/l" };
-  const heard: unknown[] = [];
-  const hear = (message: unknown): void => void heard.push(message);
+  const events: unknown[] = [];
+  const record = (message: unknown): void => void events.push(message);
 
   beforeEach(() => {
-    heard.length = 0;
-    subscribe("quorate:lease", hear);
+    events.length = 0;
+    subscribe("quorate:lease", record);
   });
 
-  afterEach(() => void unsubscribe("quorate:lease", hear));
+  afterEach(() => void unsubscribe("quorate:lease", record));
 
-  it("tells of the beginning and of the release, each once", async () => {
+  it("publishes one acquired and one released message", async () => {
     const lease = hold({ resource });
     const releasing = lease.release();
     await opened.driver.session.serve();
     await releasing;
     await lease[Symbol.asyncDispose]();
     const message = { ...resource, lease, fencingToken: 7n, reason: undefined };
-    expect(heard).toEqual([
+    expect(events).toEqual([
       { ...message, state: "acquired" },
       { ...message, state: "released" },
     ]);
   });
 
-  it("tells why a lease was lost, and not of its release after that", async () => {
+  it("publishes the reason for a loss, and no release after it", async () => {
     const lease = hold({ resource });
     await opened.driver.session.expire();
     await lease.release();
-    expect(heard).toMatchObject([{ state: "acquired" }, { state: "lost", reason: "session-ended" }]);
+    expect(events).toMatchObject([{ state: "acquired" }, { state: "lost", reason: "session-ended" }]);
   });
 
-  it("does not tell of leases that a recipe needs for itself", async () => {
+  it("publishes nothing for a lease without a resource", async () => {
     hold();
     await opened.driver.session.expire();
-    expect(heard).toEqual([]);
+    expect(events).toEqual([]);
   });
 
-  it("makes no message while nobody listens", async () => {
-    unsubscribe("quorate:lease", hear);
+  it("builds no message if there are no subscribers", async () => {
+    unsubscribe("quorate:lease", record);
     const unread = {
       get kind(): string {
         throw new Error("read for a message");

@@ -4,7 +4,7 @@ import type { WaitQueue } from "../../src/recipe/wait-queue.ts";
 import { type Opened, openClient } from "../support/open-client.ts";
 import { rejection, turns, watched } from "../support/turns.ts";
 
-const line: WaitQueue = { directory: "/l", marker: "lock-" };
+const queue: WaitQueue = { directory: "/l", marker: "lock-" };
 
 let opened: Opened;
 
@@ -20,69 +20,69 @@ function sent(): string[] {
   return opened.driver.session.takeLog().map((request) => request.split(" ")[0] ?? request);
 }
 
-describe("lining up", () => {
-  it("lists the line once for all who do so together, behind the last of them", async () => {
+describe("enqueue()", () => {
+  it("sends one listing for concurrent calls, after the last create", async () => {
     const { session } = opened.client;
-    const places = Promise.all(Array.from({ length: 3 }, () => enqueue(session, line)));
+    const nodes = Promise.all(Array.from({ length: 3 }, () => enqueue(session, queue)));
     await turns();
     expect(sent()).toEqual(["create2", "create2", "create2", "getChildren"]);
     await opened.driver.session.serve();
-    expect((await places).map(isFirst)).toEqual([true, false, false]);
+    expect((await nodes).map(isFirst)).toEqual([true, false, false]);
   });
 
-  it("lists anew for who comes later", async () => {
+  it("sends a new listing for a call in a later tick", async () => {
     const { session } = opened.client;
-    const first = enqueue(session, line);
+    const first = enqueue(session, queue);
     await turns();
-    const second = enqueue(session, line);
+    const second = enqueue(session, queue);
     await turns();
     expect(sent()).toEqual(["create2", "getChildren", "create2", "getChildren"]);
     await opened.driver.session.serve();
     expect([isFirst(await first), isFirst(await second)]).toEqual([true, false]);
   });
 
-  it("tells each of them when the listing has been asked for, so that more can be asked right behind it", async () => {
+  it("calls each onListing right after the listing, so that its requests follow in the same write", async () => {
     const { session } = opened.client;
     const onListing = (): void => void session.exists("/l").catch(() => {});
-    const places = Promise.all([enqueue(session, line, { onListing }), enqueue(session, line, { onListing })]);
+    const nodes = Promise.all([enqueue(session, queue, { onListing }), enqueue(session, queue, { onListing })]);
     await turns();
     expect(sent()).toEqual(["create2", "create2", "getChildren", "exists", "exists"]);
     await opened.driver.session.serve();
-    await places;
+    await nodes;
   });
 });
 
-describe("a long line in one session", () => {
-  /** Lines up so many at once, and lets each of them wait. */
-  async function waitingLine(
+describe("waitUntilFirst() with many contenders in one session", () => {
+  /** Enqueues this many contenders concurrently, and starts a wait for each. */
+  async function startWaiters(
     length: number,
     signals: readonly AbortSignal[] = [],
   ): Promise<(readonly [string, Promise<WaitResult>])[]> {
     const { client, driver } = opened;
-    const lining = Promise.all(Array.from({ length }, () => enqueue(client.session, line)));
+    const enqueueing = Promise.all(Array.from({ length }, () => enqueue(client.session, queue)));
     await driver.session.serve();
-    const waiting = (await lining).map((place, index) => {
-      const turn = waitUntilFirst(place, signals[index]);
-      turn.catch(() => {});
-      return [place.path, turn] as const;
+    const waiting = (await enqueueing).map((node, index) => {
+      const wait = waitUntilFirst(node, signals[index]);
+      wait.catch(() => {});
+      return [node.path, wait] as const;
     });
     await driver.session.serve();
     sent();
     return waiting;
   }
 
-  it("is handed over from one to the next without being listed again", async () => {
-    for (const [path, turn] of await waitingLine(50)) {
-      expect(await turn).toMatchObject({ kind: "first" });
+  it("passes the lock from one contender to the next without another listing", async () => {
+    for (const [path, wait] of await startWaiters(50)) {
+      expect(await wait).toMatchObject({ kind: "first" });
       opened.driver.tree.delete(path);
       await turns();
     }
     expect(sent()).not.toContain("getChildren");
   });
 
-  it("is listed again by who waited behind one that left before its turn, and nobody is overtaken", async () => {
+  it("lists again and keeps waiting if the predecessor gives up before it holds the lock", async () => {
     const leaving = new AbortController();
-    const [first, second, third] = await waitingLine(3, [new AbortController().signal, leaving.signal]);
+    const [first, second, third] = await startWaiters(3, [new AbortController().signal, leaving.signal]);
     expect(await first?.[1]).toMatchObject({ kind: "first" });
     leaving.abort(new Error("enough"));
     await expect(second?.[1]).rejects.toThrow("enough");
@@ -98,34 +98,34 @@ describe("a long line in one session", () => {
   });
 });
 
-describe("a turn that comes when the session's time is up, as to a process that was frozen", () => {
-  /** Waits behind another, whose deletion is heard of too late. */
-  async function lateTurn(): Promise<ReturnType<typeof watched>> {
+describe("waitUntilFirst() when the blocker is deleted after the session's deadline, as in a paused process", () => {
+  /** Waits for another contender, whose deletion event arrives after the deadline. */
+  async function lateGrant(): Promise<ReturnType<typeof watched>> {
     const { driver, client } = opened;
     const { path: other } = driver.tree.create("/l/lock-0000000000");
-    const lining = enqueue(client.session, line);
+    const enqueueing = enqueue(client.session, queue);
     await driver.session.serve();
-    const turn = watched(waitUntilFirst(await lining, undefined));
+    const wait = watched(waitUntilFirst(await enqueueing, undefined));
     await driver.session.serve();
     driver.session.takeLog();
     driver.session.acknowledgedAt = performance.now() - 60_000;
     driver.tree.delete(other);
     await turns();
-    expect(turn.state).toBe("pending");
-    // The leader itself is asked: it knows which sessions live.
+    expect(wait.state).toBe("pending");
+    // The request goes through the leader, which knows whether the session is alive.
     expect(driver.session.log).toEqual(["multi"]);
-    return turn;
+    return wait;
   }
 
-  it("is taken once a server has said that the session lives", async () => {
-    const turn = await lateTurn();
+  it("resolves after a server has confirmed the session", async () => {
+    const wait = await lateGrant();
     await opened.driver.session.serve();
-    expect(await turn.promise).toMatchObject({ kind: "first" });
+    expect(await wait.promise).toMatchObject({ kind: "first" });
   });
 
-  it("is none if the session has ended", async () => {
-    const turn = await lateTurn();
+  it("rejects if the session has expired", async () => {
+    const wait = await lateGrant();
     await opened.driver.session.expire();
-    expect(await rejection(turn.promise)).toMatchObject({ code: "SESSION_EXPIRED" });
+    expect(await rejection(wait.promise)).toMatchObject({ code: "SESSION_EXPIRED" });
   });
 });

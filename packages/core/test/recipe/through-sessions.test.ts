@@ -6,15 +6,15 @@ import { rejection, turns, watched } from "../support/turns.ts";
 
 const opened = clientForEach();
 
-/** Asks for a znode that comes to be. */
-const asking = (sessions: Session[] = [], signal?: AbortSignal): Promise<string> =>
+/** Retries until /a exists. */
+const lookup = (sessions: Session[] = [], signal?: AbortSignal): Promise<string> =>
   retryAcrossSessions(opened.client, signal, async (session) => {
     sessions.push(session);
     return (await session.exists("/a")) === undefined ? undefined : "found";
   });
 
-it("asks again in the same session after undefined", async () => {
-  const found = watched(asking());
+it("retryAcrossSessions() retries in the same session if the attempt returns undefined", async () => {
+  const found = watched(lookup());
   await turns();
   await opened.driver.session.serve(1);
   expect(found.state).toBe("pending");
@@ -23,9 +23,9 @@ it("asks again in the same session after undefined", async () => {
   expect(await found.promise).toBe("found");
 });
 
-it("goes on in the next session when one is lost under it", async () => {
+it("retryAcrossSessions() retries in the next session if the session expires during the attempt", async () => {
   const sessions: Session[] = [];
-  const found = watched(asking(sessions));
+  const found = watched(lookup(sessions));
   await turns();
   opened.driver.tree.create("/a");
   await opened.driver.session.expire();
@@ -36,7 +36,7 @@ it("goes on in the next session when one is lost under it", async () => {
   expect(sessions[1]).not.toBe(sessions[0]);
 });
 
-it("ends with what fails while the session lives, with the signal, and with the client", async () => {
+it("retryAcrossSessions() rejects on an error in a live session, on an abort and on close()", async () => {
   const refused = retryAcrossSessions(opened.client, undefined, () => Promise.reject(new Error("no")));
   expect(await rejection(refused)).toEqual(new Error("no"));
   const controller = new AbortController();
@@ -47,7 +47,7 @@ it("ends with what fails while the session lives, with the signal, and with the 
   });
   expect(await rejection(aborted)).toEqual(new Error("enough"));
   await opened.driver.session.connect();
-  const closed = watched(asking());
+  const closed = watched(lookup());
   await turns();
   void opened.client.close();
   expect(await rejection(closed.promise)).toMatchObject({ code: "CLOSED" });

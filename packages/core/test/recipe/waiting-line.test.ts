@@ -6,8 +6,8 @@ function names(listed: readonly string[]): string[] {
   return sortContenders(listed, "lock-").map(({ name }) => name);
 }
 
-describe("a waiting line", () => {
-  it("is ordered by the number behind the last lock-, not by name", () => {
+describe("sortContenders()", () => {
+  it("sorts by the number after the last marker, not by name", () => {
     expect(names(["_c_z-lock-0000000001", "_c_a-lock-0000000010", "_c_m-lock-0000000002"])).toEqual([
       "_c_z-lock-0000000001",
       "_c_m-lock-0000000002",
@@ -15,17 +15,17 @@ describe("a waiting line", () => {
     ]);
   });
 
-  it("takes Curator's, kazoo's and Go's names that end so, and what was created without protection", () => {
+  it("accepts protected and unprotected names that end in the marker and a number", () => {
     const all = ["lock-0000000003", "_c_lock-lock-0000000001", "_c_2d-lock-0000000002"];
     expect(sortContenders(all, "lock-").map(({ sequence }) => sequence)).toEqual([1, 2, 3]);
   });
 
-  it("knows contenders by the marker alone", () => {
+  it("ignores contenders with another marker", () => {
     const all = ["_c_a-lock-0000000001", "_c_b-latch-0000000000", "_c_c-p5-latch-0000000002"];
     expect(sortContenders(all, "latch-").map(({ name }) => name)).toEqual(all.slice(1));
   });
 
-  it("leaves out what is no contender", () => {
+  it("ignores children that are not contenders", () => {
     const foreign = [
       "config",
       "lock-",
@@ -41,7 +41,7 @@ describe("a waiting line", () => {
     expect(names([])).toEqual([]);
   });
 
-  it("goes on where the server's int32 counter wraps around", () => {
+  it("keeps the order when the server's int32 counter wraps", () => {
     const last = ["lock-2147483646", "lock-2147483647"];
     const wrapped = ["lock--2147483648", "lock--2147483647"];
     expect(names([...wrapped, ...last].toReversed())).toEqual([...last, ...wrapped]);
@@ -53,7 +53,7 @@ describe("a waiting line", () => {
   });
 });
 
-describe("a line of several kinds", () => {
+describe("a wait queue with readers and writers", () => {
   const readers: WaitQueue = {
     directory: "/rw",
     marker: "__READ__",
@@ -65,7 +65,7 @@ describe("a line of several kinds", () => {
     `_c_x-${kind === "R" ? "__READ__" : "__WRIT__"}${String(number).padStart(10, "0")}`;
   const listed = [name("R", 5), name("W", 2), name("R", 1), name("W", 4), name("R", 3), "config"];
 
-  it("is one line, and tells who is of which kind", () => {
+  it("sortContenders() merges both kinds and returns the marker of each", () => {
     expect(sortContenders(listed, "__READ__", "__WRIT__").map(({ marker, sequence }) => marker + sequence)).toEqual([
       "__READ__1",
       "__WRIT__2",
@@ -76,22 +76,26 @@ describe("a line of several kinds", () => {
     expect(sortContenders(listed, "__READ__")).toHaveLength(3);
   });
 
-  it("blocks each by whom its kind waits for", () => {
-    const standing = (line: WaitQueue, who: string): unknown => new Listing(listed).positionOf(who, line);
-    expect(standing(readers, name("R", 1))).toEqual({ kind: "first" });
-    expect(standing(writers, name("W", 2))).toEqual({ kind: "blocked", blocker: name("R", 1), isLast: true });
-    expect(standing(readers, name("R", 3))).toEqual({ kind: "blocked", blocker: name("W", 2), isLast: true });
-    expect(standing(writers, name("W", 4))).toEqual({ kind: "blocked", blocker: name("R", 3), isLast: false });
-    expect(standing(readers, name("R", 5))).toEqual({ kind: "blocked", blocker: name("W", 4), isLast: false });
-    expect(standing(readers, name("R", 6))).toEqual({ kind: "missing" });
+  it("positionOf() returns the blocker that applies to the contender's kind", () => {
+    const positionOf = (queue: WaitQueue, contender: string): unknown =>
+      new Listing(listed).positionOf(contender, queue);
+    expect(positionOf(readers, name("R", 1))).toEqual({ kind: "first" });
+    expect(positionOf(writers, name("W", 2))).toEqual({ kind: "blocked", blocker: name("R", 1), isLast: true });
+    expect(positionOf(readers, name("R", 3))).toEqual({ kind: "blocked", blocker: name("W", 2), isLast: true });
+    expect(positionOf(writers, name("W", 4))).toEqual({ kind: "blocked", blocker: name("R", 3), isLast: false });
+    expect(positionOf(readers, name("R", 5))).toEqual({ kind: "blocked", blocker: name("W", 4), isLast: false });
+    expect(positionOf(readers, name("R", 6))).toEqual({ kind: "missing" });
   });
 
-  it("never takes a blocker for the last one where places are handed on", () => {
-    const line = { ...writers, handsPlacesOn: true };
-    expect(new Listing(listed).positionOf(name("W", 2), line)).toMatchObject({ kind: "blocked", isLast: false });
-  });
+  it.each(["sharesPositions", "handsPlacesOn"])(
+    "positionOf() never marks a blocker as the last one with %s",
+    (option) => {
+      const queue = { ...writers, [option]: true };
+      expect(new Listing(listed).positionOf(name("W", 2), queue)).toMatchObject({ kind: "blocked", isLast: false });
+    },
+  );
 
-  it("puts Curator's downgraded reader right behind the writer whose number it bears", () => {
+  it("sortContenders() puts Curator's downgraded reader directly after the writer with the same number", () => {
     const behind = name("R", "00000000020000000006");
     const all = [...listed, behind, name("R", "00000000020000000010")];
     expect(sortContenders(all, "__READ__", "__WRIT__").map((contender) => contender.name)).toEqual([

@@ -6,7 +6,7 @@ import { Mutex } from "../../src/mutex.ts";
 
 let made = 0;
 
-/** A client of its own, whose sessions are served from a shared tree. */
+/** A client whose fake sessions operate on a shared tree. */
 export class Contender {
   readonly client: Client;
   readonly driver: FakeDriver;
@@ -31,7 +31,7 @@ export class Contender {
     return this.driver.session;
   }
 
-  /** The session ends at the server and here, and the next one is served. */
+  /** Expires the session on the server and in the client, and connects the next one. */
   async loseSession(): Promise<void> {
     const { session } = this;
     await session.endAtServer();
@@ -40,7 +40,7 @@ export class Contender {
   }
 }
 
-/** Serves everybody until nobody asks for anything any more. */
+/** Serves all contenders until none has a pending request. */
 export async function serveAll(...contenders: readonly Contender[]): Promise<void> {
   for (let quiet = false; !quiet; ) {
     await turns();
@@ -53,7 +53,7 @@ export async function serveAll(...contenders: readonly Contender[]): Promise<voi
   }
 }
 
-/** The mutex every test contends for, at `/l`. */
+/** The mutex at `/l` that the tests contend for. */
 export function mutexOf({ client }: Contender): Mutex {
   return new Mutex(client, "/l");
 }

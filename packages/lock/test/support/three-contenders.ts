@@ -7,7 +7,7 @@ export interface ThreeContenders {
   readonly contenders: readonly [a: Contender, b: Contender, c: Contender];
 }
 
-/** Before each test of a file: fake time, and three clients of one tree, which leave no timer behind. */
+/** Sets up fake timers and three clients of one tree before each test, and checks afterwards that no timer is left. */
 export function withThreeContenders(arrange: (three: ThreeContenders) => void): void {
   let contenders: ThreeContenders["contenders"];
 
