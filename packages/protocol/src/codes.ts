@@ -35,7 +35,7 @@ export const OpCode = {
   error: -1,
 } as const;
 
-/** Transaction ids with a fixed meaning; ordinary requests count from 1. */
+/** Reserved request ids (xids). Ordinary requests count from 1. */
 export const Xid = { notification: -1, ping: -2, auth: -4, setWatches: -8 } as const;
 
 /** `flags` of a create (org.apache.zookeeper.CreateMode). */
@@ -61,7 +61,7 @@ export const Permission = { read: 1, write: 2, create: 4, delete: 8, admin: 16, 
 /** The change that a watch event reports, by the `type` of a WatcherEvent. */
 export type WatchEventType = "created" | "deleted" | "dataChanged" | "childrenChanged";
 
-/** The meaning of the `type` of a WatcherEvent; -1 stands for a change of the connection, which a server never sends. */
+/** Maps the `type` of a WatcherEvent to its name. Type -1, a connection state change, is never sent by a server. */
 export const watchEventTypes: ReadonlyMap<number, WatchEventType> = new Map([
   [1, "created"],
   [2, "deleted"],
@@ -106,7 +106,7 @@ const serverErrors = {
   THROTTLED_OP: -127,
 } as const;
 
-/** The SDK's name of an error; ZooKeeper's own names have no underscores. */
+/** The SDK's name for an error code. ZooKeeper's own names have no underscores. */
 export type ServerErrorName = keyof typeof serverErrors;
 
 /** Error codes on the wire, by name (org.apache.zookeeper.KeeperException.Code, and two of the C client). 0 is success. */
@@ -116,7 +116,7 @@ const namesByCode = new Map<number, ServerErrorName>(
   Object.entries(serverErrors).map(([name, code]) => [code, name as ServerErrorName]),
 );
 
-/** The name of a server's error code; undefined for a code that this version does not know. */
+/** The name of a server error code, or undefined if the code is unknown. */
 export function errorName(code: number): ServerErrorName | undefined {
   return namesByCode.get(code);
 }

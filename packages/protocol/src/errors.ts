@@ -2,18 +2,18 @@
 const brand: symbol = Symbol.for("@quorate/error");
 
 /**
- * The root of every error that the SDK throws. `code` is stable across releases and made for programs, the message for people. No error carries
- * secrets or a znode's data.
+ * The base class of every error that the SDK throws. Programs should check `code`, which is stable across releases; the
+ * message is for people and may change. No error contains secrets or a znode's data.
  */
 export abstract class QuorateError extends Error {
-  /** Every class states its name, as minifiers rename classes; the errors take their `name` from it. */
+  /** Each class declares its name, because minifiers rename classes. An error's `name` is copied from it. */
   static override readonly name: string = "QuorateError";
 
   /** Stable, upper-case code such as `"NO_NODE"`. */
   abstract readonly code: string;
-  /** Whether the same call may succeed if the caller simply repeats it. */
+  /** Whether retrying the same call may succeed. */
   readonly retryable: boolean;
-  /** The znode path of the operation, as the caller wrote it. */
+  /** The znode path of the operation, as the caller passed it. */
   readonly path: string | undefined;
   /** The operation that failed, such as `"create"`. */
   readonly op: string | undefined;
@@ -26,7 +26,9 @@ export abstract class QuorateError extends Error {
     this.op = details.op;
   }
 
-  /** Recognises errors of every copy of this package, also of releases whose errors `instanceof` does not match. */
+  /**
+   * Recognizes errors from any copy of this package, including older releases whose errors `instanceof` does not match.
+   */
   static isQuorateError(value: unknown): value is QuorateError {
     return typeof value === "object" && value !== null && brand in value;
   }
@@ -48,7 +50,7 @@ function hasInstance(this: { readonly name: string; readonly prototype: object }
   return false;
 }
 
-/** The details of an error besides its message. */
+/** The optional properties of an error. */
 export interface QuorateErrorDetails {
   readonly path?: string | undefined;
   readonly op?: string | undefined;
@@ -56,13 +58,13 @@ export interface QuorateErrorDetails {
   readonly cause?: unknown;
 }
 
-/** A value does not fit its type on the wire: a mistake of the caller, found before anything was sent. */
+/** A value cannot be encoded as its protocol type. This is a bug in the caller, and nothing was sent. */
 export class EncodingError extends QuorateError {
   static override readonly name: string = "EncodingError";
   readonly code = "ENCODING";
 }
 
-/** The bytes of the peer do not follow ZooKeeper's protocol. The connection they came over cannot be trusted any more. */
+/** The peer sent bytes that violate ZooKeeper's protocol. The connection can no longer be used. */
 export class ProtocolError extends QuorateError {
   static override readonly name: string = "ProtocolError";
   readonly code = "PROTOCOL";

@@ -13,7 +13,8 @@ export {
 } from "./codes.ts";
 export { EncodingError, ProtocolError, QuorateError, type QuorateErrorDetails } from "./errors.ts";
 export type { Codec, Fields, RecordCodec, VectorCodec } from "./jute.ts";
-export { defaultMaxFrameBytes, FrameDecoder, Reader, Writer } from "./jute.ts";
+export { defaultMaxFrameBytes, FrameDecoder} from "./frame-decoder.ts";
+export { Reader, Writer } from "./jute.ts";
 export {
   MultiHeader,
   type MultiOperation,

@@ -4,9 +4,9 @@ import { EncodingError, ProtocolError, QuorateError } from "./errors.ts";
 const scratch = new DataView(new ArrayBuffer(8));
 
 /**
- * Reads jute's primitive types from one frame. Total: it checks every read against the frame's end, so that hostile bytes give a
- * {@link ProtocolError} and never an out-of-range read or a huge allocation. It ignores bytes after the last field, as ZooKeeper's own readers do:
- * newer versions append fields to records.
+ * Reads jute's primitive types from one frame. Every read is bounds-checked, so malformed input causes a
+ * {@link ProtocolError} and never an out-of-range read or a huge allocation. Bytes after the last field are ignored, as
+ * in ZooKeeper, because newer versions append fields to records.
  */
 export class Reader {
   readonly #bytes: Buffer;
@@ -16,7 +16,7 @@ export class Reader {
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  /** Bytes not read yet. */
+  /** The number of unread bytes. */
   get remaining(): number {
     return this.#bytes.length - this.#position;
   }
@@ -40,7 +40,7 @@ export class Reader {
     return scratch.getBigInt64(0);
   }
 
-  /** A copy with memory of its own, so that a small value kept by the application does not keep a whole network chunk alive. */
+  /** Returns a copy, so that a small value that the application keeps does not retain a whole network chunk. */
   buffer(): Uint8Array | null {
     const length = this.count();
     if (length === -1) return null;
@@ -48,7 +48,7 @@ export class Reader {
     return new Uint8Array(this.#bytes.subarray(start, start + length));
   }
 
-  /** Each invalid byte reads as U+FFFD, as in ZooKeeper: one odd name must not make a listing unreadable. */
+  /** Invalid bytes decode to U+FFFD, as in ZooKeeper, so that one malformed name does not make a listing unreadable. */
   string(): string | null {
     const length = this.count();
     if (length === -1) return null;
@@ -57,8 +57,8 @@ export class Reader {
   }
 
   /**
-   * The length of the next value: bytes of a buffer or string, elements of a vector; -1 stands for null. It is never more than the bytes left, as
-   * every element takes at least one.
+   * Reads a length prefix: the bytes of a buffer or string, or the elements of a vector. -1 means null. It cannot
+   * exceed the remaining bytes, because every element takes at least one.
    */
   count(): number {
     const length = this.int();
@@ -91,27 +91,27 @@ const defaultCapacity = 2048;
 const noBytes = Buffer.alloc(0);
 const noNumbers = new DataView(noBytes.buffer);
 
-/** With less room than this, the next frames go to other memory. */
-const leastRoomBytes = 512;
+/** With less free space than this, `take()` switches to a new buffer. */
+const minFreeBytes = 512;
 
 /**
- * Appends jute's primitive types to a growing buffer. One writer collects all the frames of a tick, so that they leave in one write. A number out of
- * range, or a value of another type than the declared one, gives a TypeError or RangeError; within {@link frame} that becomes an
- * {@link EncodingError}.
+ * Appends jute's primitive types to a growing buffer. One writer collects all frames of a tick, so that they are sent
+ * in one socket write. An out-of-range number or a value of the wrong type throws a RangeError or a TypeError, which
+ * {@link frame} turns into an {@link EncodingError}.
  */
 export class Writer {
   #bytes: Buffer = noBytes;
-  /** A view of the same memory: it writes numbers without a call into Node.js. */
+  /** A view of the same memory, which writes numbers without a call into Node.js. */
   #numbers: DataView = noNumbers;
-  /** The end of the bytes that were taken. */
+  /** The offset of the first byte that `take()` has not returned yet. */
   #start = 0;
   #position = 0;
   #openFrames = 0;
-  readonly #leastCapacity: number;
+  readonly #minCapacity: number;
 
-  /** @param leastCapacity the least memory that it takes once there is something to write, bytes; default 2048 */
-  constructor(leastCapacity: number = defaultCapacity) {
-    this.#leastCapacity = leastCapacity;
+  /** @param minCapacity the minimum buffer size in bytes, allocated on the first write. Default 2048. */
+  constructor(minCapacity: number = defaultCapacity) {
+    this.#minCapacity = minCapacity;
   }
 
   /** Bytes written since the last {@link take}. */
@@ -129,31 +129,31 @@ export class Writer {
   }
 
   int(value: number): void {
-    // Buffer itself would write undefined and NaN as 0, and version 0 is not the same as no version.
+    // Buffer would write undefined and NaN as 0, and version 0 is not the same as no version.
     if ((value | 0) !== value)
-      throw new RangeError(`${typeof value === "number" ? value : typeof value} is no 32-bit integer`);
+      throw new RangeError(`expected a 32-bit integer, got ${typeof value === "number" ? value : typeof value}`);
     const start = this.#grow(4);
     this.#numbers.setInt32(start, value);
   }
 
   long(value: bigint): void {
-    if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} is no 64-bit integer`);
+    if (BigInt.asIntN(64, value) !== value) throw new RangeError(`expected a 64-bit integer, got ${value}`);
     const start = this.#grow(8);
     this.#numbers.setBigInt64(start, value);
   }
 
   buffer(value: Uint8Array | null): void {
     if (value === null) return this.int(-1);
-    if (!ArrayBuffer.isView(value)) throw new TypeError("a buffer is written from bytes");
+    if (!ArrayBuffer.isView(value)) throw new TypeError(`expected bytes or null, got ${typeof value}`);
     this.int(value.length);
     const start = this.#grow(value.length);
     this.#bytes.set(value, start);
   }
 
-  /** Writes UTF-8. A surrogate without its other half becomes U+FFFD: two such strings may become the same. */
+  /** Writes UTF-8. A lone surrogate becomes U+FFFD, so two different strings can encode to the same bytes. */
   string(value: string | null): void {
     if (value === null) return this.int(-1);
-    if (typeof value !== "string") throw new TypeError("a string is written from a string");
+    if (typeof value !== "string") throw new TypeError(`expected a string or null, got ${typeof value}`);
     // UTF-8 takes at most three bytes for each UTF-16 unit; the length is filled in once it is known.
     const start = this.#grow(4 + value.length * 3);
     const length = this.#bytes.write(value, start + 4, "utf8");
@@ -162,12 +162,12 @@ export class Writer {
   }
 
   /**
-   * Writes one length-prefixed frame, or leaves nothing behind if `write` throws.
+   * Writes one length-prefixed frame. If `write` throws, the partial frame is discarded.
    *
-   * @throws EncodingError if a value does not fit its type; an error of the SDK's own from `write`, unchanged
+   * @throws EncodingError if a value cannot be encoded. A QuorateError from `write` is rethrown unchanged.
    */
   frame(write: () => void): void {
-    // This counts from the bytes not taken yet, because they move when the memory grows.
+    // Relative to the untaken bytes, because they move when the buffer grows.
     const before = this.length;
     this.#grow(4);
     this.#openFrames++;
@@ -177,38 +177,39 @@ export class Writer {
     } catch (error) {
       this.#position = this.#start + before;
       if (QuorateError.isQuorateError(error)) throw error;
-      throw new EncodingError("a value of the request does not fit its type on the wire", { cause: error });
+      throw new EncodingError("a value in the request has the wrong type or is out of range", { cause: error });
     } finally {
       this.#openFrames--;
     }
   }
 
   /**
-   * Everything written since the last call. The next bytes go behind it or to other memory, as the socket may still be reading this.
+   * Returns everything written since the last call. That memory is never overwritten, because the socket may still be
+   * reading it.
    *
-   * @throws EncodingError from within `frame`: half a frame must never leave
+   * @throws EncodingError if called inside `frame()`, because a partial frame must never be sent
    */
   take(): Buffer {
     if (this.#openFrames > 0) throw new EncodingError("a frame is still being written");
     const taken = this.#bytes.subarray(this.#start, this.#position);
     this.#start = this.#position;
-    // The writer lets go of grown memory, so that it is free as soon as the socket has read it.
+    // Drop an enlarged buffer, so that it can be collected as soon as the socket has read it.
     const isGrown = this.#bytes.length > defaultCapacity;
-    if (isGrown || this.#bytes.length - this.#position < leastRoomBytes) this.#moveTo(noBytes);
+    if (isGrown || this.#bytes.length - this.#position < minFreeBytes) this.#moveTo(noBytes);
     return taken;
   }
 
   #grow(size: number): number {
     const needed = this.length + size;
     if (this.#position + size > this.#bytes.length) {
-      this.#moveTo(Buffer.allocUnsafe(Math.max(needed, this.#bytes.length * 2, this.#leastCapacity)));
+      this.#moveTo(Buffer.allocUnsafe(Math.max(needed, this.#bytes.length * 2, this.#minCapacity)));
     }
     const start = this.#position;
     this.#position = start + size;
     return start;
   }
 
-  /** Goes on in other memory, with the bytes that were not taken yet. */
+  /** Switches to another buffer, and copies the untaken bytes to it. */
   #moveTo(bytes: Buffer): void {
     bytes.set(this.#bytes.subarray(this.#start, this.#position));
     this.#position -= this.#start;
@@ -221,9 +222,9 @@ export class Writer {
 const replacement = "\ufffd";
 
 /**
- * Reads text as ZooKeeper's server writes it: UTF-8 up to U+FFFF, but two surrogates of three bytes each beyond that (CESU-8). The server itself
- * reads plain UTF-8. So this function reads both, and the writer writes plain UTF-8. Only text with such pairs, or with invalid bytes, takes the slow
- * way.
+ * Decodes a string as ZooKeeper's server writes it: UTF-8 up to U+FFFF, and two three-byte surrogates above that
+ * (CESU-8). The server itself reads plain UTF-8, so the Writer writes that, and this function accepts both. Only
+ * strings with surrogate pairs or invalid bytes take the slow path.
  */
 export function decodeText(bytes: Buffer, start: number, end: number): string {
   const text = bytes.toString("utf8", start, end);
@@ -276,15 +277,15 @@ export interface VectorCodec<T> extends Codec<readonly T[]> {
 }
 
 /**
- * Makes the codec of a record from those of its fields. The records in nearly every reply bring their own `read`: an object literal takes half the
- * time of the loop.
+ * Builds a record's codec from the codecs of its fields. The most common records pass their own `read`, because an
+ * object literal is twice as fast as the generic loop.
  */
 export function record<T extends object>(
   name: string,
   fields: Fields<T>,
   read?: (reader: Reader) => T,
 ): RecordCodec<T> {
-  const entries = Object.entries(fields).map(([key, codec]) => ({ key, codec })) as Entry<T>[];
+  const entries = Object.entries(fields).map(([key, codec]) => ({ key, codec })) as FieldEntry<T>[];
   return {
     name,
     fields,
@@ -301,7 +302,7 @@ export function record<T extends object>(
   };
 }
 
-interface Entry<T> {
+interface FieldEntry<T> {
   readonly key: keyof T;
   readonly codec: Codec<T[keyof T]>;
 }
@@ -324,7 +325,7 @@ export const boolean: Codec<boolean> = {
   write: (writer, value) => writer.boolean(value),
 };
 
-/** Peers from before 3.4 do not write this field: its absence reads as false. */
+/** A boolean that peers older than 3.4 omit. It then reads as false. */
 export const trailingBoolean: Codec<boolean> = {
   read: (reader) => reader.remaining > 0 && reader.boolean(),
   write: (writer, value) => writer.boolean(value),
@@ -336,7 +337,7 @@ export const buffer: Codec<Uint8Array | null> = {
   write: (writer, value) => writer.buffer(value),
 };
 
-/** A string that ZooKeeper never leaves out; a null from the wire reads as empty. */
+/** A string that ZooKeeper always provides. A null on the wire reads as empty. */
 export const string: Codec<string> = {
   read: (reader) => reader.string() ?? "",
   write: (writer, value) => writer.string(value),
@@ -348,7 +349,9 @@ export const nullableString: Codec<string | null> = {
   write: (writer, value) => writer.string(value),
 };
 
-/** A vector; null from the wire reads as empty. Each element takes bytes, which bounds a hostile count. */
+/**
+ * A vector. A null on the wire reads as empty. Each element takes at least one byte, which limits a malicious count.
+ */
 export function vector<T>(element: Codec<T>): VectorCodec<T> {
   return {
     element,
@@ -365,98 +368,9 @@ export function vector<T>(element: Codec<T>): VectorCodec<T> {
   };
 }
 
-/** No bytes at all: the body of requests and replies that are only a header. */
+/** An empty body, for requests and replies that consist of a header only. */
 export const nothing: Codec<object> = {
   read: () => ({}),
   write: () => {},
 };
 
-/** Default limit of one frame: 64 MiB, far above a reply with a znode or listing of sane size. */
-export const defaultMaxFrameBytes: number = 64 * 1024 * 1024;
-
-const prefixBytes = 4;
-/** A frame up to this size gets memory of its exact size; a larger one gets memory only as its bytes come. */
-const trustedBytes: number = prefixBytes + 1024 * 1024;
-
-/**
- * Cuts a byte stream, which arrives in chunks of any size, into length-prefixed frames. A frame that lies whole in one chunk is handed out as a view.
- * A frame that spans chunks is collected: up to 1 MiB it is copied once; a larger one goes to a buffer that doubles, and is copied three times at
- * most. So the work is linear in the bytes received, and a hostile length alone takes no more than 1 MiB.
- */
-export class FrameDecoder {
-  readonly #maxFrameBytes: number;
-  /** The prefix and body of the unfinished frame. */
-  #partial: Buffer = Buffer.allocUnsafe(prefixBytes);
-  #collected = 0;
-
-  /** @param options `maxFrameBytes`: a longer frame is an error; default 64 MiB */
-  constructor(options: { readonly maxFrameBytes?: number } = {}) {
-    this.#maxFrameBytes = options.maxFrameBytes ?? defaultMaxFrameBytes;
-  }
-
-  /**
-   * Calls `onFrame` for every frame completed by this chunk, in order, without the length prefix. A frame's bytes are valid during the
-   * call only. After a throw, of `onFrame` too, the decoder is of no use any more.
-   *
-   * @throws ProtocolError on a negative length or one above the bound
-   */
-  push(chunk: Uint8Array, onFrame: (frame: Buffer) => void): void {
-    const bytes = Buffer.isBuffer(chunk) ? chunk : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-    let start = 0;
-    while (start < bytes.length) {
-      const whole = this.#collected === 0 ? this.#wholeFrame(bytes, start) : undefined;
-      if (whole === undefined) {
-        start = this.#collect(bytes, start, onFrame);
-      } else {
-        start += prefixBytes + whole.length;
-        onFrame(whole);
-      }
-    }
-  }
-
-  #wholeFrame(bytes: Buffer, start: number): Buffer | undefined {
-    const body = start + prefixBytes;
-    if (body > bytes.length) return undefined;
-    const end = body + this.#checkedLength(bytes.readInt32BE(start));
-    return end > bytes.length ? undefined : bytes.subarray(body, end);
-  }
-
-  /** Takes the bytes for the next step from the chunk, first the prefix and then the body; returns the position where it stopped. */
-  #collect(bytes: Buffer, start: number, onFrame: (frame: Buffer) => void): number {
-    const isPrefix = this.#collected < prefixBytes;
-    const needed = isPrefix ? prefixBytes : this.#needed();
-    const end = Math.min(bytes.length, start + needed - this.#collected);
-    this.#append(bytes.subarray(start, end), needed);
-    if (this.#collected === needed && (!isPrefix || this.#needed() === prefixBytes)) {
-      const frame = this.#partial.subarray(prefixBytes, needed);
-      this.#partial = Buffer.allocUnsafe(prefixBytes);
-      this.#collected = 0;
-      onFrame(frame);
-    }
-    return end;
-  }
-
-  /** Bytes of the unfinished frame, prefix included. */
-  #needed(): number {
-    return prefixBytes + this.#checkedLength(this.#partial.readInt32BE(0));
-  }
-
-  #append(bytes: Buffer, needed: number): void {
-    const collected = this.#collected + bytes.length;
-    if (collected > this.#partial.length) {
-      const capacity = Math.min(needed, Math.max(collected, 2 * this.#partial.length, trustedBytes));
-      const grown = Buffer.allocUnsafe(capacity);
-      grown.set(this.#partial.subarray(0, this.#collected));
-      this.#partial = grown;
-    }
-    this.#partial.set(bytes, this.#collected);
-    this.#collected = collected;
-  }
-
-  #checkedLength(length: number): number {
-    if (length < 0 || length > this.#maxFrameBytes) {
-      throw new ProtocolError(`frame length ${length} is outside 0..${this.#maxFrameBytes}`);
-    }
-    return length;
-  }
-}

@@ -20,7 +20,7 @@ import {
   type WatchableRequest,
 } from "./records.ts";
 
-/** Precedes every member of a multi, and follows the last one. */
+/** Precedes each operation in a multi, and follows the last one. */
 export interface MultiHeader {
   readonly type: number;
   readonly done: boolean;
@@ -31,8 +31,8 @@ export interface MultiHeader {
 export const MultiHeader: RecordCodec<MultiHeader> = record("MultiHeader", { type: int, done: boolean, err: int });
 
 /**
- * One write of a transaction. Servers before 3.7.2, 3.8.2 and 3.9.0 take `create2` for `create`: both give a path without a Stat. Newer ones answer
- * `create2` with a Stat, and all servers do so for containers and TTL nodes.
+ * One write in a transaction. Servers older than 3.7.2, 3.8.2 and 3.9.0 treat `create2` as `create`, and return a path
+ * without a Stat. Newer servers return a Stat for `create2`, and all servers do for containers and TTL nodes.
  */
 export type MultiOperation =
   | ({ readonly op: "create" | "create2" | "createContainer" } & CreateRequest)
@@ -46,8 +46,9 @@ export type MultiReadOperation = { readonly op: "getData" | "getChildren" } & Wa
 /**
  * The result of one operation.
  *
- * If one write of a transaction fails, nothing is applied, the reply's header still says 0, and every result is an `error`: 0 for those before the
- * one that failed, its code, then RUNTIME_INCONSISTENCY (-2) for those after it. Each read of a `multiRead` fails on its own.
+ * If a write in a transaction fails, nothing is applied, the reply header's `err` is still 0, and every result is an
+ * `error`: 0 for the operations before the failed one, then its own code, then RUNTIME_INCONSISTENCY (-2) for the rest.
+ * The reads in a `multiRead` fail independently.
  */
 export type MultiResult =
   | { readonly op: "create"; readonly path: string }
@@ -77,7 +78,10 @@ function part<T extends string>(op: T, type: number, body?: Body): Part<T> {
   return { op, type, body };
 }
 
-/** `successErr` is the `err` in the header of a member that is no error: -1 in a request, 0 in a reply. Nobody reads it. */
+/**
+ * `successErr` is the `err` in the header of an entry that is not an error: -1 in a request, 0 in a reply. Readers
+ * ignore it.
+ */
 function parts<T extends { readonly op: string }>(
   successErr: number,
   table: readonly Part<T["op"]>[],

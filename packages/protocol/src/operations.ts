@@ -51,8 +51,9 @@ import {
 } from "./records.ts";
 
 /**
- * Every request that a client can make within a session, with the server's answer. Two kinds are not here: requests that a driver sends of its own
- * accord (ping, auth, setWatches), and a `check` outside of a multi, which servers up to 3.8 never answer when it holds.
+ * Every request that a client can make in a session, with its reply. This excludes the requests that a driver sends by
+ * itself (ping, auth, setWatches), and `check` outside a multi, to which servers up to 3.8 never respond if it
+ * succeeds.
  */
 export interface OperationTypes {
   create: { request: CreateRequest; reply: PathReply };
@@ -94,7 +95,7 @@ export type Operation<Name extends OperationName = OperationName> = {
   [Op in Name]: { readonly op: Op } & OperationTypes[Op]["request"];
 }[Name];
 
-/** The server's answer to an operation. */
+/** The server's reply to an operation. */
 export type Reply<Name extends OperationName = OperationName> = OperationTypes[Name]["reply"];
 
 /** One operation on the wire: its code, the body of its request, and the body of a reply whose `err` is 0. */
@@ -111,7 +112,7 @@ function wrapped<K extends string, T>(key: K, codec: Codec<T>): Codec<{ readonly
   };
 }
 
-/** The wire format of each operation. A reply with another `err` than 0 is its header alone. */
+/** The wire format of each operation. A reply with a nonzero `err` has no body. */
 export const operations: { readonly [Name in OperationName]: OperationCodec<Name> } = {
   create: { type: OpCode.create, request: CreateRequest, reply: CreateReply },
   create2: { type: OpCode.create2, request: CreateRequest, reply: Create2Reply },
@@ -153,7 +154,7 @@ export const operations: { readonly [Name in OperationName]: OperationCodec<Name
 
 const byType = new Map(Object.entries(operations).map(([name, { type }]) => [type, name as OperationName]));
 
-/** The operation behind a wire code; undefined for a code that this version does not know. */
+/** The operation with this wire code, or undefined if the code is unknown. */
 export function operationName(type: number): OperationName | undefined {
   return byType.get(type);
 }
@@ -161,7 +162,7 @@ export function operationName(type: number): OperationName | undefined {
 /**
  * Appends one request frame.
  *
- * @throws EncodingError if a value does not fit its type; nothing is left behind then
+ * @throws EncodingError if a value cannot be encoded. Nothing is appended in that case.
  */
 export function writeRequest<Name extends OperationName>(
   writer: Writer,

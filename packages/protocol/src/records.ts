@@ -13,7 +13,7 @@ import {
   vector,
 } from "./jute.ts";
 
-/** The subject of an ACL entry or a credential, such as `{ scheme: "world", id: "anyone" }`. */
+/** The identity in an ACL entry or a credential, such as `{ scheme: "world", id: "anyone" }`. */
 export interface Id {
   readonly scheme: string;
   readonly id: string;
@@ -43,7 +43,7 @@ const AclList: Codec<readonly Acl[]> = vector(Acl);
 
 /** A znode's metadata. */
 export interface Stat {
-  /** zxid of the transaction that created the znode: it grows strictly from creation to creation. */
+  /** The zxid of the transaction that created the znode. A later transaction always has a higher zxid. */
   readonly czxid: bigint;
   /** zxid of the last change of the data. */
   readonly mzxid: bigint;
@@ -99,7 +99,7 @@ export const Stat: RecordCodec<Stat> = record<Stat>(
   }),
 );
 
-/** One identity of a session, in the answer to `whoAmI`. */
+/** One identity of a session, as `whoAmI` returns it. */
 export interface ClientInfo {
   readonly authScheme: string;
   readonly user: string;
@@ -111,14 +111,14 @@ export const ClientInfo: RecordCodec<ClientInfo> = record("ClientInfo", { authSc
 /** The first frame of a connection: opens a session, or resumes one. It has no header. */
 export interface ConnectRequest {
   readonly protocolVersion: number;
-  /** The server refuses a client that has seen a newer zxid than the server has. */
+  /** The server rejects a client that has seen a newer zxid than the server has. */
   readonly lastZxidSeen: bigint;
-  /** The session timeout that the client asks for, milliseconds. */
+  /** The requested session timeout, in milliseconds. */
   readonly timeOut: number;
-  /** The session to resume; 0 asks for a new one. */
+  /** The session to resume, or 0 for a new one. */
   readonly sessionId: bigint;
   readonly passwd: Uint8Array | null;
-  /** Whether a server cut off from the quorum may serve this session for reading. */
+  /** Whether the client accepts a read-only server. */
   readonly readOnly: boolean;
 }
 
@@ -135,7 +135,7 @@ export const ConnectRequest: RecordCodec<ConnectRequest> = record("ConnectReques
 /** The first frame that a server sends. It has no header. */
 export interface ConnectResponse {
   readonly protocolVersion: number;
-  /** Negotiated session timeout in milliseconds; 0 or less says that the session has expired. */
+  /** The negotiated session timeout, in milliseconds. 0 or less means that the session has expired. */
   readonly timeOut: number;
   readonly sessionId: bigint;
   readonly passwd: Uint8Array | null;
@@ -153,7 +153,7 @@ export const ConnectResponse: RecordCodec<ConnectResponse> = record("ConnectResp
 
 /** Precedes every request. */
 export interface RequestHeader {
-  /** Comes back in the reply. See {@link Xid}. */
+  /** Echoed in the reply. See {@link Xid}. */
   readonly xid: number;
   /** See {@link OpCode}. */
   readonly type: number;
@@ -181,7 +181,7 @@ export const ReplyHeader: RecordCodec<ReplyHeader> = record(
   (reader) => ({ xid: reader.int(), zxid: reader.long(), err: reader.int() }),
 );
 
-/** A credential, sent with {@link Xid}.auth; the answer is a header alone. */
+/** A credential, sent with {@link Xid}.auth. The reply has no body. */
 export interface AuthPacket {
   /** Always 0. */
   readonly type: number;
@@ -192,14 +192,14 @@ export interface AuthPacket {
 /** Codec of {@link AuthPacket}. */
 export const AuthPacket: RecordCodec<AuthPacket> = record("AuthPacket", { type: int, scheme: string, auth: buffer });
 
-/** A step of a SASL conversation, in both directions. */
+/** One step of a SASL exchange, in either direction. */
 export interface SaslToken {
   readonly token: Uint8Array | null;
 }
 
-/** The client's step of a SASL conversation. */
+/** The client's step of a SASL exchange. */
 export const GetSaslRequest: RecordCodec<SaslToken> = record("GetSASLRequest", { token: buffer });
-/** The server's step of a SASL conversation. */
+/** The server's step of a SASL exchange. */
 export const SetSaslResponse: RecordCodec<SaslToken> = record("SetSASLResponse", { token: buffer });
 
 /** The event of a watch, sent with {@link Xid}.notification. */
@@ -214,19 +214,19 @@ export interface WatcherEvent {
 /** Codec of {@link WatcherEvent}. */
 export const WatcherEvent: RecordCodec<WatcherEvent> = record("WatcherEvent", { type: int, state: int, path: string });
 
-/** Asks about one znode. */
+/** A request that takes only a path. */
 export interface PathRequest {
   readonly path: string;
 }
 
-/** Reads one znode, and may leave a watch. */
+/** A read that can set a watch. */
 export interface WatchableRequest {
   readonly path: string;
-  /** Leaves a one-shot watch. */
+  /** Sets a one-shot watch. */
   readonly watch: boolean;
 }
 
-/** Names a znode and a version of its data. */
+/** A request with a path and an expected data version. */
 export interface VersionedRequest {
   readonly path: string;
   /** -1 matches any version. */
@@ -242,7 +242,7 @@ export interface CreateRequest {
   readonly flags: number;
 }
 
-/** A znode to create, which the server removes once it has had no change and no children for a while. */
+/** A znode to create, which the server deletes after it has been unchanged and without children for the TTL. */
 export interface CreateTtlRequest extends CreateRequest {
   /** Milliseconds. */
   readonly ttl: bigint;
@@ -258,14 +258,14 @@ export interface SetAclRequest extends VersionedRequest {
   readonly acl: readonly Acl[];
 }
 
-/** A watch that stays after an event. */
+/** A persistent watch, which stays set after an event. */
 export interface AddWatchRequest {
   readonly path: string;
   /** See {@link AddWatchMode}. */
   readonly mode: number;
 }
 
-/** Names watches by path and kind, to check or to remove them. */
+/** Identifies watches by path and type, to check or remove them. */
 export interface RemoveWatchesRequest {
   readonly path: string;
   /** See {@link WatcherType}. */
@@ -283,20 +283,20 @@ export interface ReconfigRequest {
 
 /** Watches to set again on a new connection. */
 export interface SetWatchesRequest {
-  /** The server reports changes after this zxid at once. */
+  /** The server immediately reports changes after this zxid. */
   readonly relativeZxid: bigint;
   readonly dataWatches: readonly string[];
   readonly existWatches: readonly string[];
   readonly childWatches: readonly string[];
 }
 
-/** Watches to set again on a new connection, for servers from 3.6 on. */
+/** Watches to set again on a new connection, for ZooKeeper 3.6 and newer. */
 export interface SetWatches2Request extends SetWatchesRequest {
   readonly persistentWatches: readonly string[];
   readonly persistentRecursiveWatches: readonly string[];
 }
 
-/** Asks for this session's ephemeral znodes below a path. */
+/** Requests this session's ephemeral znodes with a path prefix. */
 export interface GetEphemeralsRequest {
   readonly prefixPath: string;
 }
@@ -309,82 +309,82 @@ const creation = { path: string, data: buffer, acl: AclList, flags: int } as con
 const strings = vector(string);
 const watches = { relativeZxid: long, dataWatches: strings, existWatches: strings, childWatches: strings } as const;
 
-/** Asks for `create`, `create2` and `createContainer`. */
+/** The request for `create`, `create2` and `createContainer`. */
 export const CreateRequest: RecordCodec<CreateRequest> = record("CreateRequest", creation, (reader) => ({
   path: string.read(reader),
   data: reader.buffer(),
   acl: AclList.read(reader),
   flags: reader.int(),
 }));
-/** Asks for `createTtl`. */
+/** The request for `createTtl`. */
 export const CreateTtlRequest: RecordCodec<CreateTtlRequest> = record("CreateTTLRequest", { ...creation, ttl: long });
-/** Asks for `delete`. */
+/** The request for `delete`. */
 export const DeleteRequest: RecordCodec<VersionedRequest> = record("DeleteRequest", versioned, (reader) => ({
   path: string.read(reader),
   version: reader.int(),
 }));
-/** Asks for `exists`. */
+/** The request for `exists`. */
 export const ExistsRequest: RecordCodec<WatchableRequest> = record("ExistsRequest", watchable, readWatchable);
-/** Asks for `getData`. */
+/** The request for `getData`. */
 export const GetDataRequest: RecordCodec<WatchableRequest> = record("GetDataRequest", watchable, readWatchable);
-/** Asks for `setData`. */
+/** The request for `setData`. */
 export const SetDataRequest: RecordCodec<SetDataRequest> = record("SetDataRequest", {
   path: string,
   data: buffer,
   version: int,
 });
-/** Asks for `getAcl`. */
+/** The request for `getAcl`. */
 export const GetAclRequest: RecordCodec<PathRequest> = record("GetACLRequest", path);
-/** Asks for `setAcl`. */
+/** The request for `setAcl`. */
 export const SetAclRequest: RecordCodec<SetAclRequest> = record("SetACLRequest", {
   path: string,
   acl: AclList,
   version: int,
 });
-/** Asks for `getChildren`. */
+/** The request for `getChildren`. */
 export const GetChildrenRequest: RecordCodec<WatchableRequest> = record("GetChildrenRequest", watchable, readWatchable);
-/** Asks for `getChildren2`. */
+/** The request for `getChildren2`. */
 export const GetChildren2Request: RecordCodec<WatchableRequest> = record(
   "GetChildren2Request",
   watchable,
   readWatchable,
 );
-/** Asks for `sync`. */
+/** The request for `sync`. */
 export const SyncRequest: RecordCodec<PathRequest> = record("SyncRequest", path);
-/** Asks for `check`, within a multi. */
+/** The request for `check`, within a multi. */
 export const CheckVersionRequest: RecordCodec<VersionedRequest> = record("CheckVersionRequest", versioned);
-/** Asks for `addWatch`. */
+/** The request for `addWatch`. */
 export const AddWatchRequest: RecordCodec<AddWatchRequest> = record("AddWatchRequest", { path: string, mode: int });
-/** Asks for `removeWatches`. */
+/** The request for `removeWatches`. */
 export const RemoveWatchesRequest: RecordCodec<RemoveWatchesRequest> = record("RemoveWatchesRequest", {
   path: string,
   type: int,
 });
-/** Asks for `checkWatches`. */
+/** The request for `checkWatches`. */
 export const CheckWatchesRequest: RecordCodec<RemoveWatchesRequest> = record("CheckWatchesRequest", {
   path: string,
   type: int,
 });
-/** Asks for `reconfig`. */
+/** The request for `reconfig`. */
 export const ReconfigRequest: RecordCodec<ReconfigRequest> = record("ReconfigRequest", {
   joiningServers: nullableString,
   leavingServers: nullableString,
   newMembers: nullableString,
   curConfigId: long,
 });
-/** A driver sends it with {@link Xid}.setWatches. */
+/** Sent by a driver with {@link Xid}.setWatches. */
 export const SetWatchesRequest: RecordCodec<SetWatchesRequest> = record("SetWatches", watches);
-/** A driver sends it with {@link Xid}.setWatches. */
+/** Sent by a driver with {@link Xid}.setWatches. */
 export const SetWatches2Request: RecordCodec<SetWatches2Request> = record("SetWatches2", {
   ...watches,
   persistentWatches: strings,
   persistentRecursiveWatches: strings,
 });
-/** Asks for `getEphemerals`. */
+/** The request for `getEphemerals`. */
 export const GetEphemeralsRequest: RecordCodec<GetEphemeralsRequest> = record("GetEphemeralsRequest", {
   prefixPath: string,
 });
-/** Asks for `getAllChildrenNumber`. */
+/** The request for `getAllChildrenNumber`. */
 export const GetAllChildrenNumberRequest: RecordCodec<PathRequest> = record("GetAllChildrenNumberRequest", path);
 
 /** The requested path; for a created sequential znode, the path with its number. */
@@ -448,52 +448,52 @@ export interface ErrorReply {
 
 const stat = { stat: Stat } as const;
 
-/** Answers `create`. */
+/** The reply to `create`. */
 export const CreateReply: RecordCodec<PathReply> = record("CreateResponse", path);
-/** Answers `create2`, `createContainer` and `createTtl`. */
+/** The reply to `create2`, `createContainer` and `createTtl`. */
 export const Create2Reply: RecordCodec<Create2Reply> = record(
   "Create2Response",
   { path: string, stat: Stat },
   (reader) => ({ path: string.read(reader), stat: Stat.read(reader) }),
 );
-/** Answers `exists`. For a missing znode the header has an error. */
+/** The reply to `exists`. For a missing znode, the header has an error instead. */
 export const ExistsReply: RecordCodec<StatReply> = record("ExistsResponse", stat);
-/** Answers `getData`, and `reconfig` with the new configuration. */
+/** The reply to `getData`, and to `reconfig`, where it holds the new configuration. */
 export const GetDataReply: RecordCodec<GetDataReply> = record(
   "GetDataResponse",
   { data: buffer, stat: Stat },
   (reader) => ({ data: reader.buffer(), stat: Stat.read(reader) }),
 );
-/** Answers `setData`. */
+/** The reply to `setData`. */
 export const SetDataReply: RecordCodec<StatReply> = record("SetDataResponse", stat);
-/** Answers `getAcl`. */
+/** The reply to `getAcl`. */
 export const GetAclReply: RecordCodec<GetAclReply> = record("GetACLResponse", { acl: AclList, stat: Stat });
-/** Answers `setAcl`. */
+/** The reply to `setAcl`. */
 export const SetAclReply: RecordCodec<StatReply> = record("SetACLResponse", stat);
-/** Answers `getChildren`. */
+/** The reply to `getChildren`. */
 export const GetChildrenReply: RecordCodec<GetChildrenReply> = record(
   "GetChildrenResponse",
   { children: strings },
   (reader) => ({ children: strings.read(reader) }),
 );
-/** Answers `getChildren2`. */
+/** The reply to `getChildren2`. */
 export const GetChildren2Reply: RecordCodec<GetChildren2Reply> = record(
   "GetChildren2Response",
   { children: strings, stat: Stat },
   (reader) => ({ children: strings.read(reader), stat: Stat.read(reader) }),
 );
-/** Answers `sync`. */
+/** The reply to `sync`. */
 export const SyncReply: RecordCodec<PathReply> = record("SyncResponse", path);
-/** Answers `getEphemerals`. */
+/** The reply to `getEphemerals`. */
 export const GetEphemeralsReply: RecordCodec<GetEphemeralsReply> = record("GetEphemeralsResponse", {
   ephemerals: vector(string),
 });
-/** Answers `getAllChildrenNumber`. */
+/** The reply to `getAllChildrenNumber`. */
 export const GetAllChildrenNumberReply: RecordCodec<GetAllChildrenNumberReply> = record(
   "GetAllChildrenNumberResponse",
   { totalNumber: int },
 );
-/** Answers `whoAmI`. */
+/** The reply to `whoAmI`. */
 export const WhoAmIReply: RecordCodec<WhoAmIReply> = record("WhoAmIResponse", { clientInfo: vector(ClientInfo) });
-/** Answers `addWatch`, always with 0, and stands for a failed operation in a multi. */
+/** The reply to `addWatch` (always 0), and the result of a failed operation in a multi. */
 export const ErrorReply: RecordCodec<ErrorReply> = record("ErrorResponse", { err: int });

@@ -1,4 +1,4 @@
-// Nanoseconds an operation of the codec takes. Build first, then: node packages/protocol/test/bench.mjs
+// Measures the codec in nanoseconds per operation. Build first, then run: node packages/protocol/test/bench.mjs
 import { GetDataReply, operations, Reader, ReplyHeader, Writer, writeRequest } from "@quorate/protocol";
 
 const stat = {

@@ -9,14 +9,14 @@ function folded(codes: Readonly<Record<string, number>>): Record<string, number>
   );
 }
 
-test("the operation codes are ZooKeeper's", () => expect(folded(OpCode)).toEqual(folded(vectors.opCodes)));
+test("OpCode matches ZooKeeper's operation codes", () => expect(folded(OpCode)).toEqual(folded(vectors.opCodes)));
 
-test("the error codes are ZooKeeper's, and two of its C client", () => {
+test("ErrorCode matches ZooKeeper's error codes, plus two from its C client", () => {
   const { OK: _, ...java } = vectors.errorCodes;
   expect(folded(ErrorCode)).toEqual({ ...folded(java), CLOSING: -116, NOTHING: -117 });
 });
 
-test("the modes of a create are ZooKeeper's", () => {
+test("CreateMode matches ZooKeeper's create modes", () => {
   expect(folded(CreateMode)).toEqual(folded(rename(vectors.createModes)));
 });
 
@@ -25,12 +25,12 @@ function rename(modes: Readonly<Record<string, number>>): Record<string, number>
   return Object.fromEntries(entries);
 }
 
-test("codes nobody knows have no name", () => {
+test("errorName() and operationName() return undefined for unknown codes", () => {
   for (const code of [0, 1, -126, 2 ** 31, Number.NaN]) expect(errorName(code)).toBeUndefined();
   for (const type of [-1, 0, 13, 999]) expect(operationName(type)).toBeUndefined();
   expect(errorName(-101)).toBe("NO_NODE");
 });
 
-test("every operation is found by its code", () => {
+test("operationName() maps each operation's code to its name", () => {
   for (const [name, { type }] of Object.entries(operations)) expect(operationName(type)).toBe(name);
 });

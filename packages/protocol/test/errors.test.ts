@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { EncodingError, ProtocolError, QuorateError } from "../src/errors.ts";
 
-test("errors are known by brand, code and name, and keep their cause", () => {
+test("ProtocolError and EncodingError have their name, code, details and cause", () => {
   const cause = new Error("why");
   const error = new ProtocolError("odd bytes", { cause });
   expect(error).toMatchObject({
@@ -21,7 +21,7 @@ test("errors are known by brand, code and name, and keep their cause", () => {
   expect("cause" in new ProtocolError("none")).toBe(false);
 });
 
-test("an error of another copy of this package is recognised, any other value is not", () => {
+test("isQuorateError() recognizes errors from another copy of the package, and no other values", () => {
   const foreign = Object.create({ [Symbol.for("@quorate/error")]: true }) as unknown;
   for (const error of [new ProtocolError("x"), foreign]) expect(QuorateError.isQuorateError(error)).toBe(true);
   for (const other of [new Error("x"), {}, null, undefined, "x"]) {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ProtocolError } from "../../src/errors.ts";
-import { FrameDecoder } from "../../src/jute.ts";
+import { FrameDecoder } from "../../src/frame-decoder.ts";
 import { costOf } from "../support/copied-bytes.ts";
 
 function frame(body: Uint8Array): Buffer {
@@ -20,34 +20,34 @@ function split(bytes: Buffer, lengths: readonly number[]): Buffer[] {
   return [...chunks, bytes.subarray(start)];
 }
 
-/** The frames that come out, in hex, and the error that ended it. */
-function cut(chunks: readonly Uint8Array[], maxFrameBytes = 300): { frames: string[]; refused: boolean } {
+/** The decoded frames in hex, and whether the decoder threw a ProtocolError. */
+function cut(chunks: readonly Uint8Array[], maxFrameBytes = 300): { frames: string[]; rejected: boolean } {
   const decoder = new FrameDecoder({ maxFrameBytes });
   const frames: string[] = [];
   try {
     for (const chunk of chunks) decoder.push(chunk, (each) => frames.push(each.toString("hex")));
-    return { frames, refused: false };
+    return { frames, rejected: false };
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
-    return { frames, refused: true };
+    return { frames, rejected: true };
   }
 }
 
 const bodies = fc.array(fc.uint8Array({ maxLength: 30 }), { maxLength: 6 });
 const splits = fc.array(fc.nat({ max: 20 }), { maxLength: 30 });
 
-test("any split of a stream gives the same frames", () => {
+test("FrameDecoder returns the same frames however the stream is split", () => {
   fc.assert(
     fc.property(bodies, splits, (values, lengths) => {
       const frames = values.map((value) => Buffer.from(value).toString("hex"));
       const stream = Buffer.concat(values.map(frame));
-      expect(cut(split(stream, lengths))).toEqual({ frames, refused: false });
-      expect(cut([...stream].map((byte) => Uint8Array.of(byte)))).toEqual({ frames, refused: false });
+      expect(cut(split(stream, lengths))).toEqual({ frames, rejected: false });
+      expect(cut([...stream].map((byte) => Uint8Array.of(byte)))).toEqual({ frames, rejected: false });
     }),
   );
 });
 
-test("any split of garbage gives the same frames and the same refusal", () => {
+test("FrameDecoder returns the same frames and error however invalid input is split", () => {
   const garbage = fc
     .tuple(bodies, fc.uint8Array({ maxLength: 40 }))
     .map(([values, rest]) => Buffer.concat([...values.map(frame), rest]));
@@ -60,19 +60,19 @@ test("any split of garbage gives the same frames and the same refusal", () => {
 
 test.each([
   ["negative", -1],
-  ["above the bound", 301],
-])("a length that is %s is refused, after the frames before it", (_what, length) => {
+  ["above the limit", 301],
+])("FrameDecoder rejects a length that is %s, after it has returned the earlier frames", (_what, length) => {
   const bad = Buffer.alloc(4);
   bad.writeInt32BE(length);
-  expect(cut([Buffer.concat([frame(Uint8Array.of(1)), bad])])).toEqual({ frames: ["01"], refused: true });
-  expect(cut([...bad].map((byte) => Uint8Array.of(byte)))).toEqual({ frames: [], refused: true });
+  expect(cut([Buffer.concat([frame(Uint8Array.of(1)), bad])])).toEqual({ frames: ["01"], rejected: true });
+  expect(cut([...bad].map((byte) => Uint8Array.of(byte)))).toEqual({ frames: [], rejected: true });
 });
 
-test("a frame may fill the bound", () => {
+test("FrameDecoder accepts a frame of exactly maxFrameBytes", () => {
   expect(cut([frame(new Uint8Array(300))]).frames).toHaveLength(1);
 });
 
-describe("the work and memory are linear in the bytes received", () => {
+describe("FrameDecoder's cost is linear in the bytes received", () => {
   const mebibyte = 1024 * 1024;
 
   function pushAll(stream: Buffer, chunkBytes: number): { copied: number; allocated: number; frames: number } {
@@ -109,14 +109,14 @@ describe("the work and memory are linear in the bytes received", () => {
     expect(pushAll(stream, stream.length)).toEqual({ copied: 0, allocated: 0, frames: 1000 });
   });
 
-  test("small frames in chunks that cut them copy only the ones cut", () => {
+  test("only the small frames that span two chunks are copied", () => {
     const stream = Buffer.concat(Array.from({ length: 1000 }, () => frame(new Uint8Array(100))));
     const { copied, frames } = pushAll(stream, 1000);
     expect(frames).toBe(1000);
     expect(copied).toBeLessThan((stream.length / 1000) * 120);
   });
 
-  test("the length alone of a large frame takes 1 MiB at most", () => {
+  test("the length prefix of a large frame allocates at most 1 MiB", () => {
     const prefix = Buffer.alloc(5);
     prefix.writeInt32BE(60 * mebibyte);
     expect(pushAll(prefix, 5).allocated).toBeLessThanOrEqual(mebibyte + 64);

@@ -28,8 +28,8 @@ import org.apache.zookeeper.proto.*;
 import org.apache.zookeeper.server.quorum.QuorumPeerMain;
 
 /**
- * Prints traffic.json: frames between ZooKeeper's own client and a real server of one member, taken down by a proxy between the two, each with
- * what ZooKeeper's classes read in it. How to run it: README.md beside this file.
+ * Prints traffic.json: frames between ZooKeeper's own client and a real standalone server, recorded by a proxy, each with
+ * the fields that ZooKeeper's classes decode from it. See README.md for how to run it.
  */
 final class CapturedTraffic {
   private record Exchange(Class<? extends Record> request, Class<? extends Record> reply) {}
@@ -71,7 +71,7 @@ final class CapturedTraffic {
   private static volatile String step = "";
   private static volatile boolean pinged = false;
 
-  /** Passes bytes between the client and the server, frame by frame, and takes each one down. */
+  /** Forwards frames between the client and the server, and records each one. */
   private static final class Recorder extends Thread {
     private final ServerSocket listener = new ServerSocket(0, 10, InetAddress.getLoopbackAddress());
     private final int serverPort;
@@ -186,7 +186,7 @@ final class CapturedTraffic {
     }
   }
 
-  /** ZooKeeper's client with a door for requests it has no method for. */
+  /** ZooKeeper's client extended to send requests that it has no method for. */
   private static final class Client extends ZooKeeperAdmin {
     Client(String server, Watcher watcher) throws IOException {
       super(server, 4000, watcher);
@@ -251,7 +251,7 @@ final class CapturedTraffic {
       client.whoAmI();
     });
     step("setAcl, id in real UTF-8", () -> client.raw(OpCode.setACL, new SetACLRequest() {
-      // What ZooKeeper's own writer never does: it writes a character beyond the common plane as two surrogates.
+      // ZooKeeper's own writer cannot produce this: it writes a character above U+FFFF as two surrogates.
       @Override public void serialize(OutputArchive archive, String tag) throws IOException {
         archive.writeString("/a", "path");
         archive.writeInt(1, "acl");
@@ -345,7 +345,7 @@ final class CapturedTraffic {
         Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="bob" password="bobs secret"; };
         """);
     System.setProperty("java.security.auth.login.config", jaas.toString());
-    // Of the password "secret".
+    // The digest of the password "secret".
     System.setProperty("zookeeper.DigestAuthenticationProvider.superDigest", "super:lK75jTNcA+U9vtVEw5vB51mj/w4=");
     Thread server = new Thread(() -> QuorumPeerMain.main(new String[] {config.toString()}));
     server.setDaemon(true);

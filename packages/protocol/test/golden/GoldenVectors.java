@@ -22,7 +22,7 @@ import org.apache.zookeeper.data.*;
 import org.apache.zookeeper.proto.*;
 
 /**
- * Prints vectors.json: the client protocol's records, multis and codes as ZooKeeper's own classes write them. How to run it: README.md beside this file.
+ * Prints vectors.json: the client protocol's records, multis and codes as ZooKeeper's own classes write them. See README.md for how to run it.
  */
 final class GoldenVectors {
   private static final List<Class<? extends Record>> RECORDS = List.of(
@@ -39,7 +39,7 @@ final class GoldenVectors {
       SetWatches.class, SetWatches2.class, SyncRequest.class, SyncResponse.class, WatcherEvent.class,
       WhoAmIResponse.class);
 
-  /** Where a record's field values come from. A new value for each field, so that swapped fields show. */
+  /** The source of field values. Each field gets a different value, so that swapped fields are detected. */
   private abstract static class Source {
     int count = 0;
 
@@ -146,7 +146,7 @@ final class GoldenVectors {
         byte[] bytes = serialise(record);
         boolean handshake = record instanceof ConnectRequest || record instanceof ConnectResponse;
         if (handshake) vectors.add(vector(type, entry.getKey() + ", before 3.4", fields, bytes));
-        // Client and server write this one boolean by hand behind the record of the handshake.
+        // Client and server write this one boolean manually, after the handshake record.
         if (handshake) {
           boolean readOnly = entry.getValue().nextBoolean();
           fields = new LinkedHashMap<>(fields);

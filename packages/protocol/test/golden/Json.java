@@ -18,7 +18,7 @@ import org.apache.zookeeper.proto.CreateRequest;
 import org.apache.zookeeper.proto.MultiHeader;
 
 /**
- * Writes what the golden programs collect as JSON. A long becomes {"$long": "..."} and a byte array {"$bytes": "hex"}, as JSON knows neither.
+ * Writes the golden data as JSON. A long becomes {"$long": "..."} and a byte array {"$bytes": "hex"}, because JSON has neither type.
  */
 final class Json {
   private Json() {}
@@ -89,7 +89,7 @@ final class Json {
     return HexFormat.of().formatHex(bytes);
   }
 
-  /** A line for each vector, for the sake of readable differences. */
+  /** One line for each vector, so that diffs are readable. */
   static String document(Map<String, Object> sections) throws ReflectiveOperationException {
     StringBuilder out = new StringBuilder();
     String separator = "{\n";

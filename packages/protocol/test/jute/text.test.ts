@@ -7,7 +7,7 @@ function decode(bytes: Uint8Array): string {
   return decodeText(Buffer.from(bytes), 0, bytes.length);
 }
 
-/** As org.apache.jute.BinaryOutputArchive writes a string: one to three bytes for each UTF-16 unit. */
+/** Encodes a string as org.apache.jute.BinaryOutputArchive does: one to three bytes for each UTF-16 unit. */
 function javaBytes(text: string): Buffer {
   const bytes: number[] = [];
   for (let i = 0; i < text.length; i++) {
@@ -21,7 +21,7 @@ function javaBytes(text: string): Buffer {
 
 const anyText = fc.string({ unit: "binary" });
 
-test("text reads the same from UTF-8 and from what ZooKeeper's server writes", () => {
+test("decodeText() decodes both UTF-8 and the server's CESU-8", () => {
   fc.assert(
     fc.property(anyText, (text) => {
       expect(decode(Buffer.from(text))).toBe(text);
@@ -30,26 +30,26 @@ test("text reads the same from UTF-8 and from what ZooKeeper's server writes", (
   );
 });
 
-test("both ways of writing may stand side by side, beside a true U+FFFD", () => {
+test("decodeText() decodes a mix of UTF-8, CESU-8 and a literal U+FFFD", () => {
   const bytes = Buffer.concat([Buffer.from("a\u{1f600}\ufffd"), javaBytes("\u{1f600}b"), Buffer.from("\u{1f600}")]);
   expect(decode(bytes)).toBe("a\u{1f600}\ufffd\u{1f600}b\u{1f600}");
 });
 
-test("bytes that are no text read as replacement characters", () => {
+test("decodeText() replaces invalid bytes with U+FFFD", () => {
   expect(decode(Buffer.from([0x61, 0xff, 0x62, 0xc3]))).toBe("a\ufffdb\ufffd");
-  // A surrogate without its other half, at the end too.
+  // Lone surrogates, including one at the end.
   expect(decode(Buffer.from("eda0bd61", "hex"))).toMatch(/^\ufffd+a$/);
   expect(decode(Buffer.from("61eda0bd", "hex"))).toMatch(/^a\ufffd+$/);
   expect(decode(Buffer.from("edb880eda0bd", "hex"))).toMatch(/^\ufffd+$/);
   fc.assert(fc.property(fc.uint8Array(), (bytes) => typeof decode(bytes) === "string"));
 });
 
-test("only the bytes asked for are read", () => {
+test("decodeText() reads only the given range", () => {
   const bytes = javaBytes("x\u{1f600}y");
   expect(decodeText(bytes, 1, 7)).toBe("\u{1f600}");
   expect(decodeText(bytes, 0, 4)).toMatch(/^x\ufffd+$/);
 });
 
-test("text is written as the UTF-8 that a server reads", () => {
+test("the string codec writes plain UTF-8", () => {
   expect(encode(string, "\u{1f600}:x").toString("hex")).toBe("00000006f09f98803a78");
 });

@@ -4,7 +4,7 @@ import { EncodingError, ProtocolError } from "../../src/errors.ts";
 import { Writer } from "../../src/jute.ts";
 import { type Operation, writeRequest } from "../../src/operations.ts";
 
-test("bytes taken are never written to again", () => {
+test("Writer never overwrites bytes that take() has returned", () => {
   fc.assert(
     fc.property(fc.array(fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 4 }), { maxLength: 6 }), (ticks) => {
       const writer = new Writer();
@@ -28,7 +28,7 @@ function lengthOf(value: Uint8Array): Buffer {
   return prefix;
 }
 
-test("text longer than the buffer, of one to four bytes a character, makes it grow", () => {
+test("Writer grows for a long string with one to four bytes per character", () => {
   for (const character of ["a", "\u00fc", "\u20ac", "\u{1f600}"]) {
     const text = character.repeat(5000);
     const writer = new Writer(1);
@@ -42,7 +42,7 @@ test("text longer than the buffer, of one to four bytes a character, makes it gr
   }
 });
 
-test("a frame that cannot be written leaves nothing behind, and the ones around it are whole", () => {
+test("a frame that fails to encode is discarded, and the frames around it are intact", () => {
   const writer = new Writer(8);
   writeRequest(writer, 1, { op: "closeSession" });
   const acl = [{ perms: 31, id: { scheme: "world", id: undefined as unknown as string } }];
@@ -58,20 +58,20 @@ test.each([
   ["a number out of range", { op: "delete", path: "/a", version: 2 ** 31 }],
   ["a fraction", { op: "delete", path: "/a", version: 0.5 }],
   ["a number for a path", { op: "delete", path: 5, version: 0 }],
-  ["text for bytes", { op: "setData", path: "/a", data: "text", version: 0 }],
+  ["a string for bytes", { op: "setData", path: "/a", data: "text", version: 0 }],
   ["undefined for bytes", { op: "setData", path: "/a", data: undefined, version: 0 }],
   ["a bigint out of range", { op: "createTtl", path: "/a", data: null, acl: [], flags: 5, ttl: 2n ** 63n }],
   ["a number for a long", { op: "createTtl", path: "/a", data: null, acl: [], flags: 5, ttl: 5 }],
-  ["no list of operations", { op: "multi" }],
-  ["what cannot be in a multi", { op: "multi", operations: [{ op: "sync", path: "/a" }] }],
+  ["a multi without operations", { op: "multi" }],
+  ["an operation that is not allowed in a multi", { op: "multi", operations: [{ op: "sync", path: "/a" }] }],
   ["an unknown operation", { op: "dance" }],
-])("refuses %s, with nothing written", (_what, operation) => {
+])("writeRequest() rejects %s and writes nothing", (_what, operation) => {
   const writer = new Writer();
   expect(() => writeRequest(writer, 1, operation as unknown as Operation)).toThrow(EncodingError);
   expect(writer.length).toBe(0);
 });
 
-test("a frame that outgrows its memory, behind one that was taken, is whole", () => {
+test("a frame that outgrows the buffer after take() is intact", () => {
   const writer = new Writer();
   writeRequest(writer, 1, { op: "whoAmI" });
   const taken = writer.take();
@@ -85,16 +85,16 @@ test("a frame that outgrows its memory, behind one that was taken, is whole", ()
   expect(taken.toString("hex")).toBe("00000008000000010000006b");
 });
 
-test("an error of the SDK passes through a frame as it is", () => {
-  const refusal = new ProtocolError("too large");
+test("frame() rethrows a QuorateError unchanged", () => {
+  const error = new ProtocolError("too large");
   expect(() =>
     new Writer().frame(() => {
-      throw refusal;
+      throw error;
     }),
-  ).toThrow(refusal);
+  ).toThrow(error);
 });
 
-test("half a frame cannot be taken", () => {
+test("take() throws inside frame()", () => {
   const writer = new Writer();
   expect(() => writer.frame(() => writer.take())).toThrow("a frame is still being written");
   writer.frame(() => writer.int(1));

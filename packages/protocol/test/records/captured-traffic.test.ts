@@ -15,11 +15,11 @@ import {
 import type { AnyCodec } from "../support/codecs.ts";
 import { asRead, type CapturedFrame, traffic } from "../support/golden.ts";
 
-/** The two steps in which Java's reader misses what is on the wire. */
+/** The two steps that Java's reader decodes incorrectly. */
 const misreadByJava: Readonly<Record<string, (frame: CapturedFrame) => CapturedFrame>> = {
-  // It knows no create2 in a multi, and takes it for a create.
+  // Java treats create2 in a multi as create.
   "multi with create2": (frame) => (frame.from === "server" ? frame : withOperation(frame, "create2")),
-  // It reads UTF-8 only, while the server's writer writes a character beyond the common plane as two surrogates.
+  // Java reads only UTF-8, but the server writes a character above U+FFFF as two surrogates.
   "getAcl, id in surrogates": (frame) => (frame.from === "client" ? frame : withAclId(frame, "\u{1f600}:x")),
 };
 
@@ -32,7 +32,7 @@ function withAclId(frame: CapturedFrame, id: string): CapturedFrame {
   return { ...frame, fields: { ...frame.fields, acl: [{ perms: 31, id: { scheme: "digest", id } }] } };
 }
 
-/** What a driver sends besides the operations. */
+/** The requests that a driver sends by itself. */
 const own = new Map<number, AnyCodec>([
   [OpCode.ping, nothing],
   [OpCode.auth, AuthPacket],
@@ -58,7 +58,7 @@ const frames = traffic.map((frame, number) => {
   return { ...known, number, codec: codecOf(frame, type) };
 });
 
-test.each(frames)("frame $number: $step, from the $from", ({ codec, from, header, fields = {}, hex }) => {
+test.each(frames)("captured frame $number ($step, from the $from) decodes and encodes as in Java", ({ codec, from, header, fields = {}, hex }) => {
   const headerCodec = from === "client" ? RequestHeader : ReplyHeader;
   const { isExact } = asRead(codec, fields);
 
@@ -73,9 +73,9 @@ test.each(frames)("frame $number: $step, from the $from", ({ codec, from, header
   if (isExact) expect(writer.take().toString("hex")).toBe(hex);
 });
 
-test("a failed transaction is answered with success, and an error for each operation", () => {
-  const answer = frames.find(({ step, from }) => step === "multi that fails" && from === "server");
-  expect(answer).toMatchObject({
+test("the reply to a failed transaction has err 0 and an error for each operation", () => {
+  const reply = frames.find(({ step, from }) => step === "multi that fails" && from === "server");
+  expect(reply).toMatchObject({
     header: { err: 0 },
     fields: {
       results: [
@@ -87,7 +87,7 @@ test("a failed transaction is answered with success, and an error for each opera
   });
 });
 
-test("a server answers create2 in a transaction with a path alone, containers and TTL nodes with a Stat", () => {
+test("in a transaction, the server returns only a path for create2, and a Stat for containers and TTL nodes", () => {
   const results = frames
     .filter(({ step, from }) => step.startsWith("multi with") || (step === "multi" && from === "server"))
     .flatMap(({ fields }) => (fields?.["results"] ?? []) as { op: string }[]);
@@ -97,7 +97,7 @@ test("a server answers create2 in a transaction with a path alone, containers an
   ]);
 });
 
-test("the traffic has every operation in both directions", () => {
+test("the captured traffic covers every operation and a watch event", () => {
   const seen = new Set(
     frames.map(({ header, from }) => (from === "client" ? operationName(header?.type ?? 0) : undefined)),
   );

@@ -9,14 +9,14 @@ function codecOf(record: string): AnyRecordCodec {
   return codec;
 }
 
-test("every exported record codec has vectors of every kind", () => {
+test("every exported record codec has at least five golden vectors", () => {
   const cases = new Map<string, number>();
   for (const { record } of vectors.records) cases.set(record, (cases.get(record) ?? 0) + 1);
   expect([...cases.keys()].toSorted()).toEqual([...recordCodecs.keys()].toSorted());
   expect(Math.min(...cases.values())).toBeGreaterThanOrEqual(5);
 });
 
-test.each(vectors.records)("$record: $case", ({ record, fields, hex }) => {
+test.each(vectors.records)("$record matches the golden vector $case", ({ record, fields, hex }) => {
   const codec = codecOf(record);
   const { value, isExact } = asRead(codec, fields);
   expect(Object.keys(value as object)).toEqual(expect.arrayContaining(Object.keys(fields)));
@@ -24,19 +24,19 @@ test.each(vectors.records)("$record: $case", ({ record, fields, hex }) => {
   if (isExact) expect(encode(codec, fields).toString("hex")).toBe(hex);
 });
 
-test("most vectors are compared byte by byte, some of every record", () => {
+test("most golden vectors, including one of every record, are compared byte for byte", () => {
   const exact = vectors.records.filter(({ record, fields }) => asRead(codecOf(record), fields).isExact);
   expect(exact.length).toBeGreaterThan(vectors.records.length / 2);
   expect(new Set(exact.map(({ record }) => record)).size).toBe(recordCodecs.size);
 });
 
-test.each(vectors.multis)("$op $side $fields", ({ op, side, fields, hex }) => {
+test.each(vectors.multis)("the $op $side matches the golden vector $fields", ({ op, side, fields, hex }) => {
   const codec = operations[op][side];
   expect(decode(codec, Buffer.from(hex, "hex"))).toEqual(fields);
   expect(encode(codec, fields).toString("hex")).toBe(hex);
 });
 
-test("every operation and result of a multi has a vector", () => {
+test("every operation and result type of a multi has a golden vector", () => {
   const seen = (side: string, key: string): string[] =>
     vectors.multis
       .filter((vector) => vector.side === side)

@@ -71,7 +71,7 @@ const multis = new Map<object, Arbitrary<object>>([
   [operations.multiRead.request, reads],
 ]);
 
-/** What a codec can write and read back, told by its fields alone. */
+/** Generates values that the codec can round-trip, derived from its fields. */
 export function arbitraryOf(codec: AnyCodec): Arbitrary<unknown> {
   return multis.get(codec) ?? recordOrPrimitive(codec);
 }

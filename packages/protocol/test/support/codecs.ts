@@ -1,7 +1,7 @@
 import * as protocol from "../../src/index.ts";
 import { Reader, Writer } from "../../src/jute.ts";
 
-/** A codec of whatever type. */
+/** A codec of any type. */
 export interface AnyCodec {
   read(reader: Reader): unknown;
   write(writer: Writer, value: never): void;
@@ -16,12 +16,12 @@ function isRecordCodec(value: unknown): value is AnyRecordCodec {
   return typeof value === "object" && value !== null && "fields" in value && "read" in value;
 }
 
-/** Every record codec the package exports, so that none can be forgotten, by its name in ZooKeeper. */
+/** Every exported record codec by its ZooKeeper name, collected automatically so that none is missed. */
 export const recordCodecs: ReadonlyMap<string, AnyRecordCodec> = new Map(
   (Object.values(protocol) as unknown[]).filter(isRecordCodec).map((codec) => [codec.name, codec]),
 );
 
-/** Everything that reads what came over the network. */
+/** Every codec that decodes network input. */
 export const readers: ReadonlyMap<string, AnyCodec> = new Map<string, AnyCodec>([
   ...recordCodecs,
   ...Object.entries(protocol.operations).flatMap(([op, { request, reply }]): [string, AnyCodec][] => [

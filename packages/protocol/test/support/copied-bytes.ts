@@ -5,7 +5,8 @@ interface Patch {
 }
 
 /**
- * Bytes copied and allocated while `run` runs, counted at every way a Buffer has to do so: a measure of work that no slow machine blurs.
+ * Counts the bytes that `run` copies and allocates through Buffer's methods. Unlike a timing, this does not depend on
+ * the machine's speed.
  */
 export function costOf(run: () => void): { copied: number; allocated: number } {
   const cost = { copied: 0, allocated: 0 };

@@ -51,9 +51,9 @@ export const vectors: Vectors = load("vectors.json") as Vectors;
 export const traffic: readonly CapturedFrame[] = (load("traffic.json") as { frames: CapturedFrame[] }).frames;
 
 /**
- * What a reader makes of the fields Java wrote: a null string or vector reads as empty, an absent `readOnly` as false. Says too whether
- * writing the fields gives the very same bytes: not where one of these came in, nor for a character beyond the common plane, which is
- * written as real UTF-8 and not as ZooKeeper's two surrogates.
+ * The value that the codec decodes from the fields that Java wrote: a null string or vector becomes empty, and an
+ * absent `readOnly` becomes false. `isExact` is whether encoding the fields reproduces Java's bytes. It is false in
+ * those cases, and for a character above U+FFFF, which the codec writes as UTF-8 and not as two surrogates.
  */
 export function asRead(codec: AnyCodec, value: unknown): { readonly value: unknown; readonly isExact: boolean } {
   if (codec === string && value === null) return { value: "", isExact: false };
