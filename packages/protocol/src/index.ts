@@ -12,8 +12,8 @@ export {
   Xid,
 } from "./codes.ts";
 export { EncodingError, ProtocolError, QuorateError, type QuorateErrorDetails } from "./errors.ts";
+export { defaultMaxFrameBytes, FrameDecoder } from "./frame-decoder.ts";
 export type { Codec, Fields, RecordCodec, VectorCodec } from "./jute.ts";
-export { defaultMaxFrameBytes, FrameDecoder} from "./frame-decoder.ts";
 export { Reader, Writer } from "./jute.ts";
 export {
   MultiHeader,

@@ -373,4 +373,3 @@ export const nothing: Codec<object> = {
   read: () => ({}),
   write: () => {},
 };
-

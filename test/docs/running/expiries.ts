@@ -165,8 +165,8 @@ function wholeService(): Expiry {
 
 /** By the block's name. */
 export const expiries: Readonly<Record<string, Expiry>> = {
-  "docs/concepts/client.md#following-changes": reports(joins("/orders/2"), "created /orders/2"),
-  "docs/concepts/client.md#a-copy-in-memory": {
+  "docs/concepts/client.md#watches": reports(joins("/orders/2"), "created /orders/2"),
+  "docs/concepts/client.md#caches": {
     ...reports(joins("/orders/2"), "added /orders/2"),
     ready: (_, running) => running.says("false"),
   },

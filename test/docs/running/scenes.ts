@@ -84,7 +84,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /^holding the lock, fencing token \d+\n\[ 'report-0000000000' \]\n$/,
   },
   "docs/concepts/client.md#servers-that-join-and-leave": { shows: /^\[ '[\w.:]+'/ },
-  "docs/concepts/client.md#following-changes": {
+  "docs/concepts/client.md#watches": {
     meanwhile: async ({ client }, running) => {
       // The block prints nothing before its first event, and the first of these writes may precede its watch.
       await client.create("/orders");
@@ -96,7 +96,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     shows: /dataChanged \/orders\n/,
     isEndless: true,
   },
-  "docs/concepts/client.md#a-copy-in-memory": {
+  "docs/concepts/client.md#caches": {
     before: znodes("/orders/1"),
     meanwhile: async ({ client }, running) => {
       await running.says("false");

@@ -58,20 +58,23 @@ const frames = traffic.map((frame, number) => {
   return { ...known, number, codec: codecOf(frame, type) };
 });
 
-test.each(frames)("captured frame $number ($step, from the $from) decodes and encodes as in Java", ({ codec, from, header, fields = {}, hex }) => {
-  const headerCodec = from === "client" ? RequestHeader : ReplyHeader;
-  const { isExact } = asRead(codec, fields);
+test.each(frames)(
+  "captured frame $number ($step, from the $from) decodes and encodes as in Java",
+  ({ codec, from, header, fields = {}, hex }) => {
+    const headerCodec = from === "client" ? RequestHeader : ReplyHeader;
+    const { isExact } = asRead(codec, fields);
 
-  const reader = new Reader(Buffer.from(hex, "hex"));
-  if (header !== undefined) expect(headerCodec.read(reader)).toEqual(header);
-  expect(codec.read(reader)).toEqual(fields);
-  expect(reader.remaining).toBe(0);
+    const reader = new Reader(Buffer.from(hex, "hex"));
+    if (header !== undefined) expect(headerCodec.read(reader)).toEqual(header);
+    expect(codec.read(reader)).toEqual(fields);
+    expect(reader.remaining).toBe(0);
 
-  const writer = new Writer();
-  if (header !== undefined) headerCodec.write(writer, header);
-  codec.write(writer, fields as never);
-  if (isExact) expect(writer.take().toString("hex")).toBe(hex);
-});
+    const writer = new Writer();
+    if (header !== undefined) headerCodec.write(writer, header);
+    codec.write(writer, fields as never);
+    if (isExact) expect(writer.take().toString("hex")).toBe(hex);
+  },
+);
 
 test("the reply to a failed transaction has err 0 and an error for each operation", () => {
   const reply = frames.find(({ step, from }) => step === "multi that fails" && from === "server");
