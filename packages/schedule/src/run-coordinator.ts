@@ -86,7 +86,7 @@ export function runCoordinator(client: Client, path: string): RunCoordinator {
       const value = rewind(found, now);
       if (isClaimed(value, at)) return false;
       const record: StoredRun = { at, by, startedAt: instant(now), outcome: "running", run };
-      const { data } = await state.written(withClaim(value, record, now), "shouldRun");
+      const { data } = await state.encode(withClaim(value, record, now), "shouldRun");
       const transaction = runWrite(client, state, { base, run, callOptions }, (bytes, version, writing) =>
         client.set(state.path, bytes, { ...writing, version }),
       );
@@ -157,7 +157,7 @@ function recordEnd(client: Client, state: StateValue, run: string, endedAt: Date
     const fires = decoded.value.fires.map((record) =>
       isOurs(record) ? { ...record, outcome: "ended", endedAt } : record,
     );
-    const { data } = await state.written({ ...decoded.value, fires }, "record");
+    const { data } = await state.encode({ ...decoded.value, fires }, "record");
     return (await write(base, data, { isIdempotent: true })) && true;
   });
 }

@@ -187,7 +187,7 @@ export class StateStore {
 
   async #encode(state: ScheduleState, base: Znode | undefined): Promise<Uint8Array> {
     const revision = base && revisionOf({ czxid: base.stat.czxid, version: (base.stat.version + 1) | 0 });
-    return (await this.#value.written({ ...state, revision }, "run")).data;
+    return (await this.#value.encode({ ...state, revision }, "run")).data;
   }
 }
 

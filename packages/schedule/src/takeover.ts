@@ -76,7 +76,7 @@ async function evictIdle(
     (contender) => contender.name,
   );
   const [holder, ...others] = names.slice(0, Math.min(Math.max(0, names.indexOf(name)), maxEvicted));
-  if (holder === undefined || state.fires.some((fire) => fire.run === holder && isRunning(fire))) return;
+  if (holder === undefined || state.fires.some((record) => record.run === holder && isRunning(record))) return;
   const holderPath = joinPath(queue.directory, holder);
   const stat = await session.exists(holderPath);
   // A claim also writes the holder's znode, so a restored state cannot hide a running callback.

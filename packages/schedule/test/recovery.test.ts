@@ -132,7 +132,7 @@ describe('Schedule with catchUp "none"', () => {
     ["12m", []],
   ] as const) {
     scenario(
-      `starts ${times.length} runs when the run at 10m falls into an outage that ends at ${endsAt}`,
+      `${times.length === 0 ? "skips" : "starts"} the run at 10m after an outage that ends at ${endsAt}`,
       async (cluster, world) => {
         cluster.start("a", { cron: "10 * * * *", catchUp: "none" });
         world.at("9m", () => cluster.zookeeper.member(1).kill());
@@ -250,7 +250,7 @@ describe("a callback that blocks past the session timeout and returns", () => {
 describe("a waiting process", () => {
   for (const id of ["looping", undefined]) {
     scenario(
-      `keeps the schedule running while another process with id ${id} is in a crash loop`,
+      `keeps the schedule running while another process with ${id === undefined ? "the default" : "an explicit"} id is in a crash loop`,
       async (cluster, world) => {
         cluster.start("healthy", { every: "2s", id: id && "healthy" });
         await world.run("1s");

@@ -125,7 +125,7 @@ export class LeasedItem<Value> implements QueueItem<Value> {
       resource: { kind: "queue-item", path: queue },
       onSuspended,
       logger,
-      giveBack: () => this.#release(),
+      release: () => this.#release(),
     });
     claim.onExpired = () => this.#lease.expire();
     // After a loss, consumers may take the item again, in this process as in others.
