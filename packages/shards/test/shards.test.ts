@@ -23,7 +23,11 @@ test.each([
   ["a fractional weight", { count: 7, weight: 0.5 }, "weight must be an integer from 1 to 1000, got 0.5"],
   ["a negative drain timeout", { count: 7, drainTimeoutMs: -1 }, "drainTimeoutMs must be a number >= 0, got -1"],
   ["a drain timeout of NaN", { count: 7, drainTimeoutMs: Number.NaN }, "drainTimeoutMs must be a number >= 0, got NaN"],
-  ["an unknown policy", { count: 7, onSuspended: "x" }, 'onSuspended "x"'],
+  [
+    "an unknown policy",
+    { count: 7, onSuspended: "x" },
+    'onSuspended must be "hold-until-deadline" or "abort", got "x"',
+  ],
 ])("new Shards() rejects %s and names the option", (_, options, message) => {
   const invalid = { code: "INVALID_ARGUMENT", message: expect.stringContaining(message) };
   expect(() => new Shards(client, "/shards", options as ShardsOptions)).toThrow(expect.objectContaining(invalid));
