@@ -71,8 +71,8 @@ describe("the dispatcher, with services whose names differ only in case", () => 
   test("rejects with AMBIGUOUS_NAME if no name matches exactly", async () => {
     await serve("Orders");
     await serve("ORDERS");
-    const error = await get("orders.service").catch((error: unknown) => (error as Error).cause);
-    expect(error).toMatchObject({
+    const cause = await get("orders.service").catch((error: unknown) => (error as Error).cause);
+    expect(cause).toMatchObject({
       code: "AMBIGUOUS_NAME",
       message: expect.stringMatching(/"(Orders|ORDERS)" and "(Orders|ORDERS)"/),
     });

@@ -71,7 +71,7 @@ async function* watch(
   { mode = "node", graceMs = 0, signal }: Scope,
 ): AsyncGenerator<Liveness, void, undefined> {
   await using cache = await client.cache(path, { mode, data: false, unreadable: true, signal });
-  // Changes of an unreadable znode show in time only in its parent's children, so fail now if those cannot be listed.
+  // An unreadable znode can only be watched through its parent, so fail now if the parent cannot be listed.
   if (mode === "node" && cache.unreadable.length > 0) await client.children(parentPath(path), { signal });
   const tracker = new LivenessTracker(graceMs);
   for (const [seen, node] of cache.entries()) tracker.seen(seen, statOf(node), timers.performance.now());

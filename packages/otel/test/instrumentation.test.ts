@@ -104,12 +104,12 @@ describe("a wait for a lock", () => {
     await begin();
     const mutex = new Mutex(client, "/locks/a");
     const request = await inSpan(async () => {
-      const asked = new Promise<void>((resolve) => {
+      const revoked = new Promise<void>((resolve) => {
         const onRevoke = (): Promise<void> => client.exists("/in-the-callback").then(() => resolve());
-        void mutex.run(() => asked, { onRevoke });
+        void mutex.run(() => revoked, { onRevoke });
       });
       await eventually(() => mutex.revoke());
-      await asked;
+      await revoked;
     });
     const inCallback = exported.spans.find(({ attributes }) => attributes["quorate.znode.path"] === "/in-the-callback");
     expect(inCallback?.parentSpanContext?.spanId).toBe(request);

@@ -76,11 +76,11 @@ test("edit-config does not shorten a history of more than 20 versions", async ()
 });
 
 test("ask-to-hand-over calls the mutex holder's onRevoke, and the holder's id stays visible", async () => {
-  const asked = new AbortController();
-  await using _lease = await new Mutex(client, "/lock", { id: "anna" }).acquire({ onRevoke: () => asked.abort() });
+  const revoked = new AbortController();
+  await using _lease = await new Mutex(client, "/lock", { id: "anna" }).acquire({ onRevoke: () => revoked.abort() });
   const holder = await eventually(() => reader.item("lock", "/lock")?.holders[0]);
   await inspection.change({ do: "ask-to-hand-over", path: holder.path });
-  await eventually(() => asked.signal.aborted);
+  await eventually(() => revoked.signal.aborted);
   await eventually(() =>
     expect(reader.item("lock", "/lock")).toMatchObject({ holders: [{ id: "anna", asked: true }] }),
   );

@@ -64,10 +64,10 @@ test("a removed item stays listed for a while, so that a lock that reappears doe
 });
 
 test("holdsSince() returns when the holder acquired the lock, not when it started to wait", () => {
-  const tenure = { id: 1, kind: "lock", path: "/a", party: party("ada"), fromMs: 5_000 } as const;
+  const hold = { id: 1, kind: "lock", path: "/a", party: party("ada"), fromMs: 5_000 } as const;
   expect(holdsSince(party("ada"))).toBe(1_000);
-  apply({ ...nothing, tenures: [tenure] });
+  apply({ ...nothing, tenures: [hold] });
   expect(holdsSince(party("ada"))).toBe(5_000);
-  apply({ ...nothing, tenures: [{ ...tenure, toMs: 6_000 }] });
+  apply({ ...nothing, tenures: [{ ...hold, toMs: 6_000 }] });
   expect(holdsSince(party("ada"))).toBe(1_000);
 });

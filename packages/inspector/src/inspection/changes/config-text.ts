@@ -84,8 +84,8 @@ function withConfig<T>(
     }
     const history = Math.min(Math.max(defaultHistoryLength, entries.length), maxHistoryLength);
     // A deleted configuration can be restored from its history.
-    const options = { codec: "text", history, author, default: "", ...inner } as const;
-    await using config = await ConfigWatcher.open(client, path, options);
+    const configOptions = { codec: "text", history, author, default: "", ...inner } as const;
+    await using config = await ConfigWatcher.open(client, path, configOptions);
     return await use(config, inner);
   });
 }

@@ -40,10 +40,10 @@ export const lockLayout: Layout<LockItem> = {
 function participantAt(path: string, tree: ZnodeTree, before: Participant | undefined): Participant | undefined {
   const znode = tree.get(path);
   if (znode === undefined) return undefined;
-  const isAsked = znode.data !== null && Buffer.from(znode.data).toString() === revokeMessage;
+  const isRevoked = znode.data !== null && Buffer.from(znode.data).toString() === revokeMessage;
   const { id, host } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode);
   const party = participantOf(znode, id, host);
-  if (!isAsked) return party;
+  if (!isRevoked) return party;
   // The revocation request has overwritten the holder's id.
   const named = before !== undefined && identityOf(before) === identityOf(party) ? before : undefined;
   return { ...participantOf(znode, named?.id, named?.host), asked: true };

@@ -5,7 +5,7 @@ import { foreignQueueAt, foreignQueuePathOf } from "./foreign-queue.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { listParticipants, omittedCount, participantOf } from "./participant.ts";
 
-const places: readonly string[] = ["items", "claims", "failed", "waiting"];
+const directories: readonly string[] = ["items", "claims", "failed", "waiting"];
 
 /** The maximum number of failed items to list, newest first. */
 const maxFailed = 100;
@@ -21,7 +21,7 @@ export const queueLayout: Layout<QueueItem> = {
       return nodeName(directory) === "capacity" ? [directory, parentPath(directory)] : [directory];
     }
     const isPart = parseItemName(name) !== undefined || /-put-\d{10}$/.test(name);
-    if (isPart && places.includes(nodeName(directory))) return [parentPath(directory)];
+    if (isPart && directories.includes(nodeName(directory))) return [parentPath(directory)];
     const home = foreignQueuePathOf(path);
     return home === undefined ? [] : [home];
   },
@@ -32,8 +32,8 @@ export const queueLayout: Layout<QueueItem> = {
       const item = foreignQueueAt(path, tree);
       return item && { item };
     }
-    const [items = [], claims = [], failed = []] = ["items", "claims", "failed"].map((place) =>
-      itemsIn(joinPath(path, place), tree),
+    const [items = [], claims = [], failed = []] = ["items", "claims", "failed"].map((directory) =>
+      itemsIn(joinPath(path, directory), tree),
     );
     const held = new Set(claims.map(({ name }) => name));
     const nowMs = wallClockMs();

@@ -51,7 +51,7 @@ export const scheduleLayout: Layout<ScheduleItem> = {
 function nextIn({ timetable }: StoredSchedule): readonly number[] {
   try {
     if (timetable === undefined || (timetable.cron?.length ?? 0) > maxCronLength) return [];
-    return nextRuns(timetable, nextCount).map((fire) => fire.getTime());
+    return nextRuns(timetable, nextCount).map((time) => time.getTime());
   } catch {
     return [];
   }

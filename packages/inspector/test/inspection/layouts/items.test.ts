@@ -107,11 +107,11 @@ test("a lock lists its first 500 waiters and counts the rest", () => {
 
 test("refresh() recomputes only the items whose znodes have changed", () => {
   const tree = new FakeTree({ "/locks/a/x-lock-0000000000": "anna", "/locks/b/x-lock-0000000000": "boris" });
-  const asked: string[] = [];
+  const listed: string[] = [];
   const items = new Items({
     get: (path) => tree.get(path),
     children: (path) => {
-      asked.push(path);
+      listed.push(path);
       return tree.children(path);
     },
   });
@@ -119,7 +119,7 @@ test("refresh() recomputes only the items whose znodes have changed", () => {
   if (znode === undefined) throw new Error("there is no znode");
   items.changed({ type: "added", path: znode.path, node: znode });
   expect(items.refresh(0).map(({ item }) => item?.path)).toEqual(["/locks/a"]);
-  expect(new Set(asked)).toEqual(new Set(["/locks/a", "/locks/a/leases"]));
+  expect(new Set(listed)).toEqual(new Set(["/locks/a", "/locks/a/leases"]));
   items.changed({ type: "updated", path: znode.path, node: znode, before: znode });
   expect(items.refresh(0)).toEqual([]);
 });
