@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { expect, inject, test, vi } from "vitest";
 import { allAt } from "../support/lock-line.ts";
 
-test("the README's lock example runs as written", async () => {
+test("examples/exclusive-job writes a report under the lock, and releases the lock", async () => {
   const { connectString } = inject("zookeeper");
   const chroot = `/examples-${process.pid}`;
   await using client = await connect(connectString);

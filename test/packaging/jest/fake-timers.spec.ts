@@ -37,7 +37,7 @@ describe.each(["import", "connect()", "acquire()"])("with fake timers installed 
   test("the client keeps its session and its lease while time advances by hours, and after the timers are restored", async () => {
     const { id } = client.session;
     const lease = await new quorate.Mutex(client, "/lock").acquire();
-    const steps = [
+    const steps: (() => unknown)[] = [
       () => jest.advanceTimersByTime(hourMs),
       () => jest.advanceTimersByTimeAsync(hourMs),
       () => jest.runAllTimers(),
