@@ -97,7 +97,7 @@ describe("terms() when the create fails", () => {
   it("retries after 500 ms on a transient error", async () => {
     const next = watched(latch().terms().next());
     await turns();
-    await driver.session.refuse(ErrorCode.QUOTA_EXCEEDED);
+    await driver.session.respondWithError(ErrorCode.QUOTA_EXCEEDED);
     await driver.session.serve();
     expect(next.state).toBe("pending");
     expect(driver.tree.children("/l")).toEqual([]);
@@ -111,7 +111,7 @@ describe("terms() when the create fails", () => {
   it("rejects on a permanent error", async () => {
     const next = rejection(latch().terms().next());
     await turns();
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     await driver.session.serve();
     expect(await next).toMatchObject({ code: "NO_AUTH" });
   });
@@ -120,7 +120,7 @@ describe("terms() when the create fails", () => {
     const terms = latch().terms();
     const next = terms.next();
     await turns();
-    await driver.session.refuse(ErrorCode.QUOTA_EXCEEDED);
+    await driver.session.respondWithError(ErrorCode.QUOTA_EXCEEDED);
     await driver.session.serve();
     await terms.return?.();
     expect(await next).toEqual({ done: true, value: undefined });

@@ -101,9 +101,9 @@ describe("terms() after a failed request", () => {
   it("deletes the znode and rejoins after 500 ms if the listing fails", async () => {
     const next = watched(latch.terms().next());
     await driver.session.serve(1);
-    await driver.session.refuse(ErrorCode.RUNTIME_INCONSISTENCY);
+    await driver.session.respondWithError(ErrorCode.RUNTIME_INCONSISTENCY);
     // The first listing may have preceded the create, so the latch lists once more.
-    await driver.session.refuse(ErrorCode.RUNTIME_INCONSISTENCY);
+    await driver.session.respondWithError(ErrorCode.RUNTIME_INCONSISTENCY);
     await driver.session.serve();
     expect([next.state, contenderNames()]).toEqual(["pending", []]);
     await vi.advanceTimersByTimeAsync(500);
@@ -114,7 +114,7 @@ describe("terms() after a failed request", () => {
   it("finds its znode and leads if the response to the create was lost", async () => {
     const next = watched(latch.terms().next());
     await turns();
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.connect();
     await vi.advanceTimersByTimeAsync(1_000);
     await driver.session.serve();
@@ -231,7 +231,7 @@ describe("proclaim()", () => {
         { op: "setData", path: "/l", version: -1 },
       ],
     });
-    await driver.session.answer({ results: [{ op: "check" }, { op: "setData", stat: {} }] });
+    await driver.session.respond({ results: [{ op: "check" }, { op: "setData", stat: {} }] });
     await proclaiming;
   });
 

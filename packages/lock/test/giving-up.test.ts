@@ -117,7 +117,7 @@ describe("a cancelled acquire()", () => {
     controller.abort();
     await vi.advanceTimersByTimeAsync(500);
     await waiting;
-    await a.session.loseAnswers();
+    await a.session.loseResponses();
     expect(tree.children("/l")).toHaveLength(1);
     await a.session.connect();
     await vi.advanceTimersByTimeAsync(200);

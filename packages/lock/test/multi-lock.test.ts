@@ -43,9 +43,9 @@ describe("MultiLock", () => {
   it("acquire() rejects with the original error if the cleanup fails too", async () => {
     const failing = rejection(new MultiLock(a.client, ["/x", "/y"]).acquire());
     await a.session.serve(2);
-    await a.session.refuse(-102);
+    await a.session.respondWithError(-102);
     await a.session.serve(1);
-    await a.session.refuse(-8);
+    await a.session.respondWithError(-8);
     await serveAll(a);
     expect(await failing).toMatchObject({ code: "NO_AUTH" });
   });

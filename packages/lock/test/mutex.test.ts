@@ -216,7 +216,7 @@ describe("acquire()", () => {
     await leaving;
     expect(c.session.open.map(({ operation }) => operation.op)).toEqual(["getChildren"]);
     c.session.takeLog();
-    const listed = c.session.answer({ children: tree.children("/l") });
+    const listed = c.session.respond({ children: tree.children("/l") });
     const [, mine] = tree.children("/l");
     tree.delete(`/l/${mine}`);
     await listed;
@@ -298,7 +298,7 @@ describe("acquire()", () => {
     const acquiring = watched(mutexOf(a).acquire());
     for (let round = 0; round < 40 && acquiring.state === "pending"; round++) {
       await turns();
-      if (round % 2 === 0) await a.session.loseAnswers();
+      if (round % 2 === 0) await a.session.loseResponses();
       else await a.session.serve(1);
       await a.session.connect();
       await vi.advanceTimersByTimeAsync(100);
@@ -348,14 +348,14 @@ describe("acquire()", () => {
   it("rejects with the server's error and leaves no znode", async () => {
     const acquiring = rejection(mutexOf(a).acquire());
     await turns();
-    await a.session.refuse(-102);
+    await a.session.respondWithError(-102);
     await a.session.serve();
     expect(await acquiring).toMatchObject({ code: "NO_AUTH" });
     // The create succeeds, but the listing is denied.
     const listing = rejection(mutexOf(a).acquire());
     await a.session.serve(1);
-    await a.session.refuse(-102);
-    await a.session.refuse(-102);
+    await a.session.respondWithError(-102);
+    await a.session.respondWithError(-102);
     await a.session.serve();
     expect(await listing).toMatchObject({ code: "NO_AUTH", op: "children" });
     expect(tree.children("/l")).toEqual([]);

@@ -69,7 +69,7 @@ describe("Semaphore", () => {
   it("acquire() deletes its permits and rejects with the server's error if one create fails", async () => {
     const failing = rejection(semaphoreOf(a).acquire({ permits: 2 }));
     await a.session.serve(4);
-    await a.session.refuse(-102);
+    await a.session.respondWithError(-102);
     await serveAll(a);
     expect(await failing).toMatchObject({ code: "NO_AUTH" });
     expect([...tree.children("/s/leases"), ...tree.children("/s/locks")]).toEqual([]);

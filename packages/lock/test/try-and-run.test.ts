@@ -77,7 +77,7 @@ describe("run()", () => {
       }),
     );
     await a.session.serve(2);
-    await a.session.refuse(-102);
+    await a.session.respondWithError(-102);
     expect((await running).message).toBe("callback failed");
   });
 

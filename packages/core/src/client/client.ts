@@ -65,12 +65,16 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   readonly #watches: WatchHub;
   readonly #aclPoller = new AclPoller();
   readonly #state = new LatestValue<ConnectionState>("connecting");
+  /** Open while the client is connected. Calls wait here across reconnects and new sessions. */
   readonly #gate = new Gate();
   readonly #attempts = new Map<string, ConnectAttempt>();
   readonly #servers: Servers;
+  /** Stops background work when the client closes. */
   readonly #stop = new AbortController();
   #credentials: DriverOptions["credentials"];
+  /** The current session, which may still be opening. */
   #core: SessionCore;
+  /** The latest session that has connected. */
   #session: Session | undefined;
   #settleClosed: (reason: Error | undefined) => void = () => {};
 
@@ -93,21 +97,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     });
     traceState(this, this.state, undefined);
     this.#core = this.#openSession();
-    if (target.service !== undefined) {
-      const failed = (server: string, cause: Error): void => this.#recordFailedAttempt(server, cause);
-      void followService({ client: this, servers: this.#servers, core: () => this.#core, failed }, this.#stop.signal);
-    }
-    if (options.followEnsemble) {
-      void new EnsembleFollower({
-        options,
-        executor: this.executor,
-        watches: this.#watches,
-        servers: this.#servers,
-        core: () => this.#core,
-        createProbe: (server, probeOptions) => new Client({ servers: [server], chroot: "" }, probeOptions),
-        executorOf: (client) => client.executor,
-      }).run(this.#stop.signal);
-    }
+    this.#startServerDiscovery();
   }
 
   /** The current state of the connection. */
@@ -366,6 +356,26 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       },
     );
     return core;
+  }
+
+  /** Keeps the server list up to date, from DNS SRV records or the ensemble's configuration. */
+  #startServerDiscovery(): void {
+    const options = this.#options;
+    if (this.#servers.service !== undefined) {
+      const failed = (server: string, cause: Error): void => this.#recordFailedAttempt(server, cause);
+      void followService({ client: this, servers: this.#servers, core: () => this.#core, failed }, this.#stop.signal);
+    }
+    if (options.followEnsemble) {
+      void new EnsembleFollower({
+        options,
+        executor: this.executor,
+        watches: this.#watches,
+        servers: this.#servers,
+        core: () => this.#core,
+        createProbe: (server, probeOptions) => new Client({ servers: [server], chroot: "" }, probeOptions),
+        executorOf: (client) => client.executor,
+      }).run(this.#stop.signal);
+    }
   }
 
   #recordFailedAttempt(server: string, cause: Error): void {

@@ -12,7 +12,7 @@ it("watch() applies the chroot, and yields resync after a reconnect and after a 
   const { client, driver } = await openClient({ servers: "zk/app" });
   const watch = client.watch("/a");
   expect(driver.session.log).toEqual(["addWatch /app/a"]);
-  await driver.session.answer({ err: 0 });
+  await driver.session.respond({ err: 0 });
   const events = watch[Symbol.asyncIterator]();
   await driver.session.fireWatch("created", "/app/a");
   expect((await events.next()).value).toMatchObject({ type: "created", path: "/a" });
@@ -22,7 +22,7 @@ it("watch() applies the chroot, and yields resync after a reconnect and after a 
   await driver.session.expire();
   await driver.session.connect();
   expect(driver.session.log).toEqual(["addWatch /app/a"]);
-  await driver.session.answer({ err: 0 });
+  await driver.session.respond({ err: 0 });
   expect((await events.next()).value).toEqual({ type: "resync", path: "/a" });
   const waiting = watched(events.next());
   await client.close();
@@ -32,7 +32,7 @@ it("watch() applies the chroot, and yields resync after a reconnect and after a 
 it("watch() yields resync when a read-only session moves to the quorum and gets a new id", async () => {
   const { client, driver } = await openClient({ info: { readOnly: true } });
   const watch = client.watch("/a");
-  await driver.session.answer({ err: 0 });
+  await driver.session.respond({ err: 0 });
   await watch.ready;
   const events = watch[Symbol.asyncIterator]();
   const { id } = client.session;

@@ -39,7 +39,7 @@ describe("the quorate:operation channel", () => {
     const { client, driver } = opened;
     const reading = client.get("/a");
     expect(driver.session.log).toEqual(["getData /app/a"]);
-    await driver.session.answer({ data: Buffer.from("secret"), stat: stat({ czxid: 1 }) });
+    await driver.session.respond({ data: Buffer.from("secret"), stat: stat({ czxid: 1 }) });
     expect((await reading).data).toEqual(Buffer.from("secret"));
     expect(calls.map(([event]) => event)).toEqual(["start", "end", "asyncStart", "asyncEnd"]);
     expect(calls[0]?.[1]).toEqual({ op: "getData", path: "/app/a" });
@@ -49,7 +49,7 @@ describe("the quorate:operation channel", () => {
   it("publishes an error, which the caller still receives", async () => {
     const { client, driver } = opened;
     const reading = rejection(client.get("/a"));
-    await driver.session.refuse(ErrorCode.NO_NODE);
+    await driver.session.respondWithError(ErrorCode.NO_NODE);
     const error = await reading;
     expect(error).toMatchObject({ code: "NO_NODE", path: "/a" });
     expect(calls.find(([event]) => event === "error")?.[1]).toMatchObject({ op: "getData", error });
@@ -58,7 +58,7 @@ describe("the quorate:operation channel", () => {
   it("publishes nothing after the subscriber has unsubscribed", async () => {
     operations.unsubscribe(subscribers);
     const reading = opened.client.whoAmI();
-    await opened.driver.session.answer({ clientInfo: [] });
+    await opened.driver.session.respond({ clientInfo: [] });
     expect([await reading, calls]).toEqual([[], []]);
   });
 });

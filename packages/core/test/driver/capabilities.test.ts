@@ -31,7 +31,7 @@ afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
 });
 
-const asked: readonly (readonly [Capability, (client: Client) => Promise<unknown>])[] = [
+const calls: readonly (readonly [Capability, (client: Client) => Promise<unknown>])[] = [
   ["transactions", (client) => client.transaction().check("/a").commit()],
   ["create-acl", (client) => client.create("/a", "", { acl: creatorAcl })],
   ["null-data", (client) => client.create("/a", null)],
@@ -46,11 +46,11 @@ const asked: readonly (readonly [Capability, (client: Client) => Promise<unknown
 ];
 
 describe("a driver with limited capabilities", () => {
-  it.each(asked)(
+  it.each(calls)(
     "without %s: the call rejects immediately, suggests the default driver and sends nothing",
-    async (name, ask) => {
+    async (name, call) => {
       const { client, driver } = await limitedClient();
-      const failure: unknown = await ask(client).catch((error: unknown) => error);
+      const failure: unknown = await call(client).catch((error: unknown) => error);
       expect(failure).toBeInstanceOf(UnsupportedError);
       expect(failure).toMatchObject({ code: "UNSUPPORTED", capability: name, retryable: false });
       expect((failure as Error).message).toContain("the fake driver");
@@ -59,13 +59,13 @@ describe("a driver with limited capabilities", () => {
     },
   );
 
-  it.each(asked)("with %s: the request is sent", async (name, ask) => {
+  it.each(calls)("with %s: the request is sent", async (name, call) => {
     const { client, driver } = await limitedClient(name);
-    const asking = ask(client);
+    const calling = call(client);
     await turns();
     expect(driver.session.open).toHaveLength(1);
     driver.session.open[0]?.reject(new UnsupportedError("enough"));
-    await expect(asking).rejects.toThrow("enough");
+    await expect(calling).rejects.toThrow("enough");
   });
 
   it("an unsupported call rejects without waiting for a connection", async () => {

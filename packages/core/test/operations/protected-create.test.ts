@@ -48,7 +48,7 @@ describe("a protected create", () => {
     const { client, driver } = opened;
     driver.tree.create("/l/_c_other-n-", 3, 9n);
     const creating = (whose === "client" ? client : client.session).create("/l/n-", null, options);
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.connect();
     const created = await finish(creating);
     expect(created).toMatchObject({ path: `/l/${name}0000000001`, stat: { ephemeralOwner: 1n } });
@@ -76,7 +76,7 @@ describe("a protected create", () => {
     const { client, driver } = opened;
     const creating = client.create("/l/n-", null, options);
     await turns();
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.expire();
     await driver.session.connect();
     expect(await finish(creating)).toMatchObject({ path: `/l/${name}0000000001`, stat: { ephemeralOwner: 2n } });
@@ -88,7 +88,7 @@ describe("a protected create", () => {
     const { client, driver } = opened;
     const creating = watched(client.create("/l/n-", null, options));
     await turns();
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.expire();
     await driver.session.connect();
     await pause();
@@ -103,7 +103,7 @@ describe("a protected create", () => {
     const { client, driver } = opened;
     const creating = client.create("/l/n-", null, { mode: "persistent-sequential", protected: true });
     await turns();
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.expire();
     await driver.session.connect();
     expect((await finish(creating)).path).toBe(`/l/${name}0000000000`);
@@ -125,7 +125,7 @@ describe("a protected create", () => {
     for (let loss = 0; loss < 20; loss++) {
       await pause();
       if (loss % 2 === 0) await driver.session.disconnect();
-      else await driver.session.loseAnswers();
+      else await driver.session.loseResponses();
       await driver.session.connect();
     }
     await finish(creating.promise);
@@ -135,7 +135,7 @@ describe("a protected create", () => {
   it("on a session rejects when that session expires", async () => {
     const { client, driver } = opened;
     const creating = rejection(client.session.create("/l/n-", null, options));
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.expire();
     await pause();
     expect(await creating).toMatchObject({ code: "SESSION_EXPIRED", op: "sync" });
@@ -162,7 +162,7 @@ describe("a protected create", () => {
   it("rejects with the server's error", async () => {
     const { client, driver } = opened;
     const creating = rejection(client.create("/l/n-", null, options));
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await creating).toMatchObject({ code: "NO_AUTH", op: "create" });
   });
 

@@ -68,7 +68,7 @@ describe("a request", () => {
     await vi.advanceTimersByTimeAsync(1_000);
     expect([result.state, driver.session.log]).toEqual(["pending", []]);
     await driver.session.connect();
-    await driver.session.answer(znode);
+    await driver.session.respond(znode);
     expect(await result.promise).toBe(znode);
   });
 
@@ -109,7 +109,7 @@ describe("a request", () => {
     expect(forever.state).toBe("pending");
     await driver.session.connect();
     expect(driver.session.log).toHaveLength(1);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await rejection(forever.promise)).toMatchObject({ code: "NO_AUTH" });
   });
 
@@ -117,7 +117,7 @@ describe("a request", () => {
     await opened.client.close();
     opened = await openClient({ operationTimeoutMs: 500, retry: { minDelayMs: 450 } });
     const { client, driver } = opened;
-    driver.session.refuseQuietly();
+    driver.session.disconnectSilently();
     const read = rejection(client.get("/a"));
     await driver.session.disconnect();
     await vi.advanceTimersByTimeAsync(500);
@@ -138,7 +138,7 @@ describe.each(reads)("the read %s", (op, call) => {
     await driver.session.connect();
     await pause();
     expect(driver.sessions.map(({ log }) => log.length)).toEqual([2, 1]);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await rejection(result.promise)).toMatchObject({ code: "NO_AUTH", op });
   });
 });
@@ -167,20 +167,20 @@ describe.each(writes)("the write %s", (op, call) => {
   it("is sent in the next session if the server rejected it with SESSION_EXPIRED", async () => {
     const { client, driver } = opened;
     const [result, pinned] = [watched(call(client)), rejection(call(client.session))];
-    await driver.session.refuse(ErrorCode.SESSION_EXPIRED);
-    await driver.session.refuse(ErrorCode.SESSION_EXPIRED);
+    await driver.session.respondWithError(ErrorCode.SESSION_EXPIRED);
+    await driver.session.respondWithError(ErrorCode.SESSION_EXPIRED);
     expect(await pinned).toMatchObject({ code: "SESSION_EXPIRED", outcome: "not-applied", op });
     await driver.session.expire();
     await driver.session.connect();
     await pause();
     expect(driver.session.log).toHaveLength(1);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await rejection(result.promise)).toMatchObject({ code: "NO_AUTH" });
   });
 
   it("is sent exactly once if the first attempt had no connection", async () => {
     const { client, driver } = opened;
-    driver.session.refuseQuietly();
+    driver.session.disconnectSilently();
     const result = watched(call(client));
     await driver.session.disconnect();
     await pause();
@@ -188,7 +188,7 @@ describe.each(writes)("the write %s", (op, call) => {
     await driver.session.connect();
     await pause();
     expect(driver.session.log).toHaveLength(1);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     await rejection(result.promise);
   });
 });
@@ -204,7 +204,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     await pause();
     // The check follows a quorum sync.
     expect(driver.session.log.slice(1)).toEqual(["multi", "exists /a"]);
-    await driver.session.refuse(ErrorCode.NO_NODE);
+    await driver.session.respondWithError(ErrorCode.NO_NODE);
     return { result };
   }
 
@@ -217,12 +217,12 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     for (const code of [undefined, ErrorCode.BAD_VERSION]) {
       driver.session.takeLog();
       const { result } = await loseResponse();
-      await driver.session.answer({ stat: untouched });
+      await driver.session.respond({ stat: untouched });
       await pause();
       expect(driver.session.log).toHaveLength(4);
       expect(driver.session.log[3]).toBe(driver.session.log[0]);
-      if (code === undefined) await driver.session.answer({ stat: untouched });
-      else await driver.session.refuse(code);
+      if (code === undefined) await driver.session.respond({ stat: untouched });
+      else await driver.session.respondWithError(code);
       if (code === undefined) await result;
       else expect(await rejection(result)).toMatchObject({ code: "BAD_VERSION", op, path: "/a" });
     }
@@ -233,7 +233,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     ["may have been recreated", { ...untouched, czxid: 11n }],
   ])("rejects with an unknown outcome after a lost response if the znode %s", async (_, seen) => {
     const { result } = await loseResponse();
-    await opened.driver.session.answer({ stat: seen });
+    await opened.driver.session.respond({ stat: seen });
     expect(await rejection(result)).toMatchObject(unknown);
     expect(opened.driver.session.log).toHaveLength(3);
   });
@@ -242,7 +242,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
     "is not retried if the check of the znode fails with %i",
     async (code) => {
       const { result } = await loseResponse();
-      await opened.driver.session.refuse(code);
+      await opened.driver.session.respondWithError(code);
       expect(await rejection(result)).toMatchObject(unknown);
       expect(opened.driver.session.log).toHaveLength(3);
     },
@@ -277,7 +277,7 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
   it("rejects with the server's error if no response was lost", async () => {
     const { client, driver } = opened;
     const result = rejection(call(client));
-    await driver.session.refuse(ErrorCode.BAD_VERSION);
+    await driver.session.respondWithError(ErrorCode.BAD_VERSION);
     expect(await result).toMatchObject({ code: "BAD_VERSION", op, path: "/a" });
   });
 
@@ -314,13 +314,13 @@ describe.each(checkedWrites)("%s with a version", (op, call) => {
 
   it("is sent in the next session if it was never sent in the first", async () => {
     const { client, driver } = opened;
-    driver.session.refuseQuietly();
+    driver.session.disconnectSilently();
     const result = watched(call(client));
     await driver.session.disconnect();
     await driver.session.expire();
     await driver.session.connect();
     await pause();
-    await driver.session.answer({ stat: stat({ czxid: 1 }) });
+    await driver.session.respond({ stat: stat({ czxid: 1 }) });
     await result.promise;
   });
 });
@@ -329,10 +329,10 @@ describe("a transient server error", () => {
   it.each([ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP])("%i is retried, even for a write", async (code) => {
     const { client, driver } = opened;
     const result = watched(client.set("/a", "x"));
-    await driver.session.refuse(code);
+    await driver.session.respondWithError(code);
     await pause();
     expect(driver.session.log).toHaveLength(2);
-    await driver.session.answer({ stat: stat({ czxid: 1 }) });
+    await driver.session.respond({ stat: stat({ czxid: 1 }) });
     await result.promise;
   });
 
@@ -340,7 +340,7 @@ describe("a transient server error", () => {
     const { client, driver } = opened;
     const result = watched(client.set("/a", "x"));
     for (let attempt = 0; attempt <= 8; attempt++) {
-      await driver.session.refuse(ErrorCode.SESSION_MOVED);
+      await driver.session.respondWithError(ErrorCode.SESSION_MOVED);
       await vi.advanceTimersByTimeAsync(1_000);
     }
     expect(await rejection(result.promise)).toMatchObject({ code: "SESSION_MOVED", op: "set", path: "/a" });
@@ -398,7 +398,7 @@ describe("a timeout or an abort", () => {
 
   it("after an attempt that had no connection reports not-applied", async () => {
     const { client, driver } = opened;
-    driver.session.refuseQuietly();
+    driver.session.disconnectSilently();
     const result = rejection(client.set("/a", "x", { timeoutMs: 200 }));
     await driver.session.disconnect();
     await vi.advanceTimersByTimeAsync(200);
@@ -429,7 +429,7 @@ describe("a timeout or an abort", () => {
         ({ outcome }: { readonly outcome: string }) => outcome,
       );
       await turns();
-      void driver.session.answer({ stat: stat({ czxid: 1 }) });
+      void driver.session.respond({ stat: stat({ czxid: 1 }) });
       for (let turn = 0; turn < delay; turn++) await Promise.resolve();
       controller.abort();
       expect(await result).not.toBe("not-applied");
@@ -464,10 +464,10 @@ describe("with a chroot", () => {
     opened = await openClient({ servers: "zk/app/x" });
     const { client, driver } = opened;
     const created = client.create("/a/b", null, { mode: "persistent-sequential" });
-    await driver.session.answer({ path: "/app/x/a/b0000000001", stat: stat({ czxid: 1 }) });
+    await driver.session.respond({ path: "/app/x/a/b0000000001", stat: stat({ czxid: 1 }) });
     expect((await created).path).toBe("/a/b0000000001");
     const ephemerals = client.ephemerals();
-    await driver.session.answer({ ephemerals: ["/app/x/a", "/app/x/b"] });
+    await driver.session.respond({ ephemerals: ["/app/x/a", "/app/x/b"] });
     expect(await ephemerals).toEqual(["/a", "/b"]);
     const results = [
       rejection(client.get("/a")),
@@ -475,8 +475,8 @@ describe("with a chroot", () => {
       rejection(client.set("/d", "x")),
       rejection(client.delete("/")),
     ];
-    await driver.session.refuse(ErrorCode.NO_NODE);
-    await driver.session.refuse(ErrorCode.BAD_VERSION, 1);
+    await driver.session.respondWithError(ErrorCode.NO_NODE);
+    await driver.session.respondWithError(ErrorCode.BAD_VERSION, 1);
     await driver.session.disconnect();
     const errors = await Promise.all(results);
     expect(errors).toMatchObject([

@@ -46,7 +46,7 @@ describe("a transaction", () => {
       },
     ]);
     const [first, second] = [stat({ czxid: 1 }), stat({ czxid: 2 })];
-    await driver.session.answer({
+    await driver.session.respond({
       results: [
         { op: "check" },
         { op: "create", path: "/app/b" },
@@ -78,7 +78,7 @@ describe("a transaction", () => {
     const first = rejection(transaction.commit());
     expect(await rejection(transaction.commit())).toMatchObject({ code: "INVALID_ARGUMENT", op: "transaction" });
     expect(opened.driver.session.log).toEqual(["multi"]);
-    await opened.driver.session.refuse(ErrorCode.NO_NODE, 0);
+    await opened.driver.session.respondWithError(ErrorCode.NO_NODE, 0);
     expect(await first).toMatchObject({ code: "NO_NODE", index: 0 });
   });
 
@@ -101,14 +101,14 @@ describe("reconfiguration", () => {
       newMembers: null,
       curConfigId: 0x10n,
     });
-    await driver.session.answer({ data: Buffer.from("server.4=..."), stat: stat({ czxid: 1 }) });
+    await driver.session.respond({ data: Buffer.from("server.4=..."), stat: stat({ czxid: 1 }) });
     expect(await changing).toEqual({ text: "server.4=...", stat: stat({ czxid: 1 }) });
   });
 
   it("ensembleConfig() ignores the chroot", async () => {
     const { client, driver } = opened;
     const reading = client.ensembleConfig();
-    await driver.session.answer({ data: null, stat: stat({ czxid: 1 }) });
+    await driver.session.respond({ data: null, stat: stat({ czxid: 1 }) });
     expect((await reading).text).toBe("");
     expect(driver.session.log).toEqual(["getData /zookeeper/config"]);
   });

@@ -33,7 +33,7 @@ describe("batched creates and deletes from one tick", () => {
       { op: "delete" },
       { op: "create", path: "/app/c/l-6" },
     ];
-    await opened.driver.session.answer({ results, zxid: 7n });
+    await opened.driver.session.respond({ results, zxid: 7n });
     expect(await creating).toEqual({ path: "/a/l-5", stat: createdStat });
     expect(await deleting).toBeUndefined();
     const { id } = opened.client.session;
@@ -44,41 +44,41 @@ describe("batched creates and deletes from one tick", () => {
     const creating = [operations().create("/a/l-"), operations().create("/b/l-")];
     await turns();
     const results = ["/app/a/l-", "/app/b/l-"].map((path) => ({ op: "create", path }));
-    await opened.driver.session.answer({ results });
+    await opened.driver.session.respond({ results });
     expect(inFlight()).toEqual(["exists", "exists"]);
-    for (const czxid of [3, 4]) await opened.driver.session.answer({ stat: stat({ czxid }) });
+    for (const czxid of [3, 4]) await opened.driver.session.respond({ stat: stat({ czxid }) });
     expect((await Promise.all(creating)).map(({ stat: { czxid } }) => czxid)).toEqual([3n, 4n]);
   });
 
   it("are sent as a plain request if there is only one, before any later request", async () => {
-    const asked = [operations().create("/a/l-", null, { mode }), operations().children("/a")];
+    const calls = [operations().create("/a/l-", null, { mode }), operations().children("/a")];
     await turns();
     expect(inFlight()).toEqual(["create2", "getChildren"]);
-    await opened.driver.session.answer({ path: "/app/a/l-1", stat: stat({ czxid: 1 }) });
-    await opened.driver.session.answer({ children: [] });
-    await Promise.all(asked);
+    await opened.driver.session.respond({ path: "/app/a/l-1", stat: stat({ czxid: 1 }) });
+    await opened.driver.session.respond({ children: [] });
+    await Promise.all(calls);
   });
 
   it("put siblings in separate transactions, so that their czxids differ", async () => {
     const paths = ["/a/l-", "/b/l-", "/a/l-", "/b/l-"];
-    const asked = paths.map((path) => operations().create(path, null, { mode }));
+    const calls = paths.map((path) => operations().create(path, null, { mode }));
     await turns();
     expect(inFlight()).toEqual([
       ["create2 /app/a/l-", "create2 /app/b/l-"],
       ["create2 /app/a/l-", "create2 /app/b/l-"],
     ]);
     await opened.client.close();
-    await Promise.allSettled(asked);
+    await Promise.allSettled(calls);
   });
 
   it("are resent individually if the transaction fails, and each gets its own result or error", async () => {
     const deleting = operations().delete("/a");
     const failing = rejection(operations().delete("/b"));
     await turns();
-    await opened.driver.session.refuse(ErrorCode.NO_AUTH, 1);
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH, 1);
     expect(inFlight()).toEqual(["delete", "delete"]);
-    await opened.driver.session.answer();
-    await opened.driver.session.refuse(ErrorCode.NO_AUTH);
+    await opened.driver.session.respond();
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
     await deleting;
     expect(await failing).toMatchObject({ code: "NO_AUTH", op: "delete", path: "/b", index: undefined });
   });
@@ -117,12 +117,12 @@ describe("children() calls inside gather()", () => {
     const [listing, failing] = listsOf(["/a", "/b"]);
     expect(inFlight()).toEqual(["delete", "multiRead"]);
     const failure = rejection(failing as Promise<unknown>);
-    await opened.driver.session.answer();
+    await opened.driver.session.respond();
     const results = [
       { op: "getChildren", children: ["l-2"] },
       { op: "error", err: ErrorCode.NO_AUTH },
     ];
-    await opened.driver.session.answer({ results });
+    await opened.driver.session.respond({ results });
     await deleting;
     expect(await listing).toEqual(["l-2"]);
     expect(await failure).toMatchObject({ code: "NO_AUTH", op: "children", path: "/b" });
@@ -134,7 +134,7 @@ describe("children() calls inside gather()", () => {
     await opened.driver.session.connect();
     await vi.advanceTimersByTimeAsync(1_000);
     expect(inFlight()).toEqual(["getChildren", "getChildren"]);
-    for (const name of ["x", "y"]) await opened.driver.session.answer({ children: [name] });
+    for (const name of ["x", "y"]) await opened.driver.session.respond({ children: [name] });
     expect(await Promise.all(lists)).toEqual([["x"], ["y"]]);
   });
 

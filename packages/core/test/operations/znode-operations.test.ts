@@ -53,8 +53,8 @@ describe("an invalid argument", () => {
 it("exists() resolves with undefined for a missing znode", async () => {
   const { client, driver } = opened;
   const results = [client.exists("/a"), client.exists("/b")];
-  await driver.session.refuse(ErrorCode.NO_NODE);
-  await driver.session.answer({ stat: stat({ czxid: 7 }) });
+  await driver.session.respondWithError(ErrorCode.NO_NODE);
+  await driver.session.respond({ stat: stat({ czxid: 7 }) });
   expect(await Promise.all(results)).toEqual([undefined, stat({ czxid: 7 })]);
 });
 
@@ -68,8 +68,8 @@ describe("sync() with quorum", () => {
         { op: "multi", operations: [{ op: "delete", path: expect.stringMatching(/^\/a\/_sync_\w+\/x$/) }] },
         { op: "multi", operations: [{ op: "delete", path: expect.stringMatching(/^\/_sync_\w+\/x$/) }] },
       ]);
-      await driver.session.refuse(code);
-      await driver.session.refuse(code);
+      await driver.session.respondWithError(code);
+      await driver.session.respondWithError(code);
       await synced;
     },
   );
@@ -80,16 +80,16 @@ describe("sync() with quorum", () => {
     await driver.session.disconnect();
     await driver.session.connect();
     await vi.advanceTimersByTimeAsync(100);
-    await driver.session.refuse(ErrorCode.NO_NODE);
+    await driver.session.respondWithError(ErrorCode.NO_NODE);
     await synced;
     expect(driver.session.log).toHaveLength(2);
   });
 
   it("reports other server errors and timeouts as errors of sync()", async () => {
     const { client, driver } = opened;
-    const refused = rejection(client.sync("/a", { quorum: true }));
-    await driver.session.refuse(ErrorCode.NOT_READ_ONLY);
-    expect(await refused).toMatchObject({ code: "NOT_READ_ONLY", op: "sync", path: "/a" });
+    const failing = rejection(client.sync("/a", { quorum: true }));
+    await driver.session.respondWithError(ErrorCode.NOT_READ_ONLY);
+    expect(await failing).toMatchObject({ code: "NOT_READ_ONLY", op: "sync", path: "/a" });
     const late = rejection(client.sync("/a", { quorum: true, timeoutMs: 10 }));
     await vi.advanceTimersByTimeAsync(10);
     expect(await late).toMatchObject({ code: "TIMEOUT", op: "sync", path: "/a", outcome: "not-applied" });
@@ -118,7 +118,7 @@ describe("create() with parents", () => {
     const { client, driver } = opened;
     const created = client.create("/a/b", null, { parents: "container" });
     await driver.session.serve(1);
-    await driver.session.refuse(ErrorCode.UNIMPLEMENTED);
+    await driver.session.respondWithError(ErrorCode.UNIMPLEMENTED);
     await driver.session.serve();
     await created;
     expect(driver.session.log).toEqual(["create2 /a/b", "createContainer /a", "create2 /a", "create2 /a/b"]);
@@ -138,17 +138,17 @@ describe("create() with parents", () => {
     driver.tree.create("/a");
     const harmless = client.create("/a/b/c", null, { parents: true });
     await driver.session.serve(1);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     await driver.session.serve();
     await harmless;
     const result = rejection(client.create("/x/y", null, { parents: true }));
     await driver.session.serve(1);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     await driver.session.serve(1);
     expect(await result).toMatchObject({ code: "NO_AUTH", path: "/x" });
     const ephemeral = rejection(client.create("/e/f/g", null, { parents: true }));
     await driver.session.serve(2);
-    await driver.session.refuse(ErrorCode.NO_CHILDREN_FOR_EPHEMERALS);
+    await driver.session.respondWithError(ErrorCode.NO_CHILDREN_FOR_EPHEMERALS);
     expect(await ephemeral).toMatchObject({ code: "NO_CHILDREN_FOR_EPHEMERALS", path: "/e/f" });
   });
 
@@ -196,7 +196,7 @@ describe("delete() with recursive", () => {
     driver.session.takeLog();
     const versioned = rejection(client.delete("/a", { recursive: true, version: 4 }));
     await turns();
-    await driver.session.refuse(ErrorCode.BAD_VERSION);
+    await driver.session.respondWithError(ErrorCode.BAD_VERSION);
     expect(await versioned).toMatchObject({ code: "BAD_VERSION", op: "delete" });
     expect(driver.session.log).toEqual(["delete /a"]);
   });
@@ -236,6 +236,6 @@ it("a signal that many concurrent calls share causes no listener leak warning", 
 it("ephemerals() omits siblings that share the prefix as a string", async () => {
   const { client, driver } = opened;
   const found = client.ephemerals("/a");
-  await driver.session.answer({ ephemerals: ["/a", "/a/b", "/ab", "/a-1/c"] });
+  await driver.session.respond({ ephemerals: ["/a", "/a/b", "/ab", "/a-1/c"] });
   expect(await found).toEqual(["/a", "/a/b"]);
 });

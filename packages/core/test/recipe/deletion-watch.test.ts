@@ -69,7 +69,7 @@ describe("DeletionWatch", () => {
 
   it("sets the watch again after a delay if the server returns a transient error", async () => {
     watch();
-    await opened.driver.session.refuse(ErrorCode.THROTTLED_OP);
+    await opened.driver.session.respondWithError(ErrorCode.THROTTLED_OP);
     expect(opened.driver.session.log).toHaveLength(1);
     await vi.advanceTimersByTimeAsync(1_000);
     expect(opened.driver.session.log).toHaveLength(2);
@@ -93,7 +93,7 @@ describe("DeletionWatch", () => {
     const [unanswered, refused] = [watch("/b"), watch()];
     end(unanswered);
     await session.serve(1);
-    await session.refuse(ErrorCode.SESSION_MOVED);
+    await session.respondWithError(ErrorCode.SESSION_MOVED);
     end(refused);
     await session.serve();
     const lost = watch("/b");
@@ -126,7 +126,7 @@ describe("DeletionWatch without read permission on the znode", () => {
     const { session, tree } = opened.driver;
     tree.create("/app/b");
     for (const path of ["/a", "/a", "/b"]) watch(path);
-    for (let refused = 0; refused < 3; refused++) await session.refuse(ErrorCode.NO_AUTH);
+    for (let refused = 0; refused < 3; refused++) await session.respondWithError(ErrorCode.NO_AUTH);
     await session.serve();
     expect(session.takeLog().slice(3)).toEqual(["getChildren2 /app"]);
     tree.delete("/app/a");
@@ -140,7 +140,7 @@ describe("DeletionWatch without read permission on the znode", () => {
   it("removes the watch on the parent after the last waiter stops", async () => {
     const { session, tree } = opened.driver;
     const [stopped, abandoned] = [watch(), watch()];
-    for (let refused = 0; refused < 2; refused++) await session.refuse(ErrorCode.NO_AUTH);
+    for (let refused = 0; refused < 2; refused++) await session.respondWithError(ErrorCode.NO_AUTH);
     await session.serve();
     stopped.stop();
     expect(tree.watched).not.toEqual([]);
@@ -155,7 +155,7 @@ describe("DeletionWatch without read permission on the znode", () => {
     await session.serve();
     session.acknowledgedAt = performance.now() + 60_000;
     await vi.advanceTimersByTimeAsync(35_000);
-    await session.refuse(ErrorCode.NO_AUTH);
+    await session.respondWithError(ErrorCode.NO_AUTH);
     await session.serve();
     expect(session.takeLog()).toEqual(["getData /app/a", "getData /app/a", "getChildren2 /app"]);
     opened.driver.tree.delete("/app/a");
@@ -166,8 +166,8 @@ describe("DeletionWatch without read permission on the znode", () => {
   it("waitForDeletion() rejects with NoAuthError if the parent is unreadable too", async () => {
     const { session } = opened.driver;
     const waiting = watched(waitForDeletion(opened.client.session, "/a", undefined).done);
-    await session.refuse(ErrorCode.NO_AUTH);
-    await session.refuse(ErrorCode.NO_AUTH);
+    await session.respondWithError(ErrorCode.NO_AUTH);
+    await session.respondWithError(ErrorCode.NO_AUTH);
     expect(await rejection(waiting.promise)).toBeInstanceOf(NoAuthError);
   });
 
@@ -175,7 +175,7 @@ describe("DeletionWatch without read permission on the znode", () => {
     const { session, tree } = opened.driver;
     for (let index = 0; index < 2_000; index++) tree.create(`/app/n${index}`);
     watch();
-    await session.refuse(ErrorCode.NO_AUTH);
+    await session.respondWithError(ErrorCode.NO_AUTH);
     await session.serve();
     session.takeLog();
     tree.delete("/app/n0");

@@ -135,7 +135,7 @@ describe("EphemeralNode", () => {
     const setting = watched(node.set("2"));
     await driver.session.serve(2);
     expect(driver.session.open.map(({ operation }) => operation.op)).toEqual(["setData"]);
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     await driver.session.connect();
     // The client retries after a delay.
     await vi.advanceTimersByTimeAsync(1_000);
@@ -156,7 +156,7 @@ describe("EphemeralNode", () => {
     const node = await kept();
     const setting = rejection(node.set("2"));
     await driver.session.serve(2);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await setting).toMatchObject({ code: "NO_AUTH" });
     await driver.session.serve();
     expect([node.isPresent, tree().data("/n")]).toEqual([true, "1"]);
@@ -189,7 +189,7 @@ describe("EphemeralNode after session expiry", () => {
     tree().delete("/n");
     await driver.session.serve(2);
     expect(driver.session.open.map(({ operation }) => operation.op)).toEqual(["create2"]);
-    await driver.session.loseAnswers();
+    await driver.session.loseResponses();
     expect(tree().paths).toContain("/n");
     await nextSession({ nodeStays: true });
     expect(reasonOf(node)).toBe("present");
@@ -223,7 +223,7 @@ describe("EphemeralNode when the server rejects the create", () => {
   it("keep() retries after 500 ms on a transient error", async () => {
     const keeping = watched(EphemeralNode.keep(client, "/n"));
     await turns();
-    await driver.session.refuse(ErrorCode.QUOTA_EXCEEDED);
+    await driver.session.respondWithError(ErrorCode.QUOTA_EXCEEDED);
     await vi.advanceTimersByTimeAsync(499);
     expect([keeping.state, driver.session.open]).toEqual(["pending", []]);
     await vi.advanceTimersByTimeAsync(1);
@@ -234,7 +234,7 @@ describe("EphemeralNode when the server rejects the create", () => {
   it("keep() rejects without a retry on a permanent error", async () => {
     const keeping = rejection(EphemeralNode.keep(client, "/n"));
     await turns();
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await keeping).toMatchObject({ code: "NO_AUTH" });
     await vi.advanceTimersByTimeAsync(2_000);
     expect(driver.session.log).toEqual(["create2 /n"]);
@@ -245,7 +245,7 @@ describe("EphemeralNode when the server rejects the create", () => {
     tree().delete("/n");
     // Serve the exists request and the removal of its watch.
     await driver.session.serve(2);
-    await driver.session.refuse(ErrorCode.NO_AUTH);
+    await driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(node.state).toMatchObject({ kind: "absent", reason: "refused", error: { code: "NO_AUTH" } });
     await vi.advanceTimersByTimeAsync(500);
     await driver.session.serve();

@@ -237,7 +237,7 @@ describe("release()", () => {
     const lease = hold();
     const releasing = lease.release();
     await turns();
-    await opened.driver.session.loseAnswers();
+    await opened.driver.session.loseResponses();
     await opened.driver.session.connect();
     await opened.driver.session.serve();
     await releasing;
@@ -279,7 +279,7 @@ describe("release()", () => {
     const lease = hold();
     const releasing = rejection(lease.release());
     await turns();
-    await opened.driver.session.refuse(ErrorCode.NO_AUTH);
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect(await releasing).toMatchObject({ code: "NO_AUTH", path });
     await lease[Symbol.asyncDispose]();
     expect(logged).toEqual(["failed to release the lock /l"]);
@@ -292,7 +292,7 @@ describe("release()", () => {
     };
     const failing = rejection(work());
     await turns();
-    await opened.driver.session.refuse(ErrorCode.NO_AUTH);
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH);
     expect((await failing).message).toBe("callback failed");
     expectTypeOf<Lease>().toExtend<AsyncDisposable>();
     expectTypeOf<NodeLease>().toExtend<Lease>();
@@ -320,7 +320,7 @@ describe("a fenced transaction", () => {
         { op: "check", path: "/w", version: 2 },
       ],
     });
-    await opened.driver.session.answer({
+    await opened.driver.session.respond({
       results: [
         { op: "check" },
         { op: "setData", stat: undefined },
@@ -331,7 +331,7 @@ describe("a fenced transaction", () => {
     });
     expect((await committing).map(({ op }) => op)).toEqual(["set", "create", "delete", "check"]);
     const failing = rejection(lease.transaction().set("/x", "1").delete("/z").commit());
-    await opened.driver.session.refuse(ErrorCode.BAD_VERSION, 2);
+    await opened.driver.session.respondWithError(ErrorCode.BAD_VERSION, 2);
     expect(await failing).toMatchObject({ code: "BAD_VERSION", index: 1 });
     lease.assertHeld();
   });
@@ -339,7 +339,7 @@ describe("a fenced transaction", () => {
   it("rejects with LeaseLostError and aborts the signal if the holder's znode is missing", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
-    await opened.driver.session.refuse(ErrorCode.NO_NODE, 0);
+    await opened.driver.session.respondWithError(ErrorCode.NO_NODE, 0);
     const error = await failing;
     expect(error).toMatchObject({ code: "LEASE_LOST", reason: "node-deleted", cause: { code: "NO_NODE" } });
     expect(lease.signal.reason).toBe(error);
@@ -348,7 +348,7 @@ describe("a fenced transaction", () => {
   it("rejects without an index if the fence check fails with another error", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
-    await opened.driver.session.refuse(ErrorCode.NO_AUTH, 0);
+    await opened.driver.session.respondWithError(ErrorCode.NO_AUTH, 0);
     expect(await failing).toMatchObject({ code: "NO_AUTH", index: undefined });
     lease.assertHeld();
   });
@@ -356,7 +356,7 @@ describe("a fenced transaction", () => {
   it("rejects with NoNodeError and keeps the lease if the caller's own znode is missing", async () => {
     const lease = hold();
     const failing = rejection(lease.transaction().set("/x", "1").commit());
-    await opened.driver.session.refuse(ErrorCode.NO_NODE, 1);
+    await opened.driver.session.respondWithError(ErrorCode.NO_NODE, 1);
     expect(await failing).toMatchObject({ code: "NO_NODE", index: 0 });
     lease.assertHeld();
   });
@@ -366,7 +366,7 @@ describe("a fenced transaction", () => {
     const [early, late] = [lease.transaction().delete("/x"), lease.transaction().delete("/y")];
     const failing = rejection(early.commit());
     const releasing = lease.release();
-    await opened.driver.session.refuse(ErrorCode.NO_NODE, 0);
+    await opened.driver.session.respondWithError(ErrorCode.NO_NODE, 0);
     expect(await failing).toMatchObject({ code: "LEASE_LOST", reason: "released" });
     expect(lease.signal.aborted).toBe(false);
     await opened.driver.session.serve();

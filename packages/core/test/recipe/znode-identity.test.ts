@@ -40,7 +40,7 @@ describe("DeletionWatch", () => {
   it.each(["with", "without"])("reports a znode that was replaced during a disconnect, %s a czxid", async (given) => {
     const { session, tree } = opened.driver;
     const watch = new DeletionWatch(opened.client.session, given === "with" ? { path, czxid } : path, () => {});
-    await session.answer({ data: null, stat: stat({ czxid: Number(czxid) }) });
+    await session.respond({ data: null, stat: stat({ czxid: Number(czxid) }) });
     await session.disconnect();
     replace();
     await session.connect();

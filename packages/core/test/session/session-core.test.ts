@@ -65,7 +65,7 @@ describe("the local deadline", () => {
     const reply = core.request(sync);
     await vi.advanceTimersByTimeAsync(2_000);
     expect(core.validUntil).toBe(connectedAt + 6_000);
-    await session.answer();
+    await session.respond();
     await reply;
     // Sent at 1 s and acknowledged at 3 s: the server may count from 1 s.
     expect(core.validUntil).toBe(connectedAt + 7_000);
@@ -101,7 +101,7 @@ describe("the local deadline", () => {
     for (let round = 0; round < 5; round++) {
       await vi.advanceTimersByTimeAsync(5_000);
       const reply = core.request(sync);
-      await session.answer();
+      await session.respond();
       await reply;
     }
     expect(endings).toEqual([]);
@@ -115,7 +115,7 @@ describe("the local deadline", () => {
     await vi.advanceTimersByTimeAsync(5_000);
     const reply = core.request(sync);
     // The event loop was blocked past the deadline. Its timer fires first; then the socket is read.
-    setTimeout(() => void session.answer(), 1_000);
+    setTimeout(() => void session.respond(), 1_000);
     await vi.advanceTimersByTimeAsync(1_000);
     await reply;
     await vi.advanceTimersByTimeAsync(1);
@@ -187,7 +187,7 @@ describe("after the machine has slept", () => {
     machine.sleep(4_000);
     await vi.advanceTimersByTimeAsync(300);
     const reply = core.request(sync);
-    await session.answer();
+    await session.respond();
     await reply;
     expect(core.validUntil).toBe(performance.now() + 6_000);
     await core.end(new ClosedError("done"), 2_000);
@@ -255,8 +255,8 @@ describe("the end of a session", () => {
     expect(core.signal.aborted).toBe(true);
     expect(core.connected).toBe(false);
     if (before === 0) expect(core.signal.reason).toBe(reason);
-    const refused = await rejection(core.request(sync));
-    expect(refused).toMatchObject({ op: "sync", outcome: "not-applied", cause: core.signal.reason });
+    const late = await rejection(core.request(sync));
+    expect(late).toMatchObject({ op: "sync", outcome: "not-applied", cause: core.signal.reason });
     if (waiting !== undefined) expect((await waiting).message).toBe((core.signal.reason as Error).message);
     expect(await rejection(core.whenConnected())).toMatchObject({ outcome: "not-applied" });
     const eventsBefore = events.length;

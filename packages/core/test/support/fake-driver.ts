@@ -18,7 +18,7 @@ import { turns } from "./turns.ts";
 import { type Listener, ZnodeTree } from "./znode-tree.ts";
 
 /** A request that the test has not responded to yet. */
-export interface Asked {
+export interface PendingRequest {
   readonly operation: Operation;
   readonly sentAt: number;
   resolve(reply: object): void;
@@ -60,7 +60,7 @@ export class FakeSession implements DriverSession {
   readonly id: bigint;
   readonly added: { readonly credential: Uint8Array; resolve(): void; reject(error: Error): void }[] = [];
   /** The pending requests, oldest first. */
-  readonly open: Asked[] = [];
+  readonly open: PendingRequest[] = [];
   /** Everything that was ever sent, as `op path`. */
   readonly log: string[] = [];
   servers: readonly ServerAddress[];
@@ -78,7 +78,7 @@ export class FakeSession implements DriverSession {
   readonly #events: DriverEvents;
   readonly #tree: ZnodeTree;
   readonly #onChange: Listener = (type, path) => {
-    if (this.#connected) this.#tell("watch", { type, path, zxid: -1n });
+    if (this.#connected) this.#emit("watch", { type, path, zxid: -1n });
     else this.#missed.push({ type, path, zxid: -1n });
   };
   /** Events to deliver on the next connect, when a real driver would restore its watches. */
@@ -95,8 +95,8 @@ export class FakeSession implements DriverSession {
     this.#tree = tree;
   }
 
-  request<Name extends OperationName>(asked: Operation<Name>): Promise<Reply<Name>> {
-    const operation = asked as Operation;
+  request<Name extends OperationName>(request: Operation<Name>): Promise<Reply<Name>> {
+    const operation = request as Operation;
     if (this.closedFor !== undefined) return Promise.reject(this.closedFor);
     if (!this.#connected) return Promise.reject(lossOf(operation, "not-applied"));
     this.log.push(`${operation.op} ${"path" in operation ? operation.path : ""}`.trim());
@@ -135,14 +135,14 @@ export class FakeSession implements DriverSession {
   async connect(info: Partial<Connected> = {}): Promise<void> {
     this.#connected = true;
     this.acknowledgedAt = performance.now();
-    this.#tell("connected", {
+    this.#emit("connected", {
       sessionId: this.id,
       negotiatedTimeoutMs: this.options.sessionTimeoutMs,
       server: this.servers[0] as ServerAddress,
       readOnly: false,
       ...info,
     });
-    for (const event of this.#missed.splice(0)) this.#tell("watch", event);
+    for (const event of this.#missed.splice(0)) this.#emit("watch", event);
     await turns();
   }
 
@@ -150,12 +150,12 @@ export class FakeSession implements DriverSession {
   async disconnect(cause: Error = new Error("broken")): Promise<void> {
     this.#connected = false;
     for (const { operation, reject } of this.open.splice(0)) reject(lossOf(operation, "unknown"));
-    this.#tell("disconnected", { cause });
+    this.#emit("disconnected", { cause });
     await turns();
   }
 
   /** Drops the connection without emitting `disconnected`, as if that event were still pending. */
-  refuseQuietly(): void {
+  disconnectSilently(): void {
     this.#connected = false;
   }
 
@@ -164,7 +164,7 @@ export class FakeSession implements DriverSession {
     const reason = new SessionExpiredError("expired");
     for (const { reject } of this.open.splice(0)) reject(reason);
     this.closedFor ??= reason;
-    this.#tell("expired");
+    this.#emit("expired");
     await turns();
   }
 
@@ -174,30 +174,30 @@ export class FakeSession implements DriverSession {
   }
 
   async failAuth(cause: QuorateError): Promise<void> {
-    this.#tell("authFailed", { cause });
+    this.#emit("authFailed", { cause });
     await turns();
   }
 
   async failAttempt(server: ServerAddress, cause: Error): Promise<void> {
-    this.#tell("attemptFailed", { server, cause });
+    this.#emit("attemptFailed", { server, cause });
     await turns();
   }
 
   async fireWatch(type: "created" | "deleted" | "dataChanged" | "childrenChanged", path: string): Promise<void> {
-    this.#tell("watch", { type, path, zxid: -1n });
+    this.#emit("watch", { type, path, zxid: -1n });
     await turns();
   }
 
   /** Responds to the oldest request. */
-  async answer(reply: object = {}): Promise<void> {
-    const asked = this.#take();
-    this.acknowledgedAt = asked.sentAt;
-    asked.resolve(reply);
+  async respond(reply: object = {}): Promise<void> {
+    const request = this.#take();
+    this.acknowledgedAt = request.sentAt;
+    request.resolve(reply);
     await turns();
   }
 
   /** Responds to the oldest request with a server error. */
-  async refuse(serverCode: number, index?: number): Promise<void> {
+  async respondWithError(serverCode: number, index?: number): Promise<void> {
     const { operation, sentAt, reject } = this.#take();
     this.acknowledgedAt = sentAt;
     const path = "path" in operation ? operation.path : undefined;
@@ -209,18 +209,18 @@ export class FakeSession implements DriverSession {
   async serve(count: number = Number.POSITIVE_INFINITY): Promise<void> {
     await turns();
     for (let served = 0; served < count && this.open.length > 0; served++) {
-      const { operation } = this.open[0] as Asked;
+      const { operation } = this.open[0] as PendingRequest;
       try {
-        await this.answer(this.#tree.apply(operation, this.id, this.#onChange));
+        await this.respond(this.#tree.apply(operation, this.id, this.#onChange));
       } catch (error) {
         if (!(error instanceof RequestError)) throw error;
-        await this.refuse(error.errorCode);
+        await this.respondWithError(error.errorCode);
       }
     }
   }
 
   /** Like `disconnect()`, but applies the pending requests first, so that only their responses are lost. */
-  async loseAnswers(): Promise<void> {
+  async loseResponses(): Promise<void> {
     for (const { operation } of this.open) {
       try {
         this.#tree.apply(operation, this.id, this.#onChange);
@@ -243,14 +243,14 @@ export class FakeSession implements DriverSession {
     return this.log.splice(0);
   }
 
-  #take(): Asked {
-    const asked = this.open.shift();
-    if (asked === undefined) throw new Error("no request is pending");
-    return asked;
+  #take(): PendingRequest {
+    const request = this.open.shift();
+    if (request === undefined) throw new Error("no request is pending");
+    return request;
   }
 
   /** Emits in a microtask, after earlier rejections, as the wire driver does. */
-  #tell<Name extends keyof DriverEvents>(name: Name, ...details: Parameters<DriverEvents[Name]>): void {
+  #emit<Name extends keyof DriverEvents>(name: Name, ...details: Parameters<DriverEvents[Name]>): void {
     queueMicrotask(() => {
       if (this.#muted) return;
       (this.#events[name] as (...details: Parameters<DriverEvents[Name]>) => void)(...details);

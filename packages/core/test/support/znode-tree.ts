@@ -9,7 +9,7 @@ import { systemRandom } from "../../src/runtime/random.ts";
 
 export type Listener = (...event: Parameters<Watcher["notify"]>) => void;
 
-const nobody: Listener = () => {};
+const noListener: Listener = () => {};
 
 /**
  * The embedded server's znodes and watches, without its connections, timers and session expiry, which the test
@@ -82,7 +82,7 @@ export class ZnodeTree {
   }
 
   /** @throws the embedded server's Refusal */
-  apply(operation: Operation, sessionId = 0n, listener: Listener = nobody): object {
+  apply(operation: Operation, sessionId = 0n, listener: Listener = noListener): object {
     const command = commands.get(OpCode[operation.op]);
     if (command === undefined) throw new Error(`${operation.op} is not known to the embedded server`);
     const session = { id: sessionId, password: Buffer.alloc(16), timeoutMs: 0, isLocal: false, connection: undefined };
