@@ -1,6 +1,6 @@
 import { type Data, type Lease, LeaseLostError, type LeaseTransaction } from "@quorate/core";
-import { bytesOf, LeaseLoss, type NodeLease } from "@quorate/core/internal";
-import { type CallOptions } from "@quorate/core/recipe";
+import { bytesOf, LeaseLoss } from "@quorate/core/internal";
+import { type CallOptions, type NodeLease } from "@quorate/core/recipe";
 
 /**
  * One period of leadership, as a lease. As with any lease, `signal` aborts with a LeaseLostError when the term is lost.

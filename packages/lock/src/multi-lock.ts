@@ -4,12 +4,17 @@ import {
   callOptionNames,
   checkOptions,
   describeValue,
-  type NodeLease,
   onAbort,
   onceAborted,
   validatePath,
 } from "@quorate/core/internal";
-import { type CallOptions, CompositeLease, retryAcrossSessions, type WaitQueue } from "@quorate/core/recipe";
+import {
+  type CallOptions,
+  CompositeLease,
+  type NodeLease,
+  retryAcrossSessions,
+  type WaitQueue,
+} from "@quorate/core/recipe";
 import { Lock } from "./lock.ts";
 import type { Attempt } from "./mutex/layers.ts";
 import { type ExclusiveLockOptions, exclusiveLockOptions, mutexQueue } from "./mutex/options.ts";

@@ -190,7 +190,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/scheduler"), "newcomer"),
   "docs/recipes/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
   "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
-  "docs/recipes/locks.md#options-of-a-mutex": keeps("/locks/invoices/", requests()),
+  "docs/recipes/locks.md#revocation": keeps("/locks/invoices/", requests()),
   "docs/recipes/queues.md#put-and-consume": {
     ...requests(),
     continues: async (stage, running) => {

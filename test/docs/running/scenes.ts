@@ -160,7 +160,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/recipes/locks.md#mutex": { shows: /^\d+n\n$/ },
   "docs/recipes/locks.md#fencing": { before: znodes("/invoices/last") },
-  "docs/recipes/locks.md#options-of-a-mutex": {
+  "docs/recipes/locks.md#revocation": {
     meanwhile: async (stage) => {
       await eventually(() => stage.requests > 2);
       await new Mutex(stage.client, "/locks/invoices").revoke();
@@ -168,7 +168,9 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/recipes/locks.md#read-write-lock": { before: znodes("/catalogue"), shows: /\ntrue\n$/ },
   "docs/recipes/locks.md#semaphore": { shows: /^at most five at a time\n$/ },
-  "docs/recipes/locks.md#several-locks-at-once": { before: znodes("/accounts/3", "/accounts/7") },
+  "docs/recipes/locks.md#multi-lock": { before: znodes("/accounts/3", "/accounts/7") },
+  "docs/recipes/writing-a-recipe.md#a-recipe-with-a-lease": { shows: /^create table\nadd index\n$/ },
+  "docs/recipes/writing-a-recipe.md#a-recipe-without-a-lease": { shows: /^0 100\n$/ },
   "docs/operating/metrics.md#set-up": {
     // If the port is in use, the exporter runs without its server.
     env: () => ({ OTEL_EXPORTER_PROMETHEUS_HOST: "127.0.0.1" }),

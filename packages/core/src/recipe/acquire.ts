@@ -10,7 +10,7 @@ import type { Data } from "../arguments/arguments.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import type { LeasedResource } from "../diagnostics/tracing.ts";
 import type { Created } from "../operations/znode-types.ts";
-import { coreOf, batched, type Session } from "../session/session.ts";
+import { batched, coreOf, type Session } from "../session/session.ts";
 import { joinPath, nodeName } from "../znode/path.ts";
 import { admit, type Slot } from "./admission.ts";
 import { DeletionWatch, waitForDeletion } from "./deletion-watch.ts";

@@ -10,6 +10,7 @@ import { type BackoffOptions, backoffMs } from "../retry/backoff.ts";
 import { checkClient } from "./check-client.ts";
 import { isFresh, isSameWrite, markFresh, readBase, ZnodeReplacedError } from "./write-base.ts";
 
+/** The options of {@link compareAndSet}. */
 export interface CompareAndSetOptions extends CallOptions {
   /** The ACL of a new znode. Default: the client's ACL. */
   readonly acl?: readonly Acl[] | undefined;

@@ -101,8 +101,6 @@ export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type CodecValue,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  codecOf,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type LoadedCodec,
 } from "../value/codecs.ts";
 export {
@@ -110,8 +108,6 @@ export {
   type DecodeResult as Reading,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type EncodedValue as Written,
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  Format,
 } from "../value/format.ts";
 export {
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
@@ -270,8 +266,6 @@ export {
   LeaseLoss as Loss,
 } from "./lease-loss.ts";
 export {
-  /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
-  type InvalidValueDetails,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */
   type Present,
   /** @deprecated Internal to Quorate, and not part of the recipe toolkit. */

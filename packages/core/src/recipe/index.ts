@@ -6,6 +6,8 @@
 
 export { type CallOptions, type ErrorContext, withDeadline } from "../async/deadline.ts";
 export { ignoreNoNode } from "../errors/server-errors.ts";
+export { codecOf } from "../value/codecs.ts";
+export { Format } from "../value/format.ts";
 export { type AcquireLeaseOptions, acquireLease } from "./acquire.ts";
 export {
   type CompareAndSetOptions,
@@ -21,5 +23,5 @@ export { type KeepOptions } from "./keep-alive/options.ts";
 export { EphemeralNode, keepAlive } from "./keep-alive.ts";
 export { CompositeLease, deleteOwnNode, type Lease, NodeLease, type NodeLeaseOptions } from "./lease.ts";
 export { type RetryTransientOptions, retryTransient } from "./retry.ts";
-export { InvalidValueError, TypedValue, type TypedValueOptions } from "./typed-value.ts";
+export { type InvalidValueDetails, InvalidValueError, TypedValue, type TypedValueOptions } from "./typed-value.ts";
 export { type WaitQueue } from "./wait-queue.ts";

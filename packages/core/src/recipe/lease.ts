@@ -87,6 +87,7 @@ export function suspendedPolicy(
   throw invalidArgument("onSuspended", '"hold-until-deadline" or "abort"', policy, context);
 }
 
+/** The options of {@link NodeLease}. */
 export interface NodeLeaseOptions {
   /** The session that owns the znode. */
   readonly session: Session;

@@ -3,6 +3,7 @@ import type { Client } from "../client/client.ts";
 import type { Session } from "../session/session.ts";
 import { isPermanentError } from "./in-session.ts";
 
+/** The options of {@link retryTransient}. */
 export interface RetryTransientOptions {
   /** The client whose logger reports each retry. */
   readonly client: Pick<Client, "logger">;
@@ -12,7 +13,7 @@ export interface RetryTransientOptions {
   readonly session?: Session | undefined;
   /** Stops the retries. */
   readonly signal?: AbortSignal | undefined;
-  /** Rules out further errors from a retry. Default: every transient error is retried. */
+  /** Return false to rethrow a transient error instead of retrying. Default: every transient error is retried. */
   readonly shouldRetry?: ((error: unknown) => boolean) | undefined;
 }
 

@@ -11,6 +11,7 @@ import { formatIssue, type Invalid, type InvalidReason, type ValueIssue } from "
 import { AttemptQueue } from "./attempt-queue.ts";
 import { type CompareAndSetOptions, compareAndSet, conflictBackoffMs } from "./compare-and-set.ts";
 
+/** The options of {@link TypedValue}. */
 export interface TypedValueOptions<Value, E extends InvalidValueError>
   extends Pick<CompareAndSetOptions, "acl" | "parents"> {
   readonly format: Format<Value>;

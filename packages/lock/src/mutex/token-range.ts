@@ -1,6 +1,6 @@
 import type { Session, Stat } from "@quorate/core";
-import { joinPath, type NodeLease, nodeName, seenZxid } from "@quorate/core/internal";
-import { retryOnConnectionLoss, sortContenders, type WaitQueue } from "@quorate/core/recipe";
+import { joinPath, nodeName, seenZxid } from "@quorate/core/internal";
+import { type NodeLease, retryOnConnectionLoss, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 
 /**
  * The fencing tokens of the tasks that hold the lock under one znode. Every other contender uses the `czxid` of its own
