@@ -5,7 +5,7 @@ import { connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lined } from "../support/lock-line.ts";
+import { waitForContenders } from "../support/lock-queue.ts";
 import { refusingPort } from "../support/refusing-port.ts";
 import { RunningProcess } from "../support/running-process.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
@@ -86,9 +86,9 @@ test.each(["lock", "lead"])("%s exits with status 2 on a relative path or a miss
 test("lock exits with the signal's status if it is interrupted while waiting", async () => {
   await using client = await connect(options.connect);
   await using holding = new QuorateProcess(["lock", "/busy", "--", "sleep", "600"], options);
-  await lined(client, "/busy", 1);
+  await waitForContenders(client, "/busy", 1);
   await using waiting = new QuorateProcess(["lock", "/busy", "--", "true"], options);
-  await lined(client, "/busy", 2);
+  await waitForContenders(client, "/busy", 2);
   waiting.kill("SIGHUP");
   expect(await waiting.result).toMatchObject({ status: 129 });
   holding.kill("SIGTERM");

@@ -8,7 +8,7 @@ import { Shards } from "@quorate/shards";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lineAt, lined } from "../support/lock-line.ts";
+import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
 import { ownPath } from "../support/own-path.ts";
 import { called, calledJson, QuorateProcess, quorate } from "./support/quorate.ts";
 import { useServer } from "./support/use-server.ts";
@@ -51,7 +51,7 @@ test.each([
     expect(await quorate([command, path, "--", "no-such-command"], { connect: servers })).toMatchObject({
       status: 127,
     });
-    expect(await lineAt(client, path)).toEqual([]);
+    expect(await contendersAt(client, path)).toEqual([]);
   },
 );
 
@@ -64,7 +64,7 @@ test("lock holds the lock while its command runs, and locks shows the holder and
   const late = await quorate(["lock", "/held", "--timeout", "50ms", "--", "true"], options);
   expect(late).toMatchObject({ status: 124, stderr: expect.stringContaining('/held is held by "first" (session 0x') });
   await using waiting = new QuorateProcess(["lock", "/held", "--id", "second", "--", "echo", "my turn"], options);
-  await lined(client, "/held", 2);
+  await waitForContenders(client, "/held", 2);
 
   const listed = await calledJson<{ holders: { id: string; host: string }[]; queue: { id: string }[] }>(
     ["locks", "/held"],
@@ -81,7 +81,7 @@ test("lock holds the lock while its command runs, and locks shows the holder and
   holding.kill("SIGTERM");
   expect(await holding.result).toMatchObject({ status: 143 });
   expect(await waiting.result).toMatchObject({ status: 0, stdout: "my turn\n" });
-  expect(await lineAt(client, "/held")).toEqual([]);
+  expect(await contendersAt(client, "/held")).toEqual([]);
 });
 
 test("lock --shared admits several readers while a writer waits, and locks --shared lists them", async () => {
@@ -93,7 +93,7 @@ test("lock --shared admits several readers while a writer waits, and locks --sha
   await using second = read("second");
   await second.says("holding /read");
   const writing = new ReadWriteLock(client, "/read", { id: "writer" }).write.acquire();
-  await lined(client, "/read", 3);
+  await waitForContenders(client, "/read", 3);
   const listed = await calledJson(["locks", "/read", "--shared"], options);
   expect(listed).toMatchObject({ holders: [{ id: "first" }, { id: "second" }], queue: [{ id: "writer" }] });
   for (const reader of [first, second]) reader.kill("SIGTERM");
@@ -140,13 +140,13 @@ test("lock and lead delete their contender on Ctrl-C while waiting", async () =>
     ["lead", "/waited-lead"],
   ] as const) {
     await using holding = new QuorateProcess([command, path, "--", "sleep", "600"], options);
-    await lined(client, path, 1);
+    await waitForContenders(client, path, 1);
     await using waiting = new QuorateProcess([command, path, "--", "true"], options);
-    await lined(client, path, 2);
-    const first = (await lineAt(client, path))[0];
+    await waitForContenders(client, path, 2);
+    const first = (await contendersAt(client, path))[0];
     waiting.kill("SIGINT");
     expect(await waiting.result).toMatchObject({ status: 130 });
-    expect(await lineAt(client, path)).toEqual([first]);
+    expect(await contendersAt(client, path)).toEqual([first]);
     holding.kill("SIGTERM");
     await holding.result;
   }
@@ -158,7 +158,7 @@ test("lock holds the lock until its command has exited after SIGTERM", async () 
   await using holding = new QuorateProcess(["lock", "/kept", "--", "sh", "-c", script], options);
   await holding.says("up\n");
   holding.kill("SIGTERM");
-  await eventually(async () => (await lineAt(client, "/kept")).length === 0);
+  await eventually(async () => (await contendersAt(client, "/kept")).length === 0);
   // The command finished its output before the lock was released.
   expect(holding.stdout).toContain("cleaned up");
   expect(await holding.result).toMatchObject({ status: 7 });
@@ -197,7 +197,7 @@ test.each(["lock", "lead"])(
       options,
     );
     await holding.says("up\n");
-    const [contender = ""] = await lineAt(client, path);
+    const [contender = ""] = await contendersAt(client, path);
     await client.delete(`${path}/${contender}`);
     const { status, stdout, stderr } = await holding.result;
     expect(status).toBe(123);
@@ -213,7 +213,7 @@ test("lead --again rejoins the election after losing leadership", async () => {
     options,
   );
   await leading.says("term");
-  const [first = ""] = await lineAt(client, "/again");
+  const [first = ""] = await contendersAt(client, "/again");
   await client.delete(`/again/${first}`);
   await eventually(() => leading.stdout === "term\nterm\n");
   const listed = await calledJson<{ leader: { id: string } }>(["leader", "/again"], options);
@@ -276,7 +276,7 @@ test("leader lists the standby candidates, and --watch prints each new leader", 
   await watching.says(/jane leads, fencing token \d+/);
   const next = new LeaderLatch(client, "/followed", { id: "joe" }).terms();
   const leading = next.next();
-  await lined(client, "/followed", 2);
+  await waitForContenders(client, "/followed", 2);
   const { stdout } = await called(["leader", "/followed"], options);
   expect(stdout).toMatch(/^leads +jane /m);
   expect(stdout).toMatch(/^stands by +joe /m);

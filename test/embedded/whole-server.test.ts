@@ -7,7 +7,7 @@ import { SharedValue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lined } from "../support/lock-line.ts";
+import { waitForContenders } from "../support/lock-queue.ts";
 
 /** Faults that affect all clients: the server loses its data, freezes for longer than any session, or restarts. */
 
@@ -29,7 +29,7 @@ beforeEach(async () => {
         await term.ended;
       })
       .catch(() => {});
-    await lined(client, "/latch", index + 1);
+    await waitForContenders(client, "/latch", index + 1);
   }
   await eventually(() => terms.length === 1);
 });
@@ -63,7 +63,7 @@ test("after the server loses all data, a leader is elected, group members rejoin
   const members = [await group.join("one", "1"), await new Group(two, "/group").join("two", "2")];
   const lease = await new Mutex(one, "/lock").acquire();
   const waiting = new Mutex(two, "/lock").acquire();
-  await lined(one, "/lock", 2);
+  await waitForContenders(one, "/lock", 2);
   const { port } = server;
   await server.close();
   server = await EmbeddedServer.start({ port, tickTimeMs: 200 });
@@ -126,7 +126,7 @@ test("a restart within the session timeout causes no writes and keeps leases, te
   const node = await EphemeralNode.keep(one, "/node");
   const lease = await new Mutex(one, "/lock").acquire();
   const waiting = new Mutex(two, "/lock").acquire();
-  await lined(one, "/lock", 2);
+  await waitForContenders(one, "/lock", 2);
   const { lastZxid } = server.stats;
   await server.restart();
   await eventually(() => clients.every(({ state }) => state === "connected"));

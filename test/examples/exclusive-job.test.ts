@@ -1,6 +1,6 @@
 import { connect } from "@quorate/core";
 import { expect, inject, test, vi } from "vitest";
-import { allAt } from "../support/lock-line.ts";
+import { childrenAt } from "../support/lock-queue.ts";
 
 test("examples/exclusive-job writes a report under the lock, and releases the lock", async () => {
   const { connectString } = inject("zookeeper");
@@ -20,5 +20,5 @@ test("examples/exclusive-job writes a report under the lock, and releases the lo
     vi.unstubAllEnvs();
   }
 
-  expect(await allAt(client, `${chroot}/locks/reports`)).toEqual([]);
+  expect(await childrenAt(client, `${chroot}/locks/reports`)).toEqual([]);
 });

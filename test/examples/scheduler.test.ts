@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { main } from "../../examples/scheduler/src/main.ts";
-import { allAt } from "../support/lock-line.ts";
+import { childrenAt } from "../support/lock-queue.ts";
 import { ownChroot, printed } from "./support.ts";
 
 test("the scheduler example runs one instance at a time and fails over on shutdown", async () => {
@@ -15,5 +15,5 @@ test("the scheduler example runs one instance at a time and fails over on shutdo
   expect(runs.map(({ id }) => id)).toEqual([...Array(3).fill(first?.id), ...Array(3).fill(last?.id)]);
   expect(last?.id).not.toBe(first?.id);
   expect(last?.token).toBeGreaterThan(first?.token ?? 0n);
-  expect(await allAt(client, "/leaders/scheduler")).toEqual([]);
+  expect(await childrenAt(client, "/leaders/scheduler")).toEqual([]);
 });

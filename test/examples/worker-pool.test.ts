@@ -2,7 +2,7 @@ import { connect } from "@quorate/core";
 import { expect, test } from "vitest";
 import { partitionsOf, work } from "../../examples/worker-pool/src/worker.ts";
 import { eventually } from "../support/eventually.ts";
-import { allAt } from "../support/lock-line.ts";
+import { childrenAt } from "../support/lock-queue.ts";
 import { ownChroot } from "./support.ts";
 
 test("the worker-pool example assigns every partition to one live worker", async () => {
@@ -42,5 +42,5 @@ test("the worker-pool example assigns every partition to one live worker", async
   a.stop.abort();
   c.stop.abort();
   await Promise.all([a.done, c.done]);
-  expect(await allAt(client, "/workers/members")).toEqual([]);
+  expect(await childrenAt(client, "/workers/members")).toEqual([]);
 });

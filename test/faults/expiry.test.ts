@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lineAt } from "../support/lock-line.ts";
+import { contendersAt } from "../support/lock-queue.ts";
 import { type Servers, startServers } from "../support/servers.ts";
 import { ending, eventsOf, sinceResync, statesOf } from "./support/follow.ts";
 import { Routes } from "./support/routes.ts";
@@ -76,7 +76,7 @@ test("after a session expires, the client reports lost and opens a new one, and 
 
   await observer.sync("/ended");
   expect(await observer.children("/ended")).toEqual([]);
-  expect(await lineAt(observer, "/ended-lock")).toEqual([]);
+  expect(await contendersAt(observer, "/ended-lock")).toEqual([]);
   expect((await observer.get("/ended")).stat.version).toBe(0);
   expect(await isLive(ensemble, old.id)).toBe(false);
   expect(await membersServing(ensemble, client.session.id)).toHaveLength(1);
@@ -130,7 +130,7 @@ test("a waiting acquire() enqueues again exactly once in the new session", async
   const held = await new Mutex(observer, "/line").acquire();
   const acquiring = new Mutex(client, "/line").acquire();
   const contenders = async (): Promise<readonly bigint[]> => {
-    const names = await lineAt(observer, "/line");
+    const names = await contendersAt(observer, "/line");
     const stats = await Promise.all(names.map((name) => observer.exists(`/line/${name}`)));
     return stats.flatMap((stat) => stat?.ephemeralOwner ?? []);
   };

@@ -2,7 +2,7 @@ import { connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lineAt, lined } from "../support/lock-line.ts";
+import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
 import { observing } from "../support/observing.ts";
 import { type Servers, startServers } from "../support/servers.ts";
 import { isLive } from "./support/server-view.ts";
@@ -52,7 +52,7 @@ test("a process frozen past its session timeout sees its lease as lost, and its 
   const tokens = [BigInt(acquired.token), successor.fencingToken, BigInt(only(reports, "acquired")[1]?.token ?? -1)];
   expect(tokens).toEqual([...tokens].sort((a, b) => (a < b ? -1 : 1)));
   expect(new Set(tokens).size).toBe(3);
-  expect(await lineAt(observer, "/frozen")).toEqual([]);
+  expect(await contendersAt(observer, "/frozen")).toEqual([]);
 });
 
 test("a waiter frozen past its session timeout does not run its callback on a stale notification", async () => {
@@ -64,7 +64,7 @@ test("a waiter frozen past its session timeout does not run its callback on a st
     Promise.all(leases.map((lease) => lease.release()));
   const first = await acquireAll();
   await using worker = await Worker.start<HoldReport>("frozen-waiters.ts", paths, ensemble.connectString);
-  await worker.outlives(Promise.all(paths.map((path) => lined(observer, path, 2))));
+  await worker.outlives(Promise.all(paths.map((path) => waitForContenders(observer, path, 2))));
 
   worker.freeze();
   // The worker is notified of the release, but reads the event only after its sessions have ended and the locks have
@@ -72,7 +72,7 @@ test("a waiter frozen past its session timeout does not run its callback on a st
   await releaseAll(first);
   const successors = await acquireAll();
   worker.thaw();
-  await worker.outlives(Promise.all(paths.map((path) => lined(observer, path, 2))));
+  await worker.outlives(Promise.all(paths.map((path) => waitForContenders(observer, path, 2))));
   expect(worker.reports).toEqual([]);
   await releaseAll(successors);
   await worker.ended;

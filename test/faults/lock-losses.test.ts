@@ -3,7 +3,7 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import type { ReplyMatch } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lineAt, lined, queued } from "../support/lock-line.ts";
+import { contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { type Servers, startServers } from "../support/servers.ts";
 import { ending } from "./support/follow.ts";
 import { Routes } from "./support/routes.ts";
@@ -40,7 +40,7 @@ afterAll(async () => {
   await ensemble?.close();
 });
 
-const count = async (directory: string): Promise<number> => (await lineAt(observer, directory)).length;
+const count = async (directory: string): Promise<number> => (await contendersAt(observer, directory)).length;
 
 /** The number of children of `path`, contenders or not. */
 async function left(): Promise<number> {
@@ -81,7 +81,7 @@ describe("when the servers expire a session", () => {
     await expire();
     await eventually(() => writer.signal.aborted);
     expect(await ending(writer.downgrade())).toMatchObject({ error: { code: "LEASE_LOST" } });
-    await lined(observer, path, 0);
+    await waitForContenders(observer, path, 0);
   });
 
   test("all semaphore permits of that session are freed, and the limit is never exceeded", async () => {
@@ -108,10 +108,10 @@ describe("when the servers expire a session", () => {
     const first = await queued(observer, `${path}/locks`, () => new Semaphore(client, path, { limit: 1 }).acquire());
     const second = await queued(observer, `${path}/locks`, () => theirs.acquire());
     const old = client.session.id;
-    const [before] = await lineAt(observer, `${path}/locks`);
+    const [before] = await contendersAt(observer, `${path}/locks`);
     await expire();
     await eventually(async () => {
-      const contenderNames = await lineAt(observer, `${path}/locks`);
+      const contenderNames = await contendersAt(observer, `${path}/locks`);
       return contenderNames.length === 2 && contenderNames[0] !== before;
     });
     expect(await isLive(ensemble, old)).toBe(false);
@@ -120,7 +120,7 @@ describe("when the servers expire a session", () => {
     const lease = await first.lease;
     lease.assertHeld();
     await lease.release();
-    await lined(observer, `${path}/locks`, 0);
+    await waitForContenders(observer, `${path}/locks`, 0);
     expect(await count(`${path}/leases`)).toBe(0);
   });
 
@@ -128,10 +128,10 @@ describe("when the servers expire a session", () => {
     const locks = [`${path}-a`, `${path}-b`] as const;
     const held = await new Mutex(observer, locks[1]).acquire();
     const waiting = await queued(observer, locks[1], () => new MultiLock(client, locks).acquire());
-    const [before] = await lineAt(observer, locks[0]);
+    const [before] = await contendersAt(observer, locks[0]);
     await expire();
     await eventually(async () => {
-      const [now] = await lineAt(observer, locks[0]);
+      const [now] = await contendersAt(observer, locks[0]);
       return now !== undefined && now !== before;
     });
     expect(waiting.isHeld()).toBe(false);
@@ -176,7 +176,7 @@ describe("lost responses", () => {
     lease.assertHeld();
     expect(await count(`${path}/leases`)).toBe(3);
     await lease.release();
-    await lined(observer, `${path}/locks`, 0);
+    await waitForContenders(observer, `${path}/locks`, 0);
     expect(await count(`${path}/leases`)).toBe(0);
   });
 
@@ -184,7 +184,10 @@ describe("lost responses", () => {
     const writer = await new ReadWriteLock(client, path).write.acquire();
     const next = await queued(observer, path, () => new ReadWriteLock(observer, path).write.acquire());
     const reader = await losing({ op: creates, path: /__READ__/ }, () => writer.downgrade());
-    expect((await lineAt(observer, path)).map((name) => /__(READ|WRIT)__/.exec(name)?.[1])).toEqual(["READ", "WRIT"]);
+    expect((await contendersAt(observer, path)).map((name) => /__(READ|WRIT)__/.exec(name)?.[1])).toEqual([
+      "READ",
+      "WRIT",
+    ]);
     expect(next.isHeld()).toBe(false);
     await reader.release();
     await (await next.lease).release();
@@ -246,7 +249,7 @@ describe("a reconnect in the same session", () => {
       const lease = await waiting.lease;
       lease.assertHeld();
       await lease.release();
-      await lined(observer, `${path}/locks`, 0);
+      await waitForContenders(observer, `${path}/locks`, 0);
       expect(await count(`${path}/leases`)).toBe(0);
     } finally {
       await ensemble.start(member);

@@ -2,7 +2,7 @@ import { type Client, connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lined } from "../support/lock-line.ts";
+import { waitForContenders } from "../support/lock-queue.ts";
 import { type Servers, startServers } from "../support/servers.ts";
 import { ending, statesOf } from "./support/follow.ts";
 import { Routes } from "./support/routes.ts";
@@ -95,7 +95,7 @@ test("on a follower partitioned from the leader, a large enough margin ends the 
   await using observer = await connectTo(await idOf(ensemble, "leader"), 10_000);
   const lease = await new Mutex(client, "/cut-off").acquire();
   const successor = new Mutex(observer, "/cut-off").acquire();
-  await lined(observer, "/cut-off", 2);
+  await waitForContenders(observer, "/cut-off", 2);
   await ensemble.partition([follower]);
   try {
     await using next = await successor;

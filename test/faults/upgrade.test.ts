@@ -8,7 +8,7 @@ import { describe, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { kindsOf, seenBy } from "../support/kept-nodes.ts";
-import { lineAt, queued } from "../support/lock-line.ts";
+import { contendersAt, queued } from "../support/lock-queue.ts";
 import { homeOfRelease, type Release } from "../support/releases.ts";
 
 const upgrades: readonly { from: Release; to: Release; systemProperties?: Record<string, boolean> }[] = [
@@ -42,7 +42,7 @@ async function put(client: Client, path: string, n: number): Promise<void> {
 
 /** The first contender of a lock or latch, according to the servers. */
 async function firstIn(observer: Client, path: string) {
-  const [first = expect.fail(`no contender at ${path}`)] = await lineAt(observer, path);
+  const [first = expect.fail(`no contender at ${path}`)] = await contendersAt(observer, path);
   return seenBy(observer, `${path}/${first}`);
 }
 
@@ -78,7 +78,7 @@ describe.each(upgrades)("a rolling upgrade from $from to $to", ({ from, to, syst
       const second = new LeaderLatch(observer, "/leader", { id: "b" }).run(() => {
         hasSecondLed = true;
       });
-      await eventually(async () => (await lineAt(observer, "/leader")).length === 2);
+      await eventually(async () => (await contendersAt(observer, "/leader")).length === 2);
 
       await using registration = await new ServiceRegistry(client, { basePath: "/services" }).register({
         name: "orders",

@@ -2,7 +2,7 @@ import { connect, type Driver, wireDriver } from "@quorate/core";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { afterAll, beforeAll, expect, inject, test } from "vitest";
 import { netTransport } from "../../packages/core/src/transport/net-transport.ts";
-import { lined } from "../support/lock-line.ts";
+import { waitForContenders } from "../support/lock-queue.ts";
 import { ownPath } from "../support/own-path.ts";
 
 const { connectString } = inject("zookeeper");
@@ -70,7 +70,7 @@ test.each(["semaphore", "mutex with a delay"] as const)(
     expect(client.session.id).not.toBe(id);
     lease.assertHeld();
     await lease.release();
-    await lined(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
+    await waitForContenders(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
   },
 );
 
@@ -83,6 +83,6 @@ test.each(["semaphore", "mutex with a delay"] as const)(
     const lock =
       kind === "semaphore" ? new Semaphore(client, path, { limit: 1 }) : new Mutex(client, path, { lockDelayMs: 1 });
     await expect(lock.tryAcquire()).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
-    await lined(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
+    await waitForContenders(observer, kind === "semaphore" ? `${path}/locks` : path, 0);
   },
 );

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { allAt, lineAt, lined, queued } from "../support/lock-line.ts";
+import { childrenAt, contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { setLockScene } from "../support/lock-scene.ts";
 
 let one: Client;
@@ -17,7 +17,7 @@ setLockScene((scene) => {
   path = `${scene.root}/lock`;
 });
 
-const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => contendersAt(observer, path);
 
 /** Starts `count` tasks that each call `begun` while they hold the lock. */
 function runTasks(mutex: Mutex, count: number, begun: (lease: Lease) => unknown): Promise<void>[] {
@@ -207,8 +207,8 @@ describe("handOffs", () => {
     const tasks = runTasks(mutex, 3, async () => marks.add(text((await observer.get(`${path}/held`)).data)));
     await Promise.all(tasks);
     expect(marks.size).toBe(1);
-    await lined(observer, path, 0);
-    expect(await allAt(observer, path)).toEqual([]);
+    await waitForContenders(observer, path, 0);
+    expect(await childrenAt(observer, path)).toEqual([]);
   });
 
   test.each([0, 1.5, -1, Number.NaN, Number.POSITIVE_INFINITY, "32", null, true])(

@@ -3,7 +3,7 @@ import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
 import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { allAt, lineAt, lined, queued } from "../support/lock-line.ts";
+import { childrenAt, contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { setLockScene } from "../support/lock-scene.ts";
 
 const { connectString } = inject("zookeeper");
@@ -19,7 +19,7 @@ setLockScene((scene) => {
 
 const paths = (...names: readonly string[]): string[] => names.map((name) => `${root}/${name}`);
 const contenderCounts = async (): Promise<number[]> =>
-  Promise.all(paths("a", "b", "c").map(async (path) => (await lineAt(observer, path)).length));
+  Promise.all(paths("a", "b", "c").map(async (path) => (await contendersAt(observer, path)).length));
 
 describe("MultiLock", () => {
   test("acquire() locks all paths in sorted order, and release() unlocks all of them", async () => {
@@ -54,7 +54,7 @@ describe("MultiLock", () => {
     await observer.create(`${root}/b`, null, { acl: [digestAcl("stranger", "pw")] });
     const failure = await failureOf(new MultiLock(one, paths("a", "b", "c")).acquire());
     expect(failure).toMatchObject({ code: "NO_AUTH" });
-    expect((await lineAt(observer, `${root}/a`)).length).toBe(0);
+    expect((await contendersAt(observer, `${root}/a`)).length).toBe(0);
   });
 
   test("acquire() releases the earlier locks if it is aborted while it waits for one", async () => {
@@ -65,8 +65,8 @@ describe("MultiLock", () => {
     expect(await contenderCounts()).toEqual([1, 2, 0]);
     controller.abort();
     expect(await failureOf(waiting.lease)).toMatchObject({ code: "ABORTED" });
-    await lined(observer, `${root}/a`, 0);
-    await lined(observer, `${root}/b`, 1);
+    await waitForContenders(observer, `${root}/a`, 0);
+    await waitForContenders(observer, `${root}/b`, 1);
     await held.release();
   });
 
@@ -74,13 +74,13 @@ describe("MultiLock", () => {
     const held = await new Mutex(two, `${root}/b`).acquire();
     const multi = new MultiLock(one, paths("a", "b"));
     const waiting = await queued(observer, `${root}/b`, () => multi.acquire());
-    const [lost = ""] = await lineAt(observer, `${root}/a`);
+    const [lost = ""] = await contendersAt(observer, `${root}/a`);
     await observer.delete(`${root}/a/${lost}`);
     await eventually(async () => {
-      const [now] = await lineAt(observer, `${root}/a`);
+      const [now] = await contendersAt(observer, `${root}/a`);
       return now !== undefined && now !== lost;
     });
-    await lined(observer, `${root}/b`, 2);
+    await waitForContenders(observer, `${root}/b`, 2);
     expect(waiting.isHeld()).toBe(false);
     await held.release();
     const lease = await waiting.lease;
@@ -92,7 +92,7 @@ describe("MultiLock", () => {
   test("the lease is lost and its transactions fail if any one lock is lost", async () => {
     const lease = await new MultiLock(one, paths("a", "b", "c")).acquire();
     await lease.transaction().create(`${root}/written`).commit();
-    const [middle] = await lineAt(observer, `${root}/b`);
+    const [middle] = await contendersAt(observer, `${root}/b`);
     await observer.delete(`${root}/b/${middle}`);
     const lost = { code: "LEASE_LOST", reason: "node-deleted", path: `${root}/b/${middle}` };
     expect(await failureOf(lease.transaction().create(`${root}/late`).commit())).toMatchObject(lost);
@@ -153,8 +153,8 @@ describe("MultiLock", () => {
     const before = performance.now();
     await (await new MultiLock(one, paths("b", "c"), { lockDelayMs }).acquire()).release();
     expect(performance.now() - before).toBeGreaterThanOrEqual(lockDelayMs - 1);
-    expect(await allAt(observer, `${root}/b`)).toEqual([]);
-    expect(await allAt(observer, `${root}/a`)).toEqual(["held"]);
+    expect(await childrenAt(observer, `${root}/b`)).toEqual([]);
+    expect(await childrenAt(observer, `${root}/a`)).toEqual(["held"]);
     await (await new MultiLock(one, paths("b", "c"), { lockDelayMs: 600_000 }).acquire()).release();
   });
 

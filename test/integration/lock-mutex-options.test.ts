@@ -5,7 +5,7 @@ import { describe, expect, inject, test } from "vitest";
 import { text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { allAt, lineAt, lined, queued } from "../support/lock-line.ts";
+import { childrenAt, contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { setLockScene } from "../support/lock-scene.ts";
 import { proxyTo, traffic } from "../support/wire.ts";
 
@@ -21,7 +21,7 @@ setLockScene((scene) => {
   path = `${scene.root}/lock`;
 });
 
-const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => contendersAt(observer, path);
 const queue = <T>(acquire: () => Promise<T>): ReturnType<typeof queued<T>> => queued(observer, path, acquire);
 
 describe("reentrant", () => {
@@ -281,7 +281,7 @@ describe("lockDelayMs", () => {
     await lease?.release();
     await (await waiting.lease)?.release();
     await (await mutexes[0]?.tryAcquire())?.release();
-    expect(await allAt(observer, path)).toEqual([]);
+    expect(await childrenAt(observer, path)).toEqual([]);
   });
 
   test("the next holder is delayed after a loss, and then owns the hold marker", async () => {
@@ -295,7 +295,7 @@ describe("lockDelayMs", () => {
     const [name] = await contenderNames();
     expect(text((await observer.get(`${path}/held`)).data)).toBe(name);
     await lease.release();
-    expect(await allAt(observer, path)).toEqual([]);
+    expect(await childrenAt(observer, path)).toEqual([]);
   });
 
   test("acquire() succeeds if another client deletes the hold marker during the delay", async () => {
@@ -309,7 +309,7 @@ describe("lockDelayMs", () => {
     const lease = await waiting.lease;
     lease.assertHeld();
     await lease.release();
-    expect(await allAt(observer, path)).toEqual([]);
+    expect(await childrenAt(observer, path)).toEqual([]);
   });
 
   test("a timeout during the delay leaves no znode, and the next contender is delayed too", async () => {
@@ -318,7 +318,7 @@ describe("lockDelayMs", () => {
     await doomed.close();
     const mutex = new Mutex(two, path, { lockDelayMs });
     expect(await failureOf(mutex.acquire({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
-    await lined(observer, path, 0);
+    await waitForContenders(observer, path, 0);
     const before = performance.now();
     const lease = await mutex.tryAcquire();
     expect(performance.now() - before).toBeGreaterThanOrEqual(lockDelayMs - 1);
@@ -338,7 +338,7 @@ describe("lockDelayMs", () => {
     await lost.release();
     lease.assertHeld();
     await lease.release();
-    expect(await allAt(observer, path)).toEqual([]);
+    expect(await childrenAt(observer, path)).toEqual([]);
   });
 
   test("adds one round trip to acquire() and none to release()", async () => {

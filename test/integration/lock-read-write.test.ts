@@ -3,7 +3,7 @@ import { ReadWriteLock } from "@quorate/lock";
 import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { lineAt, lined, queued } from "../support/lock-line.ts";
+import { contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { setLockScene } from "../support/lock-scene.ts";
 import { watchersBelow } from "../support/watched-paths.ts";
 
@@ -21,11 +21,11 @@ setLockScene((scene) => {
   path = `${scene.root}/rw`;
   [a, b] = [new ReadWriteLock(one, path, { id: "a" }), new ReadWriteLock(two, path, { id: "b" })];
   return async () => {
-    expect(await lineAt(observer, path)).toEqual([]);
+    expect(await contendersAt(observer, path)).toEqual([]);
   };
 });
 
-const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => contendersAt(observer, path);
 const queue = <T>(acquire: () => Promise<T>): ReturnType<typeof queued<T>> => queued(observer, path, acquire);
 
 /** The holders, read from a server that has applied the other client's writes. */
@@ -139,7 +139,7 @@ describe("readers and writers", () => {
     await failureOf(writer.lease);
     await (await late.lease).release();
     await reader.release();
-    await lined(observer, path, 0);
+    await waitForContenders(observer, path, 0);
   });
 });
 
@@ -231,7 +231,7 @@ describe("downgrading and upgrading", () => {
     await observer.delete(`${path}/${name}`);
     const failure = await failureOf(writer.downgrade());
     expect(failure).toMatchObject({ code: "LEASE_LOST", reason: "node-deleted" });
-    await lined(observer, path, 0);
+    await waitForContenders(observer, path, 0);
   });
 
   test("write.acquire() rejects immediately and leaves no znode if its owner holds the read lock", async () => {
@@ -254,7 +254,7 @@ describe("downgrading and upgrading", () => {
   test("write.acquire() times out if the same client holds the read lock without an owner", async () => {
     const reader: Lease = await a.read.acquire();
     expect(await failureOf(a.write.acquire({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });
-    await lined(observer, path, 1);
+    await waitForContenders(observer, path, 1);
     await reader.release();
   });
 });

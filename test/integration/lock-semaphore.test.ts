@@ -3,7 +3,7 @@ import { Semaphore } from "@quorate/lock";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { lineAt, lined, queued } from "../support/lock-line.ts";
+import { contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { ownPath } from "../support/own-path.ts";
 import type { Proxy } from "../support/proxies.ts";
 import { watchersBelow } from "../support/watched-paths.ts";
@@ -33,12 +33,12 @@ beforeEach(async () => {
 });
 
 /** The number of permits in use according to the servers. */
-const taken = async (): Promise<number> => (await lineAt(observer, `${path}/leases`)).length;
+const taken = async (): Promise<number> => (await contendersAt(observer, `${path}/leases`)).length;
 
 /**
  * Resolves when exactly `count` contenders are queued. A contender leaves the queue shortly after it gets its permits.
  */
-const waiters = (count: number): Promise<boolean> => lined(observer, `${path}/locks`, count);
+const waiters = (count: number): Promise<boolean> => waitForContenders(observer, `${path}/locks`, count);
 
 const queue = (acquire: () => Promise<Lease>): ReturnType<typeof queued<Lease>> =>
   queued(observer, `${path}/locks`, acquire);
@@ -51,7 +51,7 @@ describe("a fixed limit", () => {
   test("acquire() grants permits up to the limit, each as a znode with Curator's name", async () => {
     const semaphore = new Semaphore(one, path, { limit: 3, id: "a" });
     const leases = [await semaphore.acquire({ permits: 2 }), await new Semaphore(two, path, { limit: 3 }).acquire()];
-    expect(await lineAt(observer, `${path}/leases`)).toEqual(
+    expect(await contendersAt(observer, `${path}/leases`)).toEqual(
       Array.from({ length: 3 }, () => expect.stringMatching(/^_c_[0-9a-f-]{36}-lease-\d{10}$/)),
     );
     // This client's server may not have applied the other client's create yet.
@@ -125,7 +125,7 @@ describe("a fixed limit", () => {
       await queue(() => new Semaphore(two, path, { limit: 1 }).acquire()),
     ];
     await waiters(2);
-    const [head = ""] = await lineAt(observer, `${path}/locks`);
+    const [head = ""] = await contendersAt(observer, `${path}/locks`);
     await eventually(async () => {
       expect((await watchersBelow(members, `${path}/locks`)).get(`${path}/locks/${head}`)?.has(two.session.id)).toBe(
         true,
@@ -138,7 +138,7 @@ describe("a fixed limit", () => {
 
   test("a lease with several permits is lost if any of them is deleted", async () => {
     await using lease = await new Semaphore(one, path, { limit: 3 }).acquire({ permits: 3 });
-    const [, middle] = await lineAt(observer, `${path}/leases`);
+    const [, middle] = await contendersAt(observer, `${path}/leases`);
     await observer.delete(`${path}/leases/${middle}`);
     await eventually(() => lease.signal.aborted);
     const lost = { code: "LEASE_LOST", reason: "node-deleted" };
@@ -150,7 +150,7 @@ describe("a fixed limit", () => {
     await using lease = await new Semaphore(one, path, { limit: 3 }).acquire({ permits: 3 });
     await lease.transaction().create(`${path}/written`).commit();
     await observer.delete(`${path}/written`);
-    const [, middle] = await lineAt(observer, `${path}/leases`);
+    const [, middle] = await contendersAt(observer, `${path}/leases`);
     await observer.delete(`${path}/leases/${middle}`);
     const lost = { code: "LEASE_LOST", reason: "node-deleted" };
     expect(await failureOf(lease.transaction().create(`${path}/late`).commit())).toMatchObject(lost);
@@ -187,10 +187,10 @@ describe("a fixed limit", () => {
     const lease = await semaphore.acquire();
     const waiting = await queue(() => semaphore.acquire());
     await waiters(1);
-    const [before] = await lineAt(observer, `${path}/locks`);
+    const [before] = await contendersAt(observer, `${path}/locks`);
     await observer.delete(`${path}/locks/${before}`);
     await eventually(async () => {
-      const [now] = await lineAt(observer, `${path}/locks`);
+      const [now] = await contendersAt(observer, `${path}/locks`);
       return now !== undefined && now !== before;
     });
     expect(waiting.isHeld()).toBe(false);

@@ -2,7 +2,7 @@ import { type Client, connect, type Lease } from "@quorate/core";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { afterAll, beforeAll, beforeEach, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lineAt, lined } from "../support/lock-line.ts";
+import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
 import { ownPath } from "../support/own-path.ts";
 import { watchersBelow } from "../support/watched-paths.ts";
 
@@ -43,7 +43,7 @@ async function queue(directory: string, acquire: (client: Client) => Promise<Lea
     const lease = acquire(client);
     lease.catch(() => {});
     waiting.push(lease);
-    await lined(observer, directory, index + 1);
+    await waitForContenders(observer, directory, index + 1);
   }
   return waiting;
 }
@@ -55,7 +55,7 @@ const inPairs = Array.from({ length: contenders }, (_, index) =>
 
 test("each znode of a mutex is watched only by its owner and its successor, so a release wakes one waiter", async () => {
   const waiting = await queue(path, (client) => new Mutex(client, path).acquire());
-  const contenderNames = await lineAt(observer, path);
+  const contenderNames = await contendersAt(observer, path);
   await eventually(async () => expect(await watchers(path, contenderNames)).toEqual(inPairs));
   await (await waiting[0])?.release();
   const next = await waiting[1];
@@ -72,10 +72,10 @@ test("each waiter of a semaphore watches only its own queue znode and its predec
   const held = await semaphoreOf(observer).acquire();
   const directory = `${path}/locks`;
   const waiting = await queue(directory, (client) => semaphoreOf(client).acquire());
-  const contenderNames = await lineAt(observer, directory);
+  const contenderNames = await contendersAt(observer, directory);
   await eventually(async () => expect(await watchers(directory, contenderNames)).toEqual(inPairs));
   await held.release();
   for (const lease of waiting) await (await lease).release();
-  await lined(observer, directory, 0);
+  await waitForContenders(observer, directory, 0);
   await eventually(async () => (await watchersBelow(members, path)).size === 0);
 });

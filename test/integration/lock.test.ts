@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, inject, test } from "vitest";
 import { text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { lineAt, lined } from "../support/lock-line.ts";
+import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
 import { setLockScene } from "../support/lock-scene.ts";
 import type { Proxy } from "../support/proxies.ts";
 import { watchersBelow } from "../support/watched-paths.ts";
@@ -23,7 +23,7 @@ setLockScene((scene) => {
   path = `${scene.root}/lock`;
 });
 
-const contenderNames = (): Promise<readonly string[]> => lineAt(observer, path);
+const contenderNames = (): Promise<readonly string[]> => contendersAt(observer, path);
 
 /** Calls `acquire()`, and resolves when its znode is in the queue. */
 async function startAcquire(
@@ -33,7 +33,7 @@ async function startAcquire(
   const before = (await contenderNames()).length;
   const lease = new Mutex(client, path).acquire(options);
   lease.catch(() => {});
-  await lined(observer, path, before + 1);
+  await waitForContenders(observer, path, before + 1);
   return { lease };
 }
 
@@ -62,7 +62,7 @@ describe("concurrent acquire() calls on many locks", () => {
       isOver = true;
       await Promise.all(writing);
     }
-    for (const each of paths) expect(await lineAt(observer, each)).toEqual([]);
+    for (const each of paths) expect(await contendersAt(observer, each)).toEqual([]);
   });
 
   test("one call that fails with NO_AUTH does not affect the others", async () => {
@@ -75,11 +75,11 @@ describe("concurrent acquire() calls on many locks", () => {
     const refused = failureOf(new Mutex(one, closed).acquire());
     const leases = await Promise.all(opened.map((each) => new Mutex(one, each).acquire()));
     expect(await refused).toMatchObject({ code: "NO_AUTH", op: "create" });
-    for (const each of opened) expect(await lineAt(observer, each)).toHaveLength(1);
+    for (const each of opened) expect(await contendersAt(observer, each)).toHaveLength(1);
     // Delete one of the znodes before the release.
     await observer.delete((leases[0] as NodeLease).path);
     await Promise.all(leases.map((lease) => lease.release()));
-    for (const each of opened) expect(await lineAt(observer, each)).toEqual([]);
+    for (const each of opened) expect(await contendersAt(observer, each)).toEqual([]);
   });
 });
 
@@ -213,7 +213,7 @@ describe("cancelling a waiting acquire()", () => {
   test("timeoutMs rejects with TimeoutError and deletes the znode", async () => {
     const error = await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }));
     expect(error).toMatchObject({ code: "TIMEOUT", op: "acquire", path });
-    await lined(observer, path, 1);
+    await waitForContenders(observer, path, 1);
   });
 
   test("an abort rejects with AbortedError, with the signal's reason as cause, and deletes the znode", async () => {
@@ -223,7 +223,7 @@ describe("cancelling a waiting acquire()", () => {
     controller.abort(reason);
     const error = await failureOf(lease);
     expect(error).toMatchObject({ code: "ABORTED", op: "acquire", path, cause: reason });
-    await lined(observer, path, 1);
+    await waitForContenders(observer, path, 1);
   });
 
   test("closing the client rejects with ClosedError and deletes the znode", async () => {
@@ -244,7 +244,7 @@ describe("cancelling a waiting acquire()", () => {
     });
     controller.abort();
     await failureOf(middle.lease);
-    await lined(observer, path, 2);
+    await waitForContenders(observer, path, 2);
     // The last waiter has seen its predecessor's deletion, and now watches the holder.
     const [first] = await contenderNames();
     await eventually(async () => isWatchedBy(two, `${path}/${first}`));
@@ -256,7 +256,7 @@ describe("cancelling a waiting acquire()", () => {
 
   test("leaves no watch on the servers", async () => {
     await failureOf(new Mutex(one, path).acquire({ timeoutMs: 50 }));
-    await lined(observer, path, 1);
+    await waitForContenders(observer, path, 1);
     const { lease } = await startAcquire(two);
     await holder.release();
     await (await lease).release();

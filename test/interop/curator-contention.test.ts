@@ -4,7 +4,7 @@ import { Group, type GroupEvent } from "@quorate/liveness";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lineAt } from "../support/lock-line.ts";
+import { contendersAt } from "../support/lock-queue.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
 import { handOvers, Register } from "./support/register.ts";
@@ -34,7 +34,7 @@ describePeer("Apache Curator", (server) => {
         ...ours.map((name, index) => work(clients[index] as Client, name)),
       ]);
       working.catch(() => {});
-      await eventually(async () => (await lineAt(server.client, path)).length === 5, { boundMs });
+      await eventually(async () => (await contendersAt(server.client, path)).length === 5, { boundMs });
       await gate.release();
       await working;
     } finally {

@@ -1,7 +1,7 @@
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { lined, queued } from "../support/lock-line.ts";
+import { queued, waitForContenders } from "../support/lock-queue.ts";
 import { ownPath } from "../support/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { usePair } from "./support/pair.ts";
@@ -26,7 +26,7 @@ describePeer("Apache Curator", (server) => {
     const written = await writer.lease;
     expect(await a.call("rw.acquire", path, "read", shortTimeoutMs)).toBe(false);
     const writing = a.call("rw.acquire", path, "write", longTimeoutMs);
-    await lined(server.client, path, 2);
+    await waitForContenders(server.client, path, 2);
     const downgraded = await written.downgrade();
     expect(await lock.holders()).toHaveLength(1);
     await downgraded.release();
@@ -35,7 +35,7 @@ describePeer("Apache Curator", (server) => {
     expect(await a.call("rw.acquire", path, "read", longTimeoutMs)).toBe(true);
     const next = await queued(server.client, path, () => lock.write.acquire());
     await a.call("rw.release", path, "write");
-    await lined(server.client, path, 2);
+    await waitForContenders(server.client, path, 2);
     expect(next.isHeld()).toBe(false);
     expect((await lock.holders()).map(({ mode }) => mode)).toEqual(["read"]);
     await a.call("rw.release", path, "read");

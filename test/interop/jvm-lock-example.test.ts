@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { main } from "../../examples/jvm-lock/src/main.ts";
 import { ownChroot, printed } from "../examples/support.ts";
-import { lineAt } from "../support/lock-line.ts";
+import { contendersAt } from "../support/lock-queue.ts";
 import { missing } from "./support/peers.ts";
 
 test.skipIf(missing("Apache Curator") !== undefined)(
@@ -11,6 +11,6 @@ test.skipIf(missing("Apache Curator") !== undefined)(
     const lines = await printed(main, servers);
     expect(lines.at(-1)).toBe("the account had 100, 60 were withdrawn: 40 are left");
     expect(lines.join("\n")).toMatch(/^Curator: \d+$/m);
-    expect(await lineAt(client, "/locks/account")).toEqual([]);
+    expect(await contendersAt(client, "/locks/account")).toEqual([]);
   },
 );

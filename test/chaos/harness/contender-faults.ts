@@ -3,7 +3,7 @@ import { pause } from "@quorate/core/internal";
 import type { ReplyMatch } from "@quorate/testing";
 import { isLive } from "../../faults/support/server-view.ts";
 import { eventually } from "../../support/eventually.ts";
-import { lineAt } from "../../support/lock-line.ts";
+import { contendersAt } from "../../support/lock-queue.ts";
 import type { ContenderFault, ContenderStep, DroppedRequest } from "../schedule/faults.ts";
 import { now } from "../worker/log.ts";
 import { evictionsOf, pathsOf } from "../worker/paths.ts";
@@ -198,7 +198,7 @@ function delayed({ routes }: Slot, delayMs: number): () => void {
 async function holderPath(observer: Client, lock: string, token: bigint): Promise<string | undefined> {
   try {
     for (const directory of [lock, `${lock}/leases`]) {
-      for (const name of await lineAt(observer, directory)) {
+      for (const name of await contendersAt(observer, directory)) {
         const path = `${directory}/${name}`;
         if ((await observer.exists(path))?.czxid === token) return path;
       }

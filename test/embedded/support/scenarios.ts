@@ -6,7 +6,7 @@ import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedVal
 import { expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { followed } from "../../support/followed.ts";
-import { lined } from "../../support/lock-line.ts";
+import { waitForContenders } from "../../support/lock-queue.ts";
 
 /** What becomes of a request: lost before it is applied, applied and its answer lost, or its session ends after it. */
 export type Fault = "before" | "after" | "expired";
@@ -46,7 +46,7 @@ async function holdBehind(lock: Lock, others: Lock, scene: Scene, line: string):
   const held = await others.acquire();
   const holding = hold(lock, scene);
   holding.catch(() => {});
-  await lined(scene.other, line, 2);
+  await waitForContenders(scene.other, line, 2);
   await held.release();
   await holding;
 }
@@ -149,10 +149,10 @@ export const scenarios: readonly Scenario[] = [
       const held = await new Semaphore(other, `${path}/s`, { limit }).acquire();
       const waiting = new Semaphore(client, `${path}/s`, { limit }).acquire({ permits: 3 });
       waiting.catch(() => {});
-      await lined(other, `${path}/s/locks`, 1);
+      await waitForContenders(other, `${path}/s/locks`, 1);
       await held.release();
       const lease = await waiting;
-      await Promise.race([lined(other, `${path}/s/leases`, 3), lostOf(lease)]);
+      await Promise.race([waitForContenders(other, `${path}/s/leases`, 3), lostOf(lease)]);
       lease.assertHeld();
       await lease.release();
     },
@@ -173,7 +173,7 @@ export const scenarios: readonly Scenario[] = [
       const latch = new LeaderLatch(client, `${path}/latch`, { id: "mine", priority: 1 });
       const leading = latch.run((term) => term.proclaim("mine").catch(unlessUnknown));
       leading.catch(() => {});
-      await lined(other, `${path}/latch`, 2);
+      await waitForContenders(other, `${path}/latch`, 2);
       expect(first?.signal.aborted).toBe(false);
       await terms.return?.();
       await leading;

@@ -3,7 +3,7 @@ import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
-import { lined } from "../../../../../test/support/lock-line.ts";
+import { waitForContenders } from "../../../../../test/support/lock-queue.ts";
 import { Call, call } from "../../support/call.ts";
 
 let server: EmbeddedServer;
@@ -40,7 +40,7 @@ test("locks lists all locks of a subtree in one table, including those of Curato
   await using _mutex = await new Mutex(client, "/all/jobs/backup", { id: "me" }).acquire();
   const waiting = new AbortController();
   const second = new Mutex(client, "/all/jobs/backup").acquire({ signal: waiting.signal });
-  await lined(client, "/all/jobs/backup", 2);
+  await waitForContenders(client, "/all/jobs/backup", 2);
   const catalogue = new ReadWriteLock(client, "/all/catalogue", { id: "reader" });
   await using _read = await catalogue.read.acquire();
   await using _again = await catalogue.read.acquire();

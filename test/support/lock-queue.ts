@@ -3,22 +3,22 @@ import { ignoreNoNode } from "@quorate/core/recipe";
 import { eventually } from "./eventually.ts";
 
 /** The children of a recipe's directory on the servers. The servers can remove an empty directory at any time. */
-export async function allAt(observer: Client, path: string): Promise<readonly string[]> {
+export async function childrenAt(observer: Client, path: string): Promise<readonly string[]> {
   await observer.sync(path, { quorum: true });
   return (await ignoreNoNode(observer.children(path))) ?? [];
 }
 
 /** The contenders in a lock's directory, in sequence order. */
-export async function lineAt(observer: Client, path: string): Promise<readonly string[]> {
-  const names = await allAt(observer, path);
+export async function contendersAt(observer: Client, path: string): Promise<readonly string[]> {
+  const names = await childrenAt(observer, path);
   return names.filter((name) => /\d{10}$/.test(name)).sort((a, b) => numberOf(a).localeCompare(numberOf(b)));
 }
 
-export function lined(observer: Client, path: string, count: number): Promise<boolean> {
+export function waitForContenders(observer: Client, path: string, count: number): Promise<boolean> {
   return eventually(async () => {
-    const line = await lineAt(observer, path);
-    if (line.length === count) return true;
-    throw new Error(`expected ${count} contenders at ${path}, got ${line.join(", ") || "none"}`);
+    const names = await contendersAt(observer, path);
+    if (names.length === count) return true;
+    throw new Error(`expected ${count} contenders at ${path}, got ${names.join(", ") || "none"}`);
   });
 }
 
@@ -31,7 +31,7 @@ export async function queued<T>(
   path: string,
   acquire: () => Promise<T>,
 ): Promise<{ readonly lease: Promise<T>; readonly isHeld: () => boolean }> {
-  const before = new Set(await lineAt(observer, path));
+  const before = new Set(await contendersAt(observer, path));
   const lease = acquire();
   let isHeld = false;
   lease.then(
@@ -40,7 +40,7 @@ export async function queued<T>(
     },
     () => {},
   );
-  await eventually(async () => (await lineAt(observer, path)).some((name) => !before.has(name)));
+  await eventually(async () => (await contendersAt(observer, path)).some((name) => !before.has(name)));
   return { lease, isHeld: () => isHeld };
 }
 
