@@ -102,8 +102,8 @@ test.skipIf(!(await providersHere()).includes("process"))(
   async () => {
     const options = { nodes: 1, provider: "process", firstPort: 23_180 } as const;
     const setUp = await Promise.allSettled([1, 2].map(() => LocalCluster.create(dir, options)));
-    const refused = setUp.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
-    expect(refused).toEqual([expect.objectContaining({ code: "ENSEMBLE" })]);
+    const rejected = setUp.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+    expect(rejected).toEqual([expect.objectContaining({ code: "ENSEMBLE" })]);
     // The locale that cron provides.
     await quorateJson(["ensemble", "start", "--dir", dir], { env: { LC_ALL: "C" } });
     const view = await quorateJson<View>(["ensemble", "stop", "--dir", dir]);

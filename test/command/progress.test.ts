@@ -36,7 +36,7 @@ afterAll(() => client.close());
 /** The default progress line of commands that only read. */
 const waitingForResponse = /^waiting for a response from 127\.0\.0\.1:\d+ \.\.\.$/m;
 
-const slow: readonly (readonly [line: string, told: RegExp])[] = [
+const slow: readonly (readonly [line: string, expected: RegExp])[] = [
   ["ls /", waitingForResponse],
   ["services", waitingForResponse],
   ["config get /config/app", waitingForResponse],
@@ -53,11 +53,11 @@ const slow: readonly (readonly [line: string, told: RegExp])[] = [
   ["doctor --max-nodes 1", /^measuring latency \.\.\.$/m],
 ];
 
-test.each(slow)("%s prints progress while the server is slow", async (line, told) => {
+test.each(slow)("%s prints progress while the server is slow", async (line, expected) => {
   server.delay(delayMs);
   await using running = new QuorateProcess(line.split(" "), { ...options, cwd: directory });
   if (!/^(status|doctor)/.test(line)) await running.says(/^connecting to 127\.0\.0\.1:\d+ \.\.\.$/m);
-  await running.says(told);
+  await running.says(expected);
   server.delay(0);
 });
 

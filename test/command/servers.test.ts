@@ -210,10 +210,10 @@ test("doctor reports an unreachable server and rejected credentials as problems"
   expect(away.stdout).toMatch(new RegExp(`problem\\s+server ${closedPort.connectString}\\s+.*ECONNREFUSED`));
   await using server = await EmbeddedServer.start({ saslUsers: { me: "right" } });
   const env = { QUORATE_AUTH: "sasl:me:wrong-secret" };
-  const refused = await called(doctor(), { connect: server.connectString, env });
-  expect(refused.status).toBe(1);
-  expect(refused.stdout).toMatch(/problem\s+session/);
-  expect(refused.stdout + refused.stderr).not.toContain("wrong-secret");
+  const rejected = await called(doctor(), { connect: server.connectString, env });
+  expect(rejected.status).toBe(1);
+  expect(rejected.stdout).toMatch(/problem\s+session/);
+  expect(rejected.stdout + rejected.stderr).not.toContain("wrong-secret");
   expect(await called(["ls"], { connect: server.connectString, env })).toMatchObject({ status: 5 });
   expect(await called(["ls"], { connect: server.connectString, env: { QUORATE_AUTH: "sasl:me:right" } })).toMatchObject(
     { status: 0 },

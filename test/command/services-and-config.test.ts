@@ -146,8 +146,8 @@ test.each([
   await using config = await ConfigWatcher.open(client, path, { codec: format });
   expect(config.value).toEqual(value);
   if (broken === undefined) return;
-  const refused = await called(["config", "set", path, broken, ...by], options);
-  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining(`not valid ${format}`) });
+  const rejected = await called(["config", "set", path, broken, ...by], options);
+  expect(rejected).toMatchObject({ status: 2, stderr: expect.stringContaining(`not valid ${format}`) });
   const edited = { ...options, env: { EDITOR: `printf '%s' '${broken}' >`, TMPDIR: directory } };
   expect(await quorate(["config", "edit", path, ...by], edited)).toMatchObject({ status: 2 });
   expect(await called(["config", "get", path, ...by], options)).toMatchObject({ status: 0, stdout: text });

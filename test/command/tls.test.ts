@@ -122,9 +122,13 @@ describe("with a real server that requires a client certificate", () => {
     const wrong = { connect: ensemble.connectString, env: { QUORATE_AUTH_FILE: file("wrong-auth") } };
     for (const args of [["get"], ["set"], ["get", "--json"]]) {
       const [name = "", ...more] = args;
-      const refused = await called([name, `${root}/mine`, ...(name === "set" ? ["x"] : []), ...more], wrong);
-      expect(refused).toMatchObject({ status: 5, stdout: "", stderr: expect.stringMatching(/not permitted|NO_AUTH/i) });
-      expectNoSecret(refused);
+      const rejected = await called([name, `${root}/mine`, ...(name === "set" ? ["x"] : []), ...more], wrong);
+      expect(rejected).toMatchObject({
+        status: 5,
+        stdout: "",
+        stderr: expect.stringMatching(/not permitted|NO_AUTH/i),
+      });
+      expectNoSecret(rejected);
     }
   });
 });
@@ -135,7 +139,7 @@ function expectNoSecret({ stdout, stderr }: Result): void {
   );
 }
 
-interface Refused {
+interface RejectedCase {
   readonly who: string;
   readonly env: () => Record<string, string>;
   readonly args?: () => readonly string[];
@@ -143,7 +147,7 @@ interface Refused {
   readonly says: RegExp;
 }
 
-const refused: readonly Refused[] = [
+const rejected: readonly RejectedCase[] = [
   {
     who: "a server certificate from another CA",
     env: () => byEnvironment({ QUORATE_TLS_CA: file("foreign-ca") }),
@@ -208,7 +212,7 @@ const refused: readonly Refused[] = [
 ];
 
 describe.concurrent("ls fails with the reason and a specific status, without printing secrets, on", () => {
-  test.for(refused)("$who", async ({ env, args = () => [], status, says }, { expect: expectHere }) => {
+  test.for(rejected)("$who", async ({ env, args = () => [], status, says }, { expect: expectHere }) => {
     const options = { ...secure(), env: env() };
     const common = ["--connect-timeout", "5s", ...args()];
     const plain = await quorate(["ls", ...common], options);

@@ -61,8 +61,8 @@ test.skipIf(!canRun)(
 
       /** Returns the status and body of a response, or undefined if the request fails. */
       const hello = async (): Promise<readonly [status: number, text: string] | undefined> => {
-        const program = `fetch("http://localhost:8080/hello/Ada").then(async (answer) => {
-          console.log(JSON.stringify([answer.status, await answer.text()]));
+        const program = `fetch("http://localhost:8080/hello/Ada").then(async (response) => {
+          console.log(JSON.stringify([response.status, await response.text()]));
         }, () => console.log("null"))`;
         return JSON.parse(await compose("exec", "-T", "frontend", "node", "-e", program)) ?? undefined;
       };

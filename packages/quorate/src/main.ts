@@ -1,6 +1,6 @@
-import { handleOutputErrors, stdoutClosed } from "./cli/broken-pipe.ts";
 import { commandGroups } from "./cli/command-table.ts";
 import { ExitStatus } from "./cli/exit-status.ts";
+import { handleOutputErrors, stdoutClosed } from "./cli/interrupt.ts";
 import { run } from "./cli/program.ts";
 
 handleOutputErrors();

@@ -3,12 +3,12 @@ import { constants } from "node:os";
 import { isatty } from "node:tty";
 import type { Lease } from "@quorate/core";
 import type { Command } from "commander";
-import type { Run } from "./command.ts";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus, statusOfSignal } from "./exit-status.ts";
 import type { Interrupt } from "./interrupt.ts";
 import { parseDuration } from "./option-values.ts";
 import { messageOf } from "./output.ts";
+import type { Run } from "./run.ts";
 import { safeLine } from "./safe-text.ts";
 
 export interface ChildOptions {

@@ -6,22 +6,7 @@ import { CommandError, ExitStatus, statusOfError } from "./exit-status.ts";
 import { Interrupt } from "./interrupt.ts";
 import { formatDefault, parseDuration } from "./option-values.ts";
 import { messageOf, Output } from "./output.ts";
-
-/** The options of every command. */
-export interface CommonOptions {
-  readonly json?: true;
-  readonly quiet?: true;
-}
-
-/** The context of one command invocation. */
-export interface Run {
-  readonly out: Output;
-  /**
-   * Aborts on Ctrl-C and similar signals. The command must then release its resources; the exit status is set for it.
-   */
-  readonly signal: AbortSignal;
-  readonly interrupt: Interrupt;
-}
+import type { CommonOptions, Run } from "./run.ts";
 
 /** The exit status. `undefined` means success. */
 export type ActionResult = Promise<number | void>;
@@ -96,7 +81,7 @@ async function checkPaths({ registeredArguments, processedArgs }: Command): Prom
   for (const [index, argument] of registeredArguments.entries()) {
     const value: unknown = processedArgs[index];
     if (argument.name() !== "path" || typeof value !== "string") continue;
-    const { validatePath } = await import("@quorate/core/recipe");
+    const { validatePath } = await import("@quorate/core/internal");
     validatePath(value, argument.name());
   }
 }

@@ -1,8 +1,8 @@
 import type { Auth, Client, ConnectOptions, ServerAddress } from "@quorate/core";
-import type { CommonOptions, Run } from "./command.ts";
 import { type ConnectContext, enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
 import type { Output } from "./output.ts";
+import type { CommonOptions, Run } from "./run.ts";
 import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
 
 /** The options of every command that connects to a server. */

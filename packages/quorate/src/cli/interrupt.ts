@@ -1,7 +1,6 @@
 import { constants } from "node:os";
-import { stdoutClosed } from "./broken-pipe.ts";
 import { enclosingShell } from "./enclosing-shell.ts";
-import { statusOfSignal } from "./exit-status.ts";
+import { ExitStatus, statusOfSignal } from "./exit-status.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -77,4 +76,28 @@ export function untilAborted(signal: AbortSignal): Promise<void> {
     if (signal.aborted) resolve();
     else signal.addEventListener("abort", () => resolve(), { once: true });
   });
+}
+
+const stdoutController = new AbortController();
+
+/**
+ * Aborts when stdout is closed, as in `quorate tree / | head`, or cannot be written. Long-running commands should then
+ * exit. The abort reason is the exit status.
+ */
+export const stdoutClosed: AbortSignal = stdoutController.signal;
+
+/**
+ * Handles write errors on stdout. A closed pipe ends the command quietly; any other error, such as a full disk, is
+ * reported.
+ */
+export function handleOutputErrors(): void {
+  process.stdout.on("error", ({ code, message }: NodeJS.ErrnoException) => {
+    if (stdoutClosed.aborted) return;
+    const isPipe = code === "EPIPE";
+    if (!isPipe) process.stderr.write(`quorate: cannot write to stdout: ${code ?? message}\n`);
+    process.exitCode = isPipe ? ExitStatus.brokenPipe : ExitStatus.failed;
+    stdoutController.abort(process.exitCode);
+  });
+  // An error on stderr cannot be reported anywhere.
+  process.stderr.on("error", () => {});
 }

@@ -1,8 +1,8 @@
 import { isatty } from "node:tty";
 import { createColors } from "picocolors";
-import { stdoutClosed } from "./broken-pipe.ts";
 import { enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, codeOf } from "./exit-status.ts";
+import { stdoutClosed } from "./interrupt.ts";
 import { Progress, startWork, type Work } from "./progress.ts";
 import { safeLine } from "./safe-text.ts";
 

@@ -1,9 +1,9 @@
 import type { Client } from "@quorate/core";
 import type { AtomicCounter, CounterChange, CounterLayout } from "@quorate/sync";
 import { Command, InvalidArgumentError, Option } from "commander";
-import type { Run } from "../cli/command.ts";
 import { addExamples, awaitWrite, serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
+import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options {

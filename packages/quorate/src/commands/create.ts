@@ -1,13 +1,13 @@
 import type { CreateModeName, CreateOptions, Session } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import { type Command, Option } from "commander";
-import type { Run } from "../cli/command.ts";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { enclosingShell } from "../cli/enclosing-shell.ts";
 import { CommandError, codeOf, ExitStatus } from "../cli/exit-status.ts";
 import { type DataOptions, inputData } from "../cli/input.ts";
 import { untilAborted } from "../cli/interrupt.ts";
 import { parseDuration } from "../cli/option-values.ts";
+import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { statJson } from "../cli/stat.ts";
 

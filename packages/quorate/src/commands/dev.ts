@@ -2,7 +2,6 @@ import { reportOf } from "@quorate/inspector/parts";
 import type { EmbeddedServer } from "@quorate/testing";
 import type { Command } from "commander";
 import { asNotRun, runChild } from "../cli/child.ts";
-import type { Run } from "../cli/command.ts";
 import { plainCommand, setAction } from "../cli/command.ts";
 import { codeOf, UsageError } from "../cli/exit-status.ts";
 import { type ExportedTree, exportLimit, parseExportedTree } from "../cli/export-format.ts";
@@ -11,6 +10,7 @@ import { readNamedText } from "../cli/input-text.ts";
 import { untilAborted } from "../cli/interrupt.ts";
 import { loadTesting } from "../cli/load-testing.ts";
 import { parsePort } from "../cli/option-values.ts";
+import type { Run } from "../cli/run.ts";
 
 interface Options {
   readonly port: number;

@@ -1,8 +1,8 @@
 import type { LeaderLatch } from "@quorate/leader";
 import type { Command } from "commander";
-import type { Run } from "../cli/command.ts";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
+import type { Run } from "../cli/run.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 

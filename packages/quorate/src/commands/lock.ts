@@ -1,11 +1,11 @@
 import type { Client, Lease } from "@quorate/core";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, asNotRun, type LeaseOptions, leaseDetails, runUnderLease } from "../cli/child.ts";
-import type { CommonOptions, Run } from "../cli/command.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, withClient } from "../cli/connection.ts";
 import { CommandError, ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../cli/option-values.ts";
+import type { CommonOptions, Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 
 interface Options extends LeaseOptions, ConnectionOptions, CommonOptions {

@@ -1,7 +1,7 @@
 import type { Client, Stat } from "@quorate/core";
 import type { Command } from "commander";
-import type { Run } from "../cli/command.ts";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { kindOf, statJson } from "../cli/stat.ts";
 import { childPath, inBatches, readSubtree } from "../cli/subtree.ts";

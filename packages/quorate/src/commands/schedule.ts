@@ -2,10 +2,10 @@ import type { Client } from "@quorate/core";
 import type { MisfirePolicy, ScheduledRun, ScheduleSpec } from "@quorate/schedule";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../cli/child.ts";
-import type { Run } from "../cli/command.ts";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../cli/exit-status.ts";
 import { messageOf } from "../cli/output.ts";
+import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { formatDuration } from "../cli/time.ts";
 

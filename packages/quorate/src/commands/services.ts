@@ -1,9 +1,9 @@
 import type { Client } from "@quorate/core";
 import type { Service, ServiceInstance } from "@quorate/registry";
 import type { Command } from "commander";
-import type { Run } from "../cli/command.ts";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
+import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { inBatches } from "../cli/subtree.ts";
 import { formatDuration, isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";

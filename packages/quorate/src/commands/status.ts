@@ -1,11 +1,11 @@
 import { hex } from "@quorate/core/internal";
 import type { QuorumState, ServerReport } from "@quorate/inspector/parts";
 import { type Command, Option } from "commander";
-import type { CommonOptions, Run } from "../cli/command.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
 import { type ConnectionOptions, resolveServers, withClient } from "../cli/connection.ts";
 import { ExitStatus } from "../cli/exit-status.ts";
 import { parseDuration } from "../cli/option-values.ts";
+import type { CommonOptions, Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { tlsOptionsOf } from "../cli/tls-files.ts";
 

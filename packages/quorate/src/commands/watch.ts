@@ -1,7 +1,7 @@
 import { type Client, NoAuthError, NoNodeError, type WatchMode, type Znode, type ZnodeEvent } from "@quorate/core";
 import { type Command, Option } from "commander";
-import type { Run } from "../cli/command.ts";
 import { serverCommand, setConnectedAction } from "../cli/command.ts";
+import type { Run } from "../cli/run.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
 

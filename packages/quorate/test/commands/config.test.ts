@@ -90,12 +90,12 @@ test("config edit ignores Ctrl-C while the editor is open", async () => {
 test("config set and config edit reject text that is not UTF-8", async () => {
   const file = join(directory, "latin-1");
   await writeFile(file, Buffer.from('"é"', "latin1"));
-  const refused = { status: 2, stderr: "quorate: the text is not UTF-8 at byte 2, line 1\n" };
-  expect(await call(["config", "set", "/app", "--file", file], server)).toMatchObject(refused);
+  const rejected = { status: 2, stderr: "quorate: the text is not UTF-8 at byte 2, line 1\n" };
+  expect(await call(["config", "set", "/app", "--file", file], server)).toMatchObject(rejected);
   expect(await textNow()).toBe("1");
   await client.set("/app", await readFile(file));
   vi.stubEnv("EDITOR", "printf 2 >");
-  expect(await call(edit, server)).toMatchObject(refused);
+  expect(await call(edit, server)).toMatchObject(rejected);
 });
 
 test("config history shows which version a rollback restored", async () => {

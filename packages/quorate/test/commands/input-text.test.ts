@@ -81,9 +81,9 @@ describe.each(saved)("a file in %s", (_form, as) => {
 
 test("input in an undetectable encoding is rejected with its position, and nothing is written", async () => {
   const latin = await file(Buffer.from('{\r\n"city": "Zürich"}', "latin1"));
-  const refused = { status: 2, stdout: "", stderr: "quorate: the text is not UTF-8 at byte 14, line 2\n" };
+  const rejected = { status: 2, stdout: "", stderr: "quorate: the text is not UTF-8 at byte 14, line 2\n" };
   for (const format of ["json", "yaml", "properties", "text"])
-    expect(await call(["config", "set", "/latin", "--format", format, "--file", latin], server)).toEqual(refused);
+    expect(await call(["config", "set", "/latin", "--format", format, "--file", latin], server)).toEqual(rejected);
   const unmarked = await file(Buffer.from("city=Bern", "utf16le"));
   expect(await call(["config", "set", "/latin", "--format", "text", "--file", unmarked], server)).toMatchObject({
     status: 2,
@@ -108,8 +108,8 @@ test.each([
   ["an invalid ACL", { path: "a", data: null, acl: ["world:anyone"] }, /scheme:id:perms/],
 ])("import writes nothing if the export contains %s", async (_what, node, says) => {
   const tree = await file(exported(node));
-  const refused = { status: 2, stdout: "", stderr: expect.stringMatching(says) };
-  expect(await call(["import", tree, "/refused"], server)).toEqual(refused);
+  const rejected = { status: 2, stdout: "", stderr: expect.stringMatching(says) };
+  expect(await call(["import", tree, "/refused"], server)).toEqual(rejected);
   expect(await client.exists("/refused")).toBeUndefined();
 });
 

@@ -57,8 +57,8 @@ test("queue put rejects an item that is not JSON unless --format allows it", asy
 test("queue put --lines adds all lines or none", async () => {
   const file = join(directory, "lines");
   await writeFile(file, "1\r\n\r\n2\nthree\n");
-  const refused = await call(["queue", "put", "/lines", "--lines", "--file", file], server);
-  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining("line 4 is not JSON") });
+  const rejected = await call(["queue", "put", "/lines", "--lines", "--file", file], server);
+  expect(rejected).toMatchObject({ status: 2, stderr: expect.stringContaining("line 4 is not JSON") });
   expect((await listed("/lines")).items).toEqual([]);
   const put = await call(["queue", "put", "/lines", "--lines", "--format", "text", "--file", file, "--json"], server);
   expect(JSON.parse(put.stdout)).toEqual({ path: "/lines", put: 3 });

@@ -60,14 +60,14 @@ test("the TLS options accept DER certificates, and explain how to convert a DER 
 test("the TLS options require both a certificate and a key, which may be in one file", async () => {
   const { ca, client } = trusted;
   const common = ["ls", "--tls-ca", await file(ca)];
-  const refused = (says: string): object => ({ status: 2, stdout: "", stderr: expect.stringContaining(says) });
+  const rejected = (says: string): object => ({ status: 2, stdout: "", stderr: expect.stringContaining(says) });
   const cert = await file(client.cert);
   expect(await call([...common, "--tls-cert", cert], server)).toEqual(
-    refused(`the certificate ${cert} requires a private key; set --tls-key`),
+    rejected(`the certificate ${cert} requires a private key; set --tls-key`),
   );
   const key = await file(client.key);
   expect(await call([...common, "--tls-key", key], server)).toEqual(
-    refused(`the key ${key} requires a certificate; set --tls-cert`),
+    rejected(`the key ${key} requires a certificate; set --tls-cert`),
   );
   const both = await file(client.key + client.cert);
   for (const flag of ["--tls-cert", "--tls-key"])
@@ -78,6 +78,6 @@ test.each([
   ["a Java key store", Buffer.from("feedfeed0000000200000001", "hex"), "keytool -importkeystore"],
   ["a PKCS #12 file", Buffer.from("308209d10201033082", "hex"), "openssl pkcs12 -in"],
 ])("--tls-ca recognizes %s and explains how to convert it", async (_what, bytes, says) => {
-  const refused = { status: 2, stderr: expect.stringMatching(new RegExp(`no certificate in PEM.*${says}`)) };
-  expect(await call(["ls", "--tls-ca", await file(bytes)], server)).toMatchObject(refused);
+  const rejected = { status: 2, stderr: expect.stringMatching(new RegExp(`no certificate in PEM.*${says}`)) };
+  expect(await call(["ls", "--tls-ca", await file(bytes)], server)).toMatchObject(rejected);
 });

@@ -69,7 +69,7 @@ export type TextFormat = (typeof formats)[number];
  * does not parse. A lenient codec accepts any text, so that a command can replace a broken configuration; call
  * `assertParses()` before writing with it.
  */
-export async function textCodec(
+async function textCodec(
   format: TextFormat,
   { isLenient = false }: { readonly isLenient?: boolean } = {},
 ): Promise<Codec<string>> {

@@ -1,11 +1,11 @@
 import type { Client } from "@quorate/core";
 import { hex } from "@quorate/core/internal";
 import type { Command } from "commander";
-import type { Run } from "../../cli/command.ts";
 import { serverCommand, setAction } from "../../cli/command.ts";
 import { type ConnectionOptions, connectOptionsOf, withClient } from "../../cli/connection.ts";
 import { codeOf } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
+import type { Run } from "../../cli/run.ts";
 
 const sessionTimeoutMs = 2000;
 

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import type { CommonOptions, Run } from "../../cli/command.ts";
 import { serverCommand, setAction } from "../../cli/command.ts";
 import { type ConnectionOptions, connectOptionsOf, resolveServers, withClient } from "../../cli/connection.ts";
 import { codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parseCount, parseDuration, parsePort } from "../../cli/option-values.ts";
 import { messageOf } from "../../cli/output.ts";
+import type { CommonOptions, Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { tlsOptionsOf } from "../../cli/tls-files.ts";
 import { type Finding, problem } from "./findings.ts";

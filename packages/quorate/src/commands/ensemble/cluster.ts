@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { hex } from "@quorate/core/internal";
 import type { LocalCluster, LocalClusterMemberStatus } from "@quorate/testing";
 import { type Command, Option } from "commander";
-import type { Run } from "../../cli/command.ts";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import { parseDuration } from "../../cli/option-values.ts";
+import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
 export interface DirectoryOptions {

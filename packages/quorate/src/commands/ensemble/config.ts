@@ -1,11 +1,11 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Command } from "commander";
-import type { Run } from "../../cli/command.ts";
 import { plainCommand, setAction } from "../../cli/command.ts";
 import { UsageError } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import { parseCount, parsePort } from "../../cli/option-values.ts";
+import type { Run } from "../../cli/run.ts";
 import {
   checkDistinct,
   isPort,

@@ -1,9 +1,10 @@
 import type { LocalCluster } from "@quorate/testing";
 import { type Command, Option } from "commander";
-import { type CommandText, plainCommand, type Run, setAction } from "../../cli/command.ts";
+import { type CommandText, plainCommand, setAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import { parseCount, parsePort } from "../../cli/option-values.ts";
+import type { Run } from "../../cli/run.ts";
 import {
   addDirectoryOption,
   countOfServers,

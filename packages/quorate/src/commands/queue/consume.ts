@@ -2,9 +2,10 @@ import { type QuorateError, TimeoutError } from "@quorate/core";
 import type { QueueItem } from "@quorate/sync";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../../cli/child.ts";
-import { awaitWrite, type Run, serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { parseDuration, parsePositive } from "../../cli/option-values.ts";
+import type { Run } from "../../cli/run.ts";
 import { formatData, jsonData, safeLine } from "../../cli/safe-text.ts";
 
 interface TakeOptions {

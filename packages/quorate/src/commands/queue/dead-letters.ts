@@ -1,8 +1,9 @@
 import type { Client } from "@quorate/core";
 import type { FailedItems } from "@quorate/sync";
 import type { Command } from "commander";
-import { awaitWrite, type Run, serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
+import type { Run } from "../../cli/run.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 
 interface Options {
@@ -36,11 +37,11 @@ function setDeadLetterAction(command: Command, done: string, operation: Operatio
       throw new CommandError(`no dead-lettered item ${safeLine(missing)} in ${safeLine(path)}`, ExitStatus.noNode);
     }
     const items: string[] = [];
-    const { unlessMissing } = await import("@quorate/core/recipe");
+    const { ignoreNoNode } = await import("@quorate/core/recipe");
     for (const id of all === true ? ids : new Set(named)) {
       const pending = awaitWrite(operation(failed, id, { signal }), `whether ${safeLine(id)} was ${done}`);
       // Another process may have handled the item first.
-      if ((await unlessMissing(pending.then(() => true))) === true) items.push(id);
+      if ((await ignoreNoNode(pending.then(() => true))) === true) items.push(id);
     }
     out.result({ path, items }, () => out.line(`${items.length} ${items.length === 1 ? "item" : "items"} ${done}`));
     if (items.length === 0) await noteIfMissing(run, path);

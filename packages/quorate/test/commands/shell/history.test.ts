@@ -2,7 +2,7 @@ import { appendFile, chmod, mkdtemp, readFile, rm, stat } from "node:fs/promises
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { appendHistory, isSafeToSave, loadHistory, maxHistoryLines } from "../../../src/commands/shell/history.ts";
+import { appendHistory, isSafeToSave, loadHistory, maxHistoryLines } from "../../../src/commands/shell/terminal.ts";
 
 let directory: string;
 
@@ -30,11 +30,8 @@ test.each([
   "set /db/password x",
   "set /db/pass x",
   "create /apiKey x",
-])("%j may hold a secret", (line) => {
-  expect([isSafeToSave(line), isSafeToSave("the shell does not save %j, which may contain a secret")]).toEqual([
-    false,
-    true,
-  ]);
+])("the shell does not save %j, which may contain a secret", (line) => {
+  expect([isSafeToSave(line), isSafeToSave("get /app")]).toEqual([false, true]);
 });
 
 test("earlierLines() restricts the permissions of the history file and truncates it", async () => {
