@@ -1,4 +1,3 @@
-import type { Output } from "./output.ts";
 import { safeLine } from "./safe-text.ts";
 
 const afterMs = 1000;
@@ -85,7 +84,7 @@ export class Progress {
 }
 
 /** Whether stdout is a terminal that can redraw rows in place. */
-export function isLive({ isTerminal, isJson }: Pick<Output, "isTerminal" | "isJson">): boolean {
+export function isLive({ isTerminal, isJson }: { readonly isTerminal: boolean; readonly isJson: boolean }): boolean {
   return isTerminal && !isJson && process.env["TERM"] !== "dumb";
 }
 

@@ -55,7 +55,7 @@ async function byConnection(query: ServerQuery, options: ConnectOptions): Promis
     const to = wallClockMs();
     const established = establishedAt(await fourLetterWord("cons", query), client.session.id);
     if (established === undefined) throw new WordForbiddenError("cons does not list this connection");
-    return aheadMs({ from: established, to: established }, { from, to });
+    return minOffsetMs({ from: established, to: established }, { from, to });
   } finally {
     await client.close();
   }
@@ -82,7 +82,7 @@ async function byAdminServer({ server, timeoutMs, signal }: ServerQuery, port: n
     const { command } = (await response.json()) as { readonly command?: unknown };
     const second = parseHttpDate(response.headers.get("date"));
     if (command !== "ruok" || second === undefined) return undefined;
-    return aheadMs({ from: second, to: second + 999 }, { from, to });
+    return minOffsetMs({ from: second, to: second + 999 }, { from, to });
   } catch {
     return undefined;
   } finally {
@@ -91,7 +91,7 @@ async function byAdminServer({ server, timeoutMs, signal }: ServerQuery, port: n
 }
 
 /** Given two clocks' readings of the same instant, each as an interval, returns the smallest possible offset. */
-export function aheadMs(theirs: Interval, ours: Interval): number {
+export function minOffsetMs(theirs: Interval, ours: Interval): number {
   if (theirs.from > ours.to) return theirs.from - ours.to;
   return theirs.to < ours.from ? theirs.to - ours.from : 0;
 }

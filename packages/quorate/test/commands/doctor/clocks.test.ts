@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { aheadMs, clockFindings, establishedAt } from "../../../src/commands/doctor/check-clocks.ts";
+import { clockFindings, establishedAt, minOffsetMs } from "../../../src/commands/doctor/check-clocks.ts";
 
 describe("clockFindings()", () => {
   const clock = (server: string, ms: number): { server: string; aheadMs: number; by: string } => ({
@@ -38,12 +38,12 @@ describe("clockFindings()", () => {
   });
 });
 
-test("aheadMs() returns the smallest offset that both intervals allow", () => {
+test("minOffsetMs() returns the smallest offset that both intervals allow", () => {
   const ours = { from: 1000, to: 1010 };
-  expect(aheadMs({ from: 1005, to: 1005 }, ours)).toBe(0);
-  expect(aheadMs({ from: 500, to: 1499 }, ours)).toBe(0);
-  expect(aheadMs({ from: 3000, to: 3999 }, ours)).toBe(1990);
-  expect(aheadMs({ from: 0, to: 999 }, ours)).toBe(-1);
+  expect(minOffsetMs({ from: 1005, to: 1005 }, ours)).toBe(0);
+  expect(minOffsetMs({ from: 500, to: 1499 }, ours)).toBe(0);
+  expect(minOffsetMs({ from: 3000, to: 3999 }, ours)).toBe(1990);
+  expect(minOffsetMs({ from: 0, to: 999 }, ours)).toBe(-1);
 });
 
 test("establishedAt() finds the session's connection time in cons output", () => {

@@ -18,7 +18,7 @@ test("status and doctor query each server of a dns-srv:// address, and status fa
     const examined = await call(["doctor", "--admin-port", String(port)], named);
     expect(examined).toMatchObject({ status: 0, stdout: expect.stringContaining(`localhost:${port}`) });
     const missing = await call(["status"], { connectString: "dns-srv://gone.example.com" });
-    expect(missing).toMatchObject({ status: 6, stderr: expect.stringContaining("of the service gone.example.com") });
+    expect(missing).toMatchObject({ status: 6, stderr: expect.stringContaining("SRV records of gone.example.com") });
   } finally {
     dns.setServers(before);
   }
