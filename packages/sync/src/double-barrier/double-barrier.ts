@@ -212,7 +212,7 @@ class MemberLease extends NodeLease implements BarrierStay {
       onSuspended: "hold-until-deadline",
       logger,
       watch,
-      giveBack: () => this.onRelease(),
+      release: () => this.onRelease(),
     });
     this.#entered = entered;
     this.onRelease = onRelease;

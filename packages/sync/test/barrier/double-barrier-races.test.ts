@@ -6,7 +6,7 @@ import { failureOf } from "../../../../test/support/failures.ts";
 import { DoubleBarrier } from "../../src/double-barrier/double-barrier.ts";
 import { beforeNextCommit } from "../support/meanwhile.ts";
 
-/** Watches and ephemeral znodes left behind fail the test. */
+/** A leaked watch or ephemeral znode fails the test. */
 const test = zookeeperTest({ listen: false });
 
 let path = "";

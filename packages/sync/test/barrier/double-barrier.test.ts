@@ -345,12 +345,12 @@ describe("DoubleBarrier", () => {
       const server = serverOf(zookeeper);
       const { id } = client.session;
       const drop = server.failNext({ when: "before", op: "multi" });
-      const told = drop.settled.then(async () => {
+      const otherRound = drop.settled.then(async () => {
         server.expireSession(id);
         return ended ? b.leave() : undefined;
       });
       expect(await failureOf(a.leave())).toMatchObject({ code: "LEASE_LOST", reason: "session-ended" });
-      expect((await told) ?? (await b.leave())).toEqual({ members: 2, lost: ["a"], unknown: [] });
+      expect((await otherRound) ?? (await b.leave())).toEqual({ members: 2, lost: ["a"], unknown: [] });
     }
   });
 
