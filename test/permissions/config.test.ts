@@ -13,7 +13,7 @@ const open = { acl: openAcl };
 function warnings() {
   const messages: string[] = [];
   const ignore = (): void => {};
-  const warn = (message: string): void => void (message.includes("may not be read") && messages.push(message));
+  const warn = (message: string): void => void (message.includes("no read permission") && messages.push(message));
   return { messages, logger: { debug: ignore, info: ignore, warn, error: ignore } };
 }
 
