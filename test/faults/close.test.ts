@@ -4,7 +4,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { ending, statesOf } from "./support/follow.ts";
+import { settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { isLive, memberOf, membersServing } from "./support/server-view.ts";
 import { Worker } from "./support/worker.ts";
@@ -106,7 +106,7 @@ test("close() with a frozen server does not hang, and the session expires by tim
   const member = await memberOf(ensemble, client);
   await ensemble.pause(member);
   try {
-    const reads = Array.from({ length: 10 }, () => ending(client.get("/frozen")));
+    const reads = Array.from({ length: 10 }, () => settledResult(client.get("/frozen")));
     await client.close();
     for (const read of reads) expect(await read).toMatchObject({ error: { code: "CLOSED" } });
     expect(states).toEqual(["connected", "closed"]);
@@ -128,7 +128,7 @@ test("close() while suspended ends the session as soon as a server is reachable"
   routes.mode = "refuse";
   routes.cut();
   await eventually(() => client.state === "suspended");
-  const waiting = ending(client.get("/soon-gone"));
+  const waiting = settledResult(client.get("/soon-gone"));
   let isClosed = false;
   const closing = client.close({ timeoutMs: 20_000 }).then(() => {
     isClosed = true;
@@ -148,7 +148,7 @@ test("close() releases held locks and leaves wait queues, so the next contender 
   const client = await connect(routes.connectString, { sessionTimeoutMs: 10_000 });
   const lease = await new Mutex(client, "/held").acquire();
   await using other = await new Mutex(observer, "/waited-for").acquire();
-  const waiting = ending(new Mutex(client, "/waited-for").acquire());
+  const waiting = settledResult(new Mutex(client, "/waited-for").acquire());
   const next = new Mutex(observer, "/held").acquire();
   await eventually(
     async () => (await childrenOf("/waited-for")).length === 2 && (await childrenOf("/held")).length === 2,

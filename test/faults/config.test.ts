@@ -3,8 +3,8 @@ import type { Client } from "@quorate/core";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import type { Servers } from "../support/servers.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
 import type { Routes } from "./support/routes.ts";
-import { type Scene, setScene } from "./support/scene.ts";
 import { allCaughtUp } from "./support/server-view.ts";
 
 let ensemble: Servers;
@@ -13,11 +13,11 @@ let client: Client;
 let observer: Client;
 let root: string;
 let path: string;
-let expire: Scene["expire"];
-let cut: Scene["cut"];
+let expire: FaultFixture["expire"];
+let cut: FaultFixture["cut"];
 
-setScene("config", async (scene) => {
-  ({ ensemble, routes, client, observer, expire, cut, path: root } = scene);
+useFaultFixture("config", async (fixture) => {
+  ({ ensemble, routes, client, observer, expire, cut, path: root } = fixture);
   path = `${root}/app`;
   await observer.create(path, '{"n": 0}', { parents: true });
   await client.sync(path);

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { BadServers, type Fault } from "./support/bad-servers.ts";
-import { ending, statesOf } from "./support/follow.ts";
 import { InjectingProxy } from "./support/injecting-proxy.ts";
+import { settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { membersServing } from "./support/server-view.ts";
 import { Worker } from "./support/worker.ts";
@@ -66,11 +66,13 @@ test("connect() finds the one working server among broken ones", async () => {
 });
 
 test("connect() times out with an error that names the unresponsive server", async () => {
-  const failed = await ending(connect(bad.address("black hole"), { connectTimeoutMs: 300 }));
+  const failed = await settledResult(connect(bad.address("black hole"), { connectTimeoutMs: 300 }));
   const cause = { code: "TIMEOUT" };
   const attempts = [{ server: bad.address("black hole"), cause }];
   expect(failed).toMatchObject({ error: { code: "CONNECT", cause, attempts } });
-  const slow = await ending(connect(bad.address("black hole"), { attemptTimeoutMs: 100, connectTimeoutMs: 1_000 }));
+  const slow = await settledResult(
+    connect(bad.address("black hole"), { attemptTimeoutMs: 100, connectTimeoutMs: 1_000 }),
+  );
   expect(slow).toMatchObject({ error: { attempts: [{ server: bad.address("black hole") }] } });
   await eventually(() => bad.liveConnections === 0);
 });
@@ -80,13 +82,15 @@ test.each(["black hole", "closed port", "half a frame", "no such host"] as const
   async (fault) => {
     const controller = new AbortController();
     const reason = new Error("enough");
-    const connecting = ending(connect(bad.address(fault), { signal: controller.signal, connectTimeoutMs: 60_000 }));
+    const connecting = settledResult(
+      connect(bad.address(fault), { signal: controller.signal, connectTimeoutMs: 60_000 }),
+    );
     if (fault !== "no such host" && fault !== "closed port") await eventually(() => bad.liveConnections > 0);
     controller.abort(reason);
     expect(await connecting).toMatchObject({ error: { code: "CONNECT", cause: { code: "ABORTED", cause: reason } } });
     await eventually(() => bad.liveConnections === 0);
     const signal = AbortSignal.abort(reason);
-    expect(await ending(connect(bad.address(fault), { signal }))).toMatchObject({
+    expect(await settledResult(connect(bad.address(fault), { signal }))).toMatchObject({
       error: { cause: { code: "ABORTED" }, attempts: [] },
     });
   },
@@ -97,7 +101,7 @@ test("connect() finds servers that come up while it is retrying", async () => {
   routes.mode = "refuse";
   const byName = routes.connectString.replaceAll("127.0.0.1", "localhost");
   const connecting = connect(byName, { connectTimeoutMs: 60_000 });
-  const before = await ending(connect(routes.connectString, { connectTimeoutMs: 2_000 }));
+  const before = await settledResult(connect(routes.connectString, { connectTimeoutMs: 2_000 }));
   expect((before as { readonly error: ConnectError }).error.attempts).toHaveLength(3);
   routes.mode = "pass";
   await using client = await connecting;

@@ -5,7 +5,7 @@ import { netTransport } from "../../packages/core/src/transport/net-transport.ts
 import { driverOver } from "../support/by-driver/driver-over.ts";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { ending, statesOf } from "./support/follow.ts";
+import { settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { memberOf } from "./support/server-view.ts";
 
@@ -121,7 +121,7 @@ test("the client uses cached addresses during a DNS outage, and fresh ones after
 test("connect() rejects with each host's error if all lookups hang or fail", async () => {
   names.set("hanging", () => new Promise(() => {}));
   names.set("empty", async () => []);
-  const failed = await ending(connectTo("hanging:2181,empty:2182,unknown:2183", { connectTimeoutMs: 1_500 }));
+  const failed = await settledResult(connectTo("hanging:2181,empty:2182,unknown:2183", { connectTimeoutMs: 1_500 }));
   const attempts = "error" in failed ? (failed.error as Error & { attempts?: readonly object[] }).attempts : [];
   expect(attempts).toHaveLength(3);
   expect(failed).toMatchObject({ error: { code: "CONNECT" } });

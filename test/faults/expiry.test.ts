@@ -4,14 +4,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest
 import { eventually } from "../support/eventually.ts";
 import { contendersAt } from "../support/lock-queue.ts";
 import { type Servers, startServers } from "../support/servers.ts";
-import { ending, eventsOf, sinceResync, statesOf } from "./support/follow.ts";
+import { eventsOf, settledResult, sinceResync, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { isLive, membersServing } from "./support/server-view.ts";
-import { SessionThief } from "./support/session-thief.ts";
+import { SessionKiller } from "./support/session-killer.ts";
 
 let ensemble: Servers;
 let routes: Routes;
-let thief: SessionThief;
+let killer: SessionKiller;
 let client: Client;
 let observer: Client;
 
@@ -21,9 +21,9 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   routes = await Routes.open(ensemble);
-  thief = new SessionThief();
+  killer = new SessionKiller();
   observer = await connect(ensemble.connectString);
-  client = await connect(routes.connectString, { driver: thief.driver });
+  client = await connect(routes.connectString, { driver: killer.driver });
 });
 
 afterEach(async () => {
@@ -39,7 +39,7 @@ afterAll(async () => {
 /** Ends the client's session on the servers. */
 async function expire(): Promise<void> {
   const [member] = ensemble.members;
-  await thief.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
+  await killer.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
 }
 
 test("after a session expires, the client reports lost and opens a new one, and the old leases and znodes end", async () => {
@@ -62,16 +62,16 @@ test("after a session expires, the client reports lost and opens a new one, and 
   const reason = expect.stringMatching(/^(session-ended|node-deleted)$/);
   expect(lease.signal.reason).toMatchObject({ code: "LEASE_LOST", reason });
   expect(() => lease.assertHeld()).toThrow(expect.objectContaining({ code: "LEASE_LOST" }));
-  expect(await ending(lease.transaction().set("/ended", "stale").commit())).toMatchObject({
+  expect(await settledResult(lease.transaction().set("/ended", "stale").commit())).toMatchObject({
     error: { code: "LEASE_LOST" },
   });
   const refused = { error: { code: "SESSION_EXPIRED", outcome: "not-applied" } };
-  expect(await ending(old.get("/ended"))).toMatchObject(refused);
-  expect(await ending(old.set("/ended", "stale"))).toMatchObject(refused);
-  expect(await ending(old.create("/ended/late", "", { mode: "ephemeral-sequential", protected: true }))).toMatchObject(
-    refused,
-  );
-  expect(await ending(old.whenConnected())).toMatchObject({ error: { code: "SESSION_EXPIRED" } });
+  expect(await settledResult(old.get("/ended"))).toMatchObject(refused);
+  expect(await settledResult(old.set("/ended", "stale"))).toMatchObject(refused);
+  expect(
+    await settledResult(old.create("/ended/late", "", { mode: "ephemeral-sequential", protected: true })),
+  ).toMatchObject(refused);
+  expect(await settledResult(old.whenConnected())).toMatchObject({ error: { code: "SESSION_EXPIRED" } });
   await lease.release();
 
   await observer.sync("/ended");
@@ -95,20 +95,22 @@ test("a write in flight is never replayed in the next session, but an unsent one
   await client.create("/replay", "0");
   routes.mode = "blackhole";
   const inFlight = [
-    ending(client.create("/replay/plain")),
-    ending(client.create("/replay/sequential-", "", { mode: "persistent-sequential" })),
-    ending(client.create("/replay/ephemeral", "", { mode: "ephemeral" })),
-    ending(client.set("/replay", "1")),
-    ending(client.set("/replay", "1", { version: 0 })),
+    settledResult(client.create("/replay/plain")),
+    settledResult(client.create("/replay/sequential-", "", { mode: "persistent-sequential" })),
+    settledResult(client.create("/replay/ephemeral", "", { mode: "ephemeral" })),
+    settledResult(client.set("/replay", "1")),
+    settledResult(client.set("/replay", "1", { version: 0 })),
     ...(client.capabilities.has("transactions")
-      ? [ending(client.transaction().create("/replay/transacted").commit())]
+      ? [settledResult(client.transaction().create("/replay/transacted").commit())]
       : []),
   ];
-  const pinnedInFlight = ending(old.create("/replay/pinned", "", { mode: "ephemeral-sequential", protected: true }));
+  const pinnedInFlight = settledResult(
+    old.create("/replay/pinned", "", { mode: "ephemeral-sequential", protected: true }),
+  );
   const read = client.get("/replay");
   await expire();
   await eventually(() => client.state === "suspended");
-  const pinnedWaiting = ending(old.create("/replay/pinned-waiting"));
+  const pinnedWaiting = settledResult(old.create("/replay/pinned-waiting"));
   const waiting = client.create("/replay/waiting", "", { mode: "ephemeral" });
   routes.mode = "pass";
 

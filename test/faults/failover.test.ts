@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { type Servers, startServers } from "../support/servers.ts";
-import { type Ending, ending, eventsOf, sinceResync, statesOf } from "./support/follow.ts";
+import { eventsOf, type SettledResult, settledResult, sinceResync, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { idOf, isLive, memberOf, membersServing, treeAt } from "./support/server-view.ts";
 
@@ -41,12 +41,12 @@ function connectToOthers(id: number): Promise<Client> {
 }
 
 /** Keeps setting a znode to 1, 2, 3... until it is stopped or the client is closed. */
-function writer(client: Client, path: string): { stop(): Promise<readonly Ending<unknown>[]> } {
-  const endings: Ending<unknown>[] = [];
+function writer(client: Client, path: string): { stop(): Promise<readonly SettledResult<unknown>[]> } {
+  const endings: SettledResult<unknown>[] = [];
   let isStopped = false;
   const running = (async () => {
     while (!isStopped && client.state !== "closed") {
-      endings.push(await ending(client.set(path, String(endings.length + 1))));
+      endings.push(await settledResult(client.set(path, String(endings.length + 1))));
     }
   })();
   return {
@@ -247,14 +247,14 @@ test("a quorum loss longer than the session timeout leads to a new session and d
   await Promise.all(down.map((member) => ensemble.kill(member)));
   // Check the history, because the state may already be `lost`.
   await eventually(() => states.includes("suspended"));
-  const pinned = ending(old.create("/long-outage/pinned", "", { mode: "ephemeral" }));
-  const tooLate = ending(client.set("/long-outage", "given up"));
+  const pinned = settledResult(old.create("/long-outage/pinned", "", { mode: "ephemeral" }));
+  const tooLate = settledResult(client.set("/long-outage", "given up"));
   await eventually(() => client.state === "lost");
   expect(old.signal.aborted).toBe(true);
   expect(await pinned).toMatchObject({ error: { code: "SESSION_EXPIRED", outcome: "not-applied" } });
   expect(await tooLate).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "not-applied" } });
   // Longer than the default operation timeout, which could end this read as it did the write.
-  const read = ending(client.get("/long-outage", { timeoutMs: 60_000 }));
+  const read = settledResult(client.get("/long-outage", { timeoutMs: 60_000 }));
   await Promise.all(down.map((member) => ensemble.start(member)));
 
   await client.whenConnected({ timeoutMs: 60_000 });

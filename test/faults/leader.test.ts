@@ -4,9 +4,9 @@ import type { ReplyMatch } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import type { Servers } from "../support/servers.ts";
-import { eventsOf, statesOf } from "./support/follow.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
+import { eventsOf, statesOf } from "./support/recorders.ts";
 import type { Routes } from "./support/routes.ts";
-import { type Scene, setScene } from "./support/scene.ts";
 import { isLive, memberOf } from "./support/server-view.ts";
 
 let ensemble: Servers;
@@ -16,10 +16,10 @@ let observer: Client;
 /** A path for this test only. */
 let root: string;
 let path: string;
-let expire: Scene["expire"];
+let expire: FaultFixture["expire"];
 
-setScene("leaders", (scene) => {
-  ({ ensemble, routes, client, observer, expire, path: root } = scene);
+useFaultFixture("leaders", (fixture) => {
+  ({ ensemble, routes, client, observer, expire, path: root } = fixture);
   path = `${root}/x`;
 });
 

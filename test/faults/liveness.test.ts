@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { kindsOf, type SeenNode, seenBy } from "../support/kept-nodes.ts";
 import type { Servers } from "../support/servers.ts";
-import { eventsOf } from "./support/follow.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
+import { eventsOf } from "./support/recorders.ts";
 import type { Routes } from "./support/routes.ts";
-import { type Scene, setScene } from "./support/scene.ts";
 import { allCaughtUp, isLive, memberOf } from "./support/server-view.ts";
 
 let ensemble: Servers;
@@ -14,11 +14,11 @@ let routes: Routes;
 let client: Client;
 let observer: Client;
 let path: string;
-let expire: Scene["expire"];
-let cut: Scene["cut"];
+let expire: FaultFixture["expire"];
+let cut: FaultFixture["cut"];
 
-setScene("liveness", (scene) => {
-  ({ ensemble, routes, client, observer, path, expire, cut } = scene);
+useFaultFixture("liveness", (fixture) => {
+  ({ ensemble, routes, client, observer, path, expire, cut } = fixture);
 });
 
 /** The znode as the servers have it. */

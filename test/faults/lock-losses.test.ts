@@ -5,14 +5,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { eventually } from "../support/eventually.ts";
 import { contendersAt, queued, waitForContenders } from "../support/lock-queue.ts";
 import { type Servers, startServers } from "../support/servers.ts";
-import { ending } from "./support/follow.ts";
+import { settledResult } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { isLive, memberOf } from "./support/server-view.ts";
-import { SessionThief } from "./support/session-thief.ts";
+import { SessionKiller } from "./support/session-killer.ts";
 
 let ensemble: Servers;
 let routes: Routes;
-let thief: SessionThief;
+let killer: SessionKiller;
 let client: Client;
 let observer: Client;
 let path: string;
@@ -24,9 +24,9 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   routes = await Routes.open(ensemble);
-  thief = new SessionThief();
+  killer = new SessionKiller();
   observer = await connect(ensemble.connectString);
-  client = await connect(routes.connectString, { driver: thief.driver });
+  client = await connect(routes.connectString, { driver: killer.driver });
   path = `/losses-${++tests}`;
 });
 
@@ -51,7 +51,7 @@ async function left(): Promise<number> {
 /** Ends the client's session on the servers without the client's knowledge. */
 async function expire(): Promise<void> {
   const [member] = ensemble.members;
-  await thief.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
+  await killer.endSession(client.session.id, member?.proxy ?? expect.fail("no member"));
 }
 
 /** The znode is deleted with the session, and a client that is still connected may see that event first. */
@@ -80,7 +80,7 @@ describe("when the servers expire a session", () => {
     const writer = await new ReadWriteLock(client, path).write.acquire();
     await expire();
     await eventually(() => writer.signal.aborted);
-    expect(await ending(writer.downgrade())).toMatchObject({ error: { code: "LEASE_LOST" } });
+    expect(await settledResult(writer.downgrade())).toMatchObject({ error: { code: "LEASE_LOST" } });
     await waitForContenders(observer, path, 0);
   });
 
@@ -93,7 +93,7 @@ describe("when the servers expire a session", () => {
     expect(await count(`${path}/leases`)).toBe(3);
     await eventually(() => lost.signal.aborted);
     expect(lost.signal.reason).toMatchObject(sessionEnded);
-    expect(await ending(lost.transaction().create(`${path}/late`).commit())).toMatchObject({
+    expect(await settledResult(lost.transaction().create(`${path}/late`).commit())).toMatchObject({
       error: { code: "LEASE_LOST" },
     });
     await lost.release();

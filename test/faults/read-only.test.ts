@@ -6,7 +6,7 @@ import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
-import { eventsOf } from "./support/follow.ts";
+import { eventsOf } from "./support/recorders.ts";
 
 let ensemble: ZooKeeperEnsemble;
 let path: string;

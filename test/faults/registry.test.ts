@@ -4,9 +4,9 @@ import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { kindsOf, type SeenNode, seenBy } from "../support/kept-nodes.ts";
 import type { Servers } from "../support/servers.ts";
-import { eventsOf } from "./support/follow.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
+import { eventsOf } from "./support/recorders.ts";
 import type { Routes } from "./support/routes.ts";
-import { type Scene, setScene } from "./support/scene.ts";
 import { allCaughtUp, isLive } from "./support/server-view.ts";
 
 let ensemble: Servers;
@@ -16,11 +16,11 @@ let observer: Client;
 let basePath: string;
 let registry: ServiceRegistry;
 let theirs: ServiceRegistry;
-let expire: Scene["expire"];
-let cut: Scene["cut"];
+let expire: FaultFixture["expire"];
+let cut: FaultFixture["cut"];
 
-setScene("registry", (scene) => {
-  ({ ensemble, routes, client, observer, expire, cut, path: basePath } = scene);
+useFaultFixture("registry", (fixture) => {
+  ({ ensemble, routes, client, observer, expire, cut, path: basePath } = fixture);
   registry = new ServiceRegistry(client, { basePath });
   theirs = new ServiceRegistry(observer, { basePath });
 });

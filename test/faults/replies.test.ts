@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { bytes } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Servers, startServers } from "../support/servers.ts";
-import { ending, eventsOf, statesOf } from "./support/follow.ts";
+import { eventsOf, settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 
 let ensemble: Servers;
@@ -83,12 +83,14 @@ async function versionOf(path: string): Promise<number | undefined> {
 describe("a lost response to an applied request", () => {
   test("create() reports outcome unknown and creates one znode", async () => {
     await client.create("/plain");
-    const created = await losing([{ op: creates, path: "/plain/one" }], () => ending(client.create("/plain/one", "1")));
+    const created = await losing([{ op: creates, path: "/plain/one" }], () =>
+      settledResult(client.create("/plain/one", "1")),
+    );
     expect(created).toMatchObject(unknown);
     expect(created).toMatchObject({ error: { op: "create", path: "/plain/one" } });
     expect(await children("/plain")).toEqual(["one"]);
     const sequential = await losing([{ op: creates, path: "/plain/s-" }], () =>
-      ending(client.create("/plain/s-", "1", { mode: "persistent-sequential" })),
+      settledResult(client.create("/plain/s-", "1", { mode: "persistent-sequential" })),
     );
     expect(sequential).toMatchObject(unknown);
     expect(await children("/plain")).toHaveLength(2);
@@ -144,7 +146,7 @@ describe("a lost response to an applied request", () => {
   test.each(versioned)("a versioned %s reports outcome unknown and is applied once", async (op, call) => {
     const path = `/versioned-${op}`;
     await client.create(path, "0");
-    expect(await losing([{ op }], () => ending(call(path)))).toMatchObject(unknown);
+    expect(await losing([{ op }], () => settledResult(call(path)))).toMatchObject(unknown);
     const stat = await newestStat(path);
     expect(stat && [stat.version, stat.aversion]).toEqual({ setData: [1, 0], setAcl: [0, 1], delete: undefined }[op]);
   });
@@ -159,7 +161,7 @@ describe("a lost response to an applied request", () => {
       await observer.create(path, "another");
       routes.mode = "pass";
     });
-    const [written] = await Promise.all([ending(call(path)), replaced]);
+    const [written] = await Promise.all([settledResult(call(path)), replaced]);
     expect(written).toMatchObject(unknown);
     await client.sync(path);
     expect(await client.get(path)).toMatchObject({ data: bytes("another"), stat: { version: 0, aversion: 0 } });
@@ -169,7 +171,7 @@ describe("a lost response to an applied request", () => {
     const path = `/never-came-${op}`;
     await client.create(path, "0");
     routes.mode = "blackhole";
-    const written = ending(call(path));
+    const written = settledResult(call(path));
     routes.cut();
     routes.mode = "pass";
     expect(await written).toHaveProperty("value");
@@ -180,10 +182,10 @@ describe("a lost response to an applied request", () => {
   test("set() and delete() report outcome unknown and are applied once", async () => {
     await client.create("/once", "0");
     await client.create("/once/deleted");
-    const set = await losing([{ op: "setData", path: "/once" }], () => ending(client.set("/once", "1")));
+    const set = await losing([{ op: "setData", path: "/once" }], () => settledResult(client.set("/once", "1")));
     expect(set).toMatchObject(unknown);
     expect(await versionOf("/once")).toBe(1);
-    const deleted = await losing([{ op: "delete" }], () => ending(client.delete("/once/deleted")));
+    const deleted = await losing([{ op: "delete" }], () => settledResult(client.delete("/once/deleted")));
     expect(deleted).toMatchObject(unknown);
     expect(await versionOf("/once/deleted")).toBeUndefined();
   });
@@ -192,7 +194,7 @@ describe("a lost response to an applied request", () => {
     await client.create("/at-once", "0");
     const committed = await losing([{ op: "multi", path: "/at-once" }], () => {
       const transaction = client.transaction().set("/at-once", "1");
-      return ending(transaction.create("/at-once/s-", "", { mode: "persistent-sequential" }).commit());
+      return settledResult(transaction.create("/at-once/s-", "", { mode: "persistent-sequential" }).commit());
     });
     expect(committed).toMatchObject(unknown);
     expect(await versionOf("/at-once")).toBe(1);
@@ -210,7 +212,7 @@ describe("a lost response to an applied request", () => {
     await losing([{ op: "sync" }], () => client.sync("/read"));
     expect(new Set(states)).toEqual(new Set(["connected", "suspended"]));
     const alone = await connect(routes.connectString, { retry: false });
-    expect(await losing([{ op: "getData" }], () => ending(alone.get("/read")))).toMatchObject({
+    expect(await losing([{ op: "getData" }], () => settledResult(alone.get("/read")))).toMatchObject({
       error: { code: "CONNECTION_LOSS" },
     });
     await alone.close();
@@ -297,7 +299,9 @@ describe("Mutex with a lost response", () => {
   test("a fenced write reports outcome unknown, is applied once, and keeps the lock", async () => {
     await client.create("/guarded", "0");
     await using lease = await new Mutex(client, "/guarding").acquire();
-    const written = await losing([{ op: "multi" }], () => ending(lease.transaction().set("/guarded", "1").commit()));
+    const written = await losing([{ op: "multi" }], () =>
+      settledResult(lease.transaction().set("/guarded", "1").commit()),
+    );
     expect(written).toMatchObject(unknown);
     expect(await versionOf("/guarded")).toBe(1);
     await client.whenConnected();
@@ -351,7 +355,7 @@ describe("a lost response when the client's deadline passes before the session e
     await observer.create("/pinned");
     const { session } = dying;
     const created = await losingTheSession(() =>
-      ending(session.create("/pinned/n-", "1", { mode: "ephemeral-sequential", protected: true })),
+      settledResult(session.create("/pinned/n-", "1", { mode: "ephemeral-sequential", protected: true })),
     );
     expect(created).toMatchObject({ error: { code: "SESSION_EXPIRED" } });
     expect(await children("/pinned")).toHaveLength(1);

@@ -3,7 +3,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { statesOf } from "./support/follow.ts";
+import { statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { liveSessions, memberOf } from "./support/server-view.ts";
 

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest
 import { eventually } from "../support/eventually.ts";
 import { waitForContenders } from "../support/lock-queue.ts";
 import { type Servers, startServers } from "../support/servers.ts";
-import { ending, statesOf } from "./support/follow.ts";
+import { settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { idOf, isLive, membersServing } from "./support/server-view.ts";
 
@@ -56,10 +56,10 @@ test.each(["leader", "follower"] as const)(
       heldAt.push(isHeld(lease));
       return next;
     });
-    const writing = ending(old.create(`/silent/${role}-never`, ""));
+    const writing = settledResult(old.create(`/silent/${role}-never`, ""));
     await writing;
     routes.mode = "blackhole";
-    const unknown = ending(client.set(path, "lost"));
+    const unknown = settledResult(client.set(path, "lost"));
 
     await using next = await succeeded;
     expect(heldAt).toEqual([false]);
@@ -71,8 +71,10 @@ test.each(["leader", "follower"] as const)(
     expect(lease.signal.reason).toMatchObject({ code: "LEASE_LOST", reason: "deadline-passed" });
     expect(next.fencingToken).toBeGreaterThan(lease.fencingToken);
     expect(await unknown).toMatchObject({ error: { code: "CONNECTION_LOSS", outcome: "unknown" } });
-    expect(await ending(old.get("/"))).toMatchObject({ error: { code: "SESSION_EXPIRED", outcome: "not-applied" } });
-    expect(await ending(lease.transaction().set(path, "stale").commit())).toMatchObject({
+    expect(await settledResult(old.get("/"))).toMatchObject({
+      error: { code: "SESSION_EXPIRED", outcome: "not-applied" },
+    });
+    expect(await settledResult(lease.transaction().set(path, "stale").commit())).toMatchObject({
       error: { code: "LEASE_LOST" },
     });
     await lease.release();
@@ -179,7 +181,7 @@ test("the server rejects a fenced write that is in flight when the holder's znod
   const [name] = await observer.children("/fenced-lock");
   // Delay the write, so that the deletion arrives first.
   for (const proxy of routes.proxies.values()) proxy.delayMs = 2_000;
-  const stale = ending(lease.transaction().set("/fenced", "stale").commit());
+  const stale = settledResult(lease.transaction().set("/fenced", "stale").commit());
   await observer.delete(`/fenced-lock/${name}`);
   await using next = await new Mutex(observer, "/fenced-lock").acquire();
   await next.transaction().set("/fenced", "successor").commit();

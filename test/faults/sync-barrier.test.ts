@@ -2,16 +2,16 @@ import { type Client, connect } from "@quorate/core";
 import { Barrier, CountDownLatch } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { type Scene, setScene } from "./support/scene.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
 import { withoutQuorum } from "./support/without-quorum.ts";
 
-let scene: Scene;
+let fixture: FaultFixture;
 let client: Client;
 let observer: Client;
 let path: string;
 
-setScene("sync-barrier", (arranged) => {
-  scene = arranged;
+useFaultFixture("sync-barrier", (arranged) => {
+  fixture = arranged;
   ({ client, observer, path } = arranged);
 });
 
@@ -25,7 +25,7 @@ describe("after a lost response", () => {
   test("countDown() counts once", async () => {
     const latch = new CountDownLatch(client, path, { count: 3 });
     await latch.count();
-    const drop = scene.routes.dropReply({ op: "create2" });
+    const drop = fixture.routes.dropReply({ op: "create2" });
     expect(await latch.countDown()).toEqual({ count: 2, repeated: false });
     await drop.dropped;
     expect(await memberNames()).toHaveLength(1);
@@ -33,11 +33,11 @@ describe("after a lost response", () => {
 
   test("Barrier.set() and remove() have taken effect when they resolve", async () => {
     const barrier = new Barrier(client, path);
-    const setting = scene.routes.dropReply({ op: "create2" });
+    const setting = fixture.routes.dropReply({ op: "create2" });
     await barrier.set();
     await setting.dropped;
     expect(await new Barrier(observer, path).isSet()).toBe(true);
-    const removing = scene.routes.dropReply({ op: "delete" });
+    const removing = fixture.routes.dropReply({ op: "delete" });
     await barrier.remove();
     await removing.dropped;
     expect(await new Barrier(observer, path).isSet()).toBe(false);
@@ -55,7 +55,7 @@ test("Barrier.wait() and CountDownLatch.wait() keep waiting after session expiry
     new CountDownLatch(client, path, { count: 1 }).wait(),
   ].map((wait) => wait.then(() => passed++));
   const { id } = client.session;
-  await scene.expire();
+  await fixture.expire();
   await eventually(() => client.state === "connected" && client.session.id !== id);
   expect(passed).toBe(0);
   await barrier.remove();
@@ -64,7 +64,7 @@ test("Barrier.wait() and CountDownLatch.wait() keep waiting after session expiry
 });
 
 test("Barrier.wait() and CountDownLatch.wait() keep waiting through a loss of quorum", async () => {
-  const patient = await connect(scene.ensemble.connectString, { sessionTimeoutMs: 30_000 });
+  const patient = await connect(fixture.ensemble.connectString, { sessionTimeoutMs: 30_000 });
   try {
     const latch = new CountDownLatch(patient, `${path}-latch`, { count: 1 });
     const barrier = new Barrier(patient, `${path}-barrier`);
@@ -72,7 +72,7 @@ test("Barrier.wait() and CountDownLatch.wait() keep waiting through a loss of qu
     await latch.count();
     let passed = 0;
     const waiting = [latch.wait(), barrier.wait()].map((wait) => wait.then(() => passed++));
-    await withoutQuorum(scene.ensemble, async () => {
+    await withoutQuorum(fixture.ensemble, async () => {
       await eventually(() => patient.state !== "connected");
       expect(passed).toBe(0);
     });

@@ -3,16 +3,16 @@ import { DoubleBarrier } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
-import { type Scene, setScene } from "./support/scene.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
 import { withoutQuorum } from "./support/without-quorum.ts";
 
-let scene: Scene;
+let fixture: FaultFixture;
 let client: Client;
 let observer: Client;
 let path: string;
 
-setScene("sync-double-barrier", (arranged) => {
-  scene = arranged;
+useFaultFixture("sync-double-barrier", (arranged) => {
+  fixture = arranged;
   ({ client, observer, path } = arranged);
 });
 
@@ -34,13 +34,13 @@ describe("a DoubleBarrier member that loses its session inside", () => {
       const [mine, theirs] = [gateOf(client, "mine"), gateOf(observer, "theirs")];
       const [stay] = await Promise.all([mine.enter(), theirs.enter()]);
       const leaving = theirs.leave();
-      if (how === "expire") await scene.expire();
-      else await scene.cut("lost");
+      if (how === "expire") await fixture.expire();
+      else await fixture.cut("lost");
       await eventually(() => stay.signal.aborted);
       expect(await leaving).toEqual({ members: 2, lost: ["mine"], unknown: [] });
       expect(await failureOf(mine.leave())).toMatchObject({ code: "LEASE_LOST" });
       expect(await memberNames()).toEqual([]);
-      scene.routes.mode = "pass";
+      fixture.routes.mode = "pass";
       await Promise.all([mine.enter(), theirs.enter()]);
       expect(await Promise.all([mine.leave(), theirs.leave()])).toEqual(
         [1, 2].map(() => ({ members: 2, lost: [], unknown: [] })),
@@ -51,7 +51,7 @@ describe("a DoubleBarrier member that loses its session inside", () => {
 
 describe("DoubleBarrier after a lost response", () => {
   test("enter() creates one znode and is counted once", async () => {
-    const drop = scene.routes.dropReply({ op: "create2" });
+    const drop = fixture.routes.dropReply({ op: "create2" });
     const gate = gateOf(client, "mine");
     const entering = gate.enter();
     await drop.dropped;
@@ -66,7 +66,7 @@ describe("DoubleBarrier after a lost response", () => {
 
   test("an aborted enter() leaves no znode", async () => {
     const controller = new AbortController();
-    const drop = scene.routes.dropReply({ op: "create2" });
+    const drop = fixture.routes.dropReply({ op: "create2" });
     const failure = failureOf(gateOf(client, "mine").enter({ signal: controller.signal }));
     await drop.dropped;
     controller.abort();
@@ -78,10 +78,10 @@ describe("DoubleBarrier after a lost response", () => {
     const [mine, theirs] = [gateOf(client, "mine"), gateOf(observer, "theirs")];
     const first = theirs.enter();
     await waitForChildren(1);
-    const opening = scene.routes.dropReply({ op: "multi" });
+    const opening = fixture.routes.dropReply({ op: "multi" });
     await Promise.all([mine.enter(), first, opening.dropped]);
     const leaving = theirs.leave();
-    const going = scene.routes.dropReply({ op: "multi" });
+    const going = fixture.routes.dropReply({ op: "multi" });
     const rounds = await Promise.all([mine.leave(), leaving]);
     await going.dropped;
     expect(rounds).toEqual([1, 2].map(() => ({ members: 2, lost: [], unknown: [] })));
@@ -95,7 +95,7 @@ test("DoubleBarrier.enter() has one znode in the next session after an expiry", 
   const entering = gate.enter();
   await waitForChildren(1);
   const [before] = await memberNames();
-  await scene.expire();
+  await fixture.expire();
   await eventually(async () => {
     const [now, ...more] = await memberNames();
     return more.length === 0 && now !== undefined && now !== before;
@@ -108,13 +108,13 @@ test("DoubleBarrier.enter() has one znode in the next session after an expiry", 
 });
 
 test("DoubleBarrier.enter() keeps waiting through a loss of quorum", async () => {
-  const patient = await connect(scene.ensemble.connectString, { sessionTimeoutMs: 30_000 });
+  const patient = await connect(fixture.ensemble.connectString, { sessionTimeoutMs: 30_000 });
   try {
     const gate = gateOf(patient, "mine");
     let passed = 0;
     const entering = gate.enter().then(() => passed++);
     await waitForChildren(1);
-    await withoutQuorum(scene.ensemble, async () => {
+    await withoutQuorum(fixture.ensemble, async () => {
       await eventually(() => patient.state !== "connected");
       expect(passed).toBe(0);
     });

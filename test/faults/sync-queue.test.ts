@@ -4,8 +4,8 @@ import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import type { Servers } from "../support/servers.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
 import type { Routes } from "./support/routes.ts";
-import { type Scene, setScene } from "./support/scene.ts";
 import { isLive, memberOf } from "./support/server-view.ts";
 
 let ensemble: Servers;
@@ -13,11 +13,11 @@ let routes: Routes;
 let client: Client;
 let observer: Client;
 let path: string;
-let expire: Scene["expire"];
-let cut: Scene["cut"];
+let expire: FaultFixture["expire"];
+let cut: FaultFixture["cut"];
 
-setScene("queues", (scene) => {
-  ({ ensemble, routes, client, observer, path, expire, cut } = scene);
+useFaultFixture("queues", (fixture) => {
+  ({ ensemble, routes, client, observer, path, expire, cut } = fixture);
 });
 
 async function countIn(directory: string): Promise<number> {

@@ -3,17 +3,17 @@ import { AtomicCounter, type CounterChange, SharedValue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { followed } from "../support/followed.ts";
-import { type Ending, ending } from "./support/follow.ts";
-import { type Scene, setScene } from "./support/scene.ts";
+import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
+import { type SettledResult, settledResult } from "./support/recorders.ts";
 import { withoutQuorum } from "./support/without-quorum.ts";
 
-let scene: Scene;
+let fixture: FaultFixture;
 let client: Client;
 let observer: Client;
 let path: string;
 
-setScene("sync-values", (arranged) => {
-  scene = arranged;
+useFaultFixture("sync-values", (arranged) => {
+  fixture = arranged;
   ({ client, observer, path } = arranged);
 });
 
@@ -29,7 +29,7 @@ async function stored(at = path): Promise<Buffer> {
  * Asserts that confirmed increments are distinct, and that the total includes all of them and at most the unknown ones
  * in addition.
  */
-async function expectChained(endings: readonly Ending<CounterChange>[], number: bigint): Promise<void> {
+async function expectChained(endings: readonly SettledResult<CounterChange>[], number: bigint): Promise<void> {
   const told = endings.flatMap((each) => ("value" in each ? [each.value] : []));
   const unknown = endings.flatMap((each) => ("error" in each ? [each.error] : []));
   for (const error of unknown) expect(error.outcome).toBe("unknown");
@@ -48,8 +48,8 @@ describe("after a lost response", () => {
       ["create2", 1n],
       ["setData", 2n],
     ] as const) {
-      const drop = scene.routes.dropReply({ op });
-      expect(await ending(counter.increment())).toMatchObject(unknownLoss);
+      const drop = fixture.routes.dropReply({ op });
+      expect(await settledResult(counter.increment())).toMatchObject(unknownLoss);
       await drop.dropped;
       expect((await stored()).readBigInt64BE()).toBe(number);
     }
@@ -58,14 +58,14 @@ describe("after a lost response", () => {
 
   test("set() succeeds, and update() is applied once and reports an unknown outcome", async () => {
     const value = new SharedValue<number>(client, path);
-    const creating = scene.routes.dropReply({ op: "create2" });
+    const creating = fixture.routes.dropReply({ op: "create2" });
     expect(await value.set(1)).toMatchObject({ version: 0 });
     await creating.dropped;
-    const setting = scene.routes.dropReply({ op: "setData" });
+    const setting = fixture.routes.dropReply({ op: "setData" });
     expect(await value.set(2)).toMatchObject({ version: 1 });
     await setting.dropped;
-    const updating = scene.routes.dropReply({ op: "setData" });
-    expect(await ending(value.update((n) => n + 1))).toMatchObject(unknownLoss);
+    const updating = fixture.routes.dropReply({ op: "setData" });
+    expect(await settledResult(value.update((n) => n + 1))).toMatchObject(unknownLoss);
     await updating.dropped;
     expect((await stored()).toString()).toBe("3");
     expect(await value.update((n) => n + 1)).toMatchObject({ after: { value: 4, version: 3 } });
@@ -74,12 +74,12 @@ describe("after a lost response", () => {
   test("set() reports an unknown outcome if another client has written since", async () => {
     const [mine, theirs] = [new SharedValue<string>(client, path), new SharedValue<string>(observer, path)];
     await mine.set("a");
-    const drop = scene.routes.dropReply({ op: "setData" });
-    const setting = ending(mine.set("b"));
-    scene.routes.mode = "refuse";
+    const drop = fixture.routes.dropReply({ op: "setData" });
+    const setting = settledResult(mine.set("b"));
+    fixture.routes.mode = "refuse";
     await drop.dropped;
     await theirs.set("c");
-    scene.routes.mode = "pass";
+    fixture.routes.mode = "pass";
     expect(await setting).toMatchObject(unknownLoss);
     expect((await stored()).toString()).toBe('"c"');
   });
@@ -93,10 +93,10 @@ test("increment(), update() and watch() continue after session expiry", async ()
   await value.set(1);
   await eventually(() => told.at(-1) === 1);
   const { id } = client.session;
-  await scene.cut("lost");
+  await fixture.cut("lost");
   const pending = [counter.increment({ timeoutMs: 60_000 }), value.update((n) => n + 1, { timeoutMs: 60_000 })];
   await new SharedValue<number>(observer, path).set(10);
-  scene.routes.mode = "pass";
+  fixture.routes.mode = "pass";
   await Promise.all(pending);
   expect(client.session.id).not.toBe(id);
   expect(await counter.get()).toBe(2n);
@@ -108,18 +108,20 @@ test("increment(), update() and watch() continue after session expiry", async ()
 
 test("increment() stays consistent if the session expires while calls are in flight", async () => {
   const counter = new AtomicCounter(client, path);
-  const endings: Ending<CounterChange>[] = [];
+  const endings: SettledResult<CounterChange>[] = [];
   for (let round = 0; round < 3; round++) {
-    const work = Array.from({ length: 5 }, () => ending(counter.increment()));
-    await scene.expire();
+    const work = Array.from({ length: 5 }, () => settledResult(counter.increment()));
+    await fixture.expire();
     endings.push(...(await Promise.all(work)));
   }
-  endings.push(await ending(counter.increment({ timeoutMs: 60_000 })));
+  endings.push(await settledResult(counter.increment({ timeoutMs: 60_000 })));
   await expectChained(endings, (await stored()).readBigInt64BE());
 });
 
 test("increment() from four clients stays consistent under repeated connection loss", async () => {
-  const others = await Promise.all([1, 2].map(() => connect(scene.routes.connectString, { sessionTimeoutMs: 20_000 })));
+  const others = await Promise.all(
+    [1, 2].map(() => connect(fixture.routes.connectString, { sessionTimeoutMs: 20_000 })),
+  );
   try {
     const counters = [client, observer, ...others].map((each) => new AtomicCounter(each, `${path}/count`));
     let cuts = 0;
@@ -127,12 +129,12 @@ test("increment() from four clients stays consistent under repeated connection l
       for (; cuts < 20; cuts++) {
         await new Promise((resolve) => setTimeout(resolve, 50));
         await eventually(() => client.state === "connected");
-        scene.routes.cut();
+        fixture.routes.cut();
       }
     })();
     const work = counters.map(async (counter) => {
-      const endings: Ending<CounterChange>[] = [];
-      while (cuts < 20) endings.push(await ending(counter.increment({ timeoutMs: 60_000 })));
+      const endings: SettledResult<CounterChange>[] = [];
+      while (cuts < 20) endings.push(await settledResult(counter.increment({ timeoutMs: 60_000 })));
       return endings;
     });
     const endings = (await Promise.all(work)).flat();
@@ -144,7 +146,7 @@ test("increment() from four clients stays consistent under repeated connection l
 });
 
 test("a loss of quorum neither drops nor duplicates a change, and watch() continues", async () => {
-  const patient = await connect(scene.ensemble.connectString, { sessionTimeoutMs: 30_000 });
+  const patient = await connect(fixture.ensemble.connectString, { sessionTimeoutMs: 30_000 });
   try {
     const counter = new AtomicCounter(patient, `${path}-count`);
     const value = new SharedValue<number>(patient, path);
@@ -152,9 +154,9 @@ test("a loss of quorum neither drops nor duplicates a change, and watch() contin
     await value.set(1);
     const { told, end } = followed(value);
     await eventually(() => told.length === 1);
-    let work: Promise<Ending<CounterChange>[]> = Promise.resolve([]);
-    await withoutQuorum(scene.ensemble, async () => {
-      work = Promise.all(Array.from({ length: 3 }, () => ending(counter.increment({ timeoutMs: 120_000 }))));
+    let work: Promise<SettledResult<CounterChange>[]> = Promise.resolve([]);
+    await withoutQuorum(fixture.ensemble, async () => {
+      work = Promise.all(Array.from({ length: 3 }, () => settledResult(counter.increment({ timeoutMs: 120_000 }))));
       await eventually(() => patient.state !== "connected");
     });
     const endings = await work;

@@ -4,7 +4,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { eventsOf } from "./support/follow.ts";
+import { eventsOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
 import { allCaughtUp, memberOf } from "./support/server-view.ts";
 

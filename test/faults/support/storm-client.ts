@@ -1,6 +1,6 @@
 import { type Client, connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
-import { type Ending, ending } from "./follow.ts";
+import { type SettledResult, settledResult } from "./recorders.ts";
 import type { Routes } from "./routes.ts";
 
 /** The error codes that are expected while servers and connections fail. */
@@ -85,7 +85,7 @@ export class StormClient {
     while (this.client.state === "suspended" && isHeld(lease)) await new Promise((resolve) => setTimeout(resolve, 10));
     this.#storm.holders.delete(lease);
     this.isHolding = false;
-    const released = await ending(lease.release());
+    const released = await settledResult(lease.release());
     if ("error" in released) this.#storm.violations.push(`release: ${released.error.message}`);
   }
 
@@ -120,8 +120,8 @@ export class StormClient {
     });
   }
 
-  async #expecting<T>(promise: Promise<T>, also?: string): Promise<Ending<T>> {
-    const end = await ending(promise);
+  async #expecting<T>(promise: Promise<T>, also?: string): Promise<SettledResult<T>> {
+    const end = await settledResult(promise);
     if ("error" in end && end.error.code !== also && !expected.has(end.error.code ?? "")) {
       this.#storm.violations.push(String(end.error.stack));
     }

@@ -1,6 +1,6 @@
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect } from "vitest";
-import { statesOf } from "../../../../test/faults/support/follow.ts";
+import { statesOf } from "../../../../test/faults/support/recorders.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { Barrier } from "../../src/barrier.ts";

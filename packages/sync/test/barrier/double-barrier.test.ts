@@ -2,7 +2,7 @@ import type { Client } from "@quorate/core";
 import { EmbeddedServer } from "@quorate/testing";
 import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect, onTestFinished, vi } from "vitest";
-import { statesOf } from "../../../../test/faults/support/follow.ts";
+import { statesOf } from "../../../../test/faults/support/recorders.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { DoubleBarrier } from "../../src/double-barrier/double-barrier.ts";

@@ -28,9 +28,9 @@ export function sinceResync(events: readonly string[]): readonly string[] {
 }
 
 /** The result of a settled promise. */
-export type Ending<T> = { readonly value: T } | { readonly error: Error & { code?: string; outcome?: string } };
+export type SettledResult<T> = { readonly value: T } | { readonly error: Error & { code?: string; outcome?: string } };
 
-export async function ending<T>(promise: Promise<T>): Promise<Ending<T>> {
+export async function settledResult<T>(promise: Promise<T>): Promise<SettledResult<T>> {
   try {
     return { value: await promise };
   } catch (error) {

@@ -3,10 +3,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { type Servers, startServers } from "../../support/servers.ts";
 import { Routes } from "./routes.ts";
-import { SessionThief } from "./session-thief.ts";
+import { SessionKiller } from "./session-killer.ts";
 
 /** The servers of a test file, and two clients for each test. */
-export interface Scene {
+export interface FaultFixture {
   readonly ensemble: Servers;
   /** The proxies that `client` connects through. */
   readonly routes: Routes;
@@ -23,7 +23,7 @@ export interface Scene {
 }
 
 /** Registers hooks that set up the fixture before each test of a file and tear it down afterwards. */
-export function setScene(name: string, arrange: (scene: Scene) => void | Promise<void>): void {
+export function useFaultFixture(name: string, arrange: (fixture: FaultFixture) => void | Promise<void>): void {
   let ensemble: Servers;
   let clear: () => Promise<void>;
   let count = 0;
@@ -34,11 +34,11 @@ export function setScene(name: string, arrange: (scene: Scene) => void | Promise
 
   beforeEach(async () => {
     const routes = await Routes.open(ensemble);
-    const thief = new SessionThief();
+    const killer = new SessionKiller();
     const observer = await connect(ensemble.connectString, { sessionTimeoutMs: 20_000 });
-    const client = await connect(routes.connectString, { driver: thief.driver, sessionTimeoutMs: 6_000 });
+    const client = await connect(routes.connectString, { driver: killer.driver, sessionTimeoutMs: 6_000 });
     const expire = (session = client.session.id): Promise<void> =>
-      thief.endSession(session, ensemble.members[0]?.proxy ?? expect.fail("no member"));
+      killer.endSession(session, ensemble.members[0]?.proxy ?? expect.fail("no member"));
     const cut = async (until: "suspended" | "lost" = "suspended"): Promise<void> => {
       routes.mode = "refuse";
       routes.cut();

@@ -9,7 +9,7 @@ import type { Proxy } from "../../support/proxies.ts";
  * Simulates session expiry. Records a client's session passwords, and uses them to close its sessions from another
  * connection.
  */
-export class SessionThief {
+export class SessionKiller {
   /** The driver to pass to `connect()`. */
   readonly driver: Driver;
   readonly #passwords = new Map<bigint, Uint8Array>();
