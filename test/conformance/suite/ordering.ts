@@ -85,7 +85,7 @@ export const ordering: readonly WireCase[] = [
         await written;
       }
       wire.record(`${events} events for ${rounds} changes, ${early} of them late`);
-      if (responses < rounds) wire.record("not enough answers");
+      if (responses < rounds) wire.record("not enough responses");
     },
   },
   {

@@ -39,8 +39,8 @@ export default async function setup(project: TestProject): Promise<() => Promise
     },
     files: { "jaas.conf": jaas },
   });
-  const answer = await ensemble.fourLetter(1, "srvr");
-  const version = /^Zookeeper version: (\d+\.\d+\.\d+)/m.exec(answer)?.[1] ?? "of an unknown version";
+  const response = await ensemble.fourLetter(1, "srvr");
+  const version = /^Zookeeper version: (\d+\.\d+\.\d+)/m.exec(response)?.[1] ?? "of an unknown version";
   const servers = ensemble.members.map(({ connectString }) => connectString);
   project.provide("conformance", { servers, version });
   return () => ensemble.close();

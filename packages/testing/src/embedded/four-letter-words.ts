@@ -22,15 +22,6 @@ export interface ServerReport {
   readonly maxSessionTimeoutMs: number;
 }
 
-/** The version string. Tools parse the number from it. */
-export function version({ release }: ServerReport): string {
-  return `${release}-embedded, built on 2022-02-25 08:49 UTC`;
-}
-
-function lines(all: readonly string[]): string {
-  return all.map((line) => `${line}\n`).join("");
-}
-
 type Word = (report: ServerReport) => string;
 
 /** The supported four-letter words and their responses. There is no whitelist. */
@@ -65,6 +56,15 @@ export const fourLetterWords: ReadonlyMap<string, Word> = new Map<string, Word>(
     },
   ],
 ]);
+
+/** The version string. Tools parse the number from it. */
+export function version(report: ServerReport): string {
+  return `${report.release}-embedded, built on 2022-02-25 08:49 UTC`;
+}
+
+function lines(all: readonly string[]): string {
+  return all.map((line) => `${line}\n`).join("");
+}
 
 /** ZooKeeper counts the root twice: as `/` and as the empty path. */
 function nodeCount({ state }: ServerReport): number {

@@ -1,6 +1,7 @@
 import type { RandomSource } from "@quorate/core";
 import { timers } from "@quorate/core/internal";
 import type { Authority } from "./authority.ts";
+import { Standalone } from "./authority.ts";
 import { ClientConnection } from "./connection/client-connection.ts";
 import type { ConnectionHost, ConnectionOptions, ServedClient } from "./connection/connection-host.ts";
 import type { ServerStream, ServerStreamEvents } from "./connection/server-stream.ts";
@@ -12,7 +13,6 @@ import { fourLetterWords } from "./four-letter-words.ts";
 import type { ResolvedServerOptions } from "./options.ts";
 import { ServerState } from "./server-state.ts";
 import { ExpiryQueue } from "./sessions/expiry-queue.ts";
-import { Standalone } from "./standalone.ts";
 import type { ServerVersion } from "./version.ts";
 
 const notServing = "This ZooKeeper instance is not currently serving requests\n";

@@ -160,7 +160,7 @@ export interface ProxyStats {
   readonly replyBytes: number;
 }
 
-/** The counters behind {@link ProxyStats}. */
+/** The mutable counters for {@link ProxyStats}. */
 export class ProxyCounters {
   connections = 0;
   requests = 0;

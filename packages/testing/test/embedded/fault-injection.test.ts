@@ -60,14 +60,14 @@ describe("freeze", () => {
     await frozen.create("/a");
     server.freeze();
     server.freeze();
-    let answered = false;
+    let responded = false;
     const read = frozen.get("/a").then(() => {
-      answered = true;
+      responded = true;
     });
     await expect(
       connect(server.connectString, { ...driver, connectTimeoutMs: 200, attemptTimeoutMs: 100 }),
     ).rejects.toMatchObject({ code: "CONNECT" });
-    expect(answered).toBe(false);
+    expect(responded).toBe(false);
     expect(server.stats.sessions).toBe(2);
     server.thaw();
     await read;

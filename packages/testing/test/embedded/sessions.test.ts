@@ -119,9 +119,9 @@ describe("sessions", () => {
       w.long(0n);
       w.buffer(new Uint8Array(16));
     });
-    const answer = await connection.next();
-    expect(answer.length).toBe(36);
-    expect(ConnectResponse.read(new Reader(answer))).toMatchObject({ timeOut: 1000, readOnly: false });
+    const response = await connection.next();
+    expect(response.length).toBe(36);
+    expect(ConnectResponse.read(new Reader(response))).toMatchObject({ timeOut: 1000, readOnly: false });
     connection.socket.destroy();
   });
 });

@@ -25,6 +25,15 @@ import { ConnectionStats, type DropReason, lastOperation } from "./statistics.ts
 /** The server stops reading requests while more than this many response bytes are unread. */
 const highWaterBytes = 1024 * 1024;
 
+/** The `SyncConnected` state, which the server puts in every watch event. */
+const connected = 3;
+const eventTypes: Readonly<Record<WatchEventType, number>> = {
+  created: 1,
+  deleted: 2,
+  dataChanged: 3,
+  childrenChanged: 4,
+};
+
 type Phase =
   | { readonly name: "silent"; readonly probe: WordProbe }
   /** The client has sent its connect request and is waiting for the session. */
@@ -259,15 +268,6 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
     if (phase.name !== "leaving" && phase.name !== "over") this.#host.onDropped(reason);
   }
 }
-
-/** The `SyncConnected` state, which the server puts in every watch event. */
-const connected = 3;
-const eventTypes: Readonly<Record<WatchEventType, number>> = {
-  created: 1,
-  deleted: 2,
-  dataChanged: 3,
-  childrenChanged: 4,
-};
 
 interface PendingResponse {
   /** Undefined until the response is ready. */

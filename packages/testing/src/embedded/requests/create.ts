@@ -67,7 +67,7 @@ interface CreateFlags {
   readonly isTtl: boolean;
 }
 
-function flags(...set: readonly (keyof CreateFlags)[]): CreateFlags {
+function flagsOf(...set: readonly (keyof CreateFlags)[]): CreateFlags {
   const has = (flag: keyof CreateFlags): boolean => set.includes(flag);
   return {
     isEphemeral: has("isEphemeral"),
@@ -78,13 +78,13 @@ function flags(...set: readonly (keyof CreateFlags)[]): CreateFlags {
 }
 
 const modes: ReadonlyMap<number, CreateFlags> = new Map([
-  [CreateMode.persistent, flags()],
-  [CreateMode.ephemeral, flags("isEphemeral")],
-  [CreateMode.persistentSequential, flags("isSequential")],
-  [CreateMode.ephemeralSequential, flags("isEphemeral", "isSequential")],
-  [CreateMode.container, flags("isContainer")],
-  [CreateMode.persistentWithTtl, flags("isTtl")],
-  [CreateMode.persistentSequentialWithTtl, flags("isTtl", "isSequential")],
+  [CreateMode.persistent, flagsOf()],
+  [CreateMode.ephemeral, flagsOf("isEphemeral")],
+  [CreateMode.persistentSequential, flagsOf("isSequential")],
+  [CreateMode.ephemeralSequential, flagsOf("isEphemeral", "isSequential")],
+  [CreateMode.container, flagsOf("isContainer")],
+  [CreateMode.persistentWithTtl, flagsOf("isTtl")],
+  [CreateMode.persistentSequentialWithTtl, flagsOf("isTtl", "isSequential")],
 ]);
 
 /** @throws RequestError BAD_ARGUMENTS */

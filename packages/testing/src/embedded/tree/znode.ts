@@ -18,7 +18,7 @@ const initialBuckets = 8;
 const loadFactor = 0.75;
 
 /** The names of a znode's children, listed in the order of the server's `java.util.HashSet`. */
-export class ChildSet {
+class ChildSet {
   /** The hash of each name, in the order of insertion. */
   readonly #hashes = new Map<string, number>();
   /** The table grows and never shrinks. */

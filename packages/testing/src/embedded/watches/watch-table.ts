@@ -10,6 +10,8 @@ export interface Watcher {
 
 export type WatchMode = "one-shot" | "persistent" | "recursive";
 
+const noWatchers: ReadonlySet<Watcher> = new Set();
+
 /**
  * The watchers of each path. A server has one table for data watches and one for child watches. This emulates
  * org.apache.zookeeper.server.watch.WatchManager of 3.8.0, including its quirks: a connection has one mode per path, so
@@ -119,5 +121,3 @@ export class WatchTable {
     if (after === "recursive") this.#recursive++;
   }
 }
-
-const noWatchers: ReadonlySet<Watcher> = new Set();

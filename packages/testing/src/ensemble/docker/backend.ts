@@ -31,7 +31,7 @@ export async function isDockerReachable(): Promise<boolean> {
   }
 }
 
-/** Starts every member in a container. Leaves nothing behind if that fails. */
+/** Starts every member in a container. Cleans up if that fails. */
 export async function startDockerBackend(plan: EnsemblePlan): Promise<Backend> {
   const client = await getContainerRuntimeClient();
   const ensembleId = randomUuid();
