@@ -36,6 +36,7 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["onRevoke", "onRevoked", (options) => new Mutex(client, path).run(() => {}, options)],
   ["timeoutMs", "timeout", (options) => new Mutex(client, path).holder(options)],
   ["lockDelayMs", "lockDelay", (options) => new MultiLock(client, [path], options)],
+  // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
   ["stripes", "stripe", (options) => new StripedLock(client, path, options)],
   ["onSuspended", "onSuspend", (options) => new ReadWriteLock(client, path, options)],
   ["timeoutMs", "timeout", (options) => new ReadWriteLock(client, path).read.acquire(options)],

@@ -33,6 +33,7 @@ const calls: Readonly<Record<string, (client: Client) => unknown>> = {
   Mutex: (client) => new Mutex(client, path),
   ReadWriteLock: (client) => new ReadWriteLock(client, path),
   Semaphore: (client) => new Semaphore(client, path, { limit: 2 }),
+  // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
   StripedLock: (client) => new StripedLock(client, path, { stripes: 2 }),
   ServiceRegistry: (client) => new ServiceRegistry(client),
   readSchedule: (client) => readSchedule(client, path),

@@ -32,6 +32,7 @@ const recipes: Readonly<Record<string, Recipe>> = {
   },
   StripedLock: {
     directories: ["000000"],
+    // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
     acquire: (client, path) => new StripedLock(client, path, { stripes: 1 }).acquire("key"),
   },
   LeaderLatch: { acquire: term },

@@ -8,10 +8,12 @@ import { eventually } from "../../support/eventually.ts";
 import { followed } from "../../support/followed.ts";
 import { waitForContenders } from "../../support/lock-queue.ts";
 
-/** What becomes of a request: lost before it is applied, applied and its answer lost, or its session ends after it. */
+/**
+ * What happens to a request: it is lost before it is applied, its response is lost, or its session expires after it.
+ */
 export type Fault = "before" | "after" | "expired";
 
-/** What a scenario has to do with: the client whose requests fail, and one of others that are left alone. */
+/** `client` is the client under test, and `other` is a second client that competes with it. */
 export interface Scene {
   readonly client: Client;
   readonly other: Client;
@@ -21,15 +23,15 @@ export interface Scene {
 export interface Scenario {
   readonly name: string;
   readonly excludes?: Fault;
-  /** What others do beforehand. */
+  /** Setup, before any fault is injected. */
   readonly prepare?: (scene: Scene) => Promise<unknown>;
-  /** Uses a recipe through `client` and gives everything back. Whatever of its requests fails, it comes to its end. */
+  /** Uses a recipe through `client` and releases everything. It must finish whichever request fails. */
   readonly run: (scene: Scene) => Promise<void>;
 }
 
-const noWaiting = 10_000_000;
+const longDelayMs = 10_000_000;
 
-/** Holds the lock for a moment; by the servers' word it is this session's. */
+/** Acquires the lock, checks the lease and releases it. */
 async function hold(lock: Lock, { other, path }: Scene): Promise<void> {
   const lease = await lock.acquire();
   try {
@@ -41,12 +43,12 @@ async function hold(lock: Lock, { other, path }: Scene): Promise<void> {
   }
 }
 
-/** Waits behind another holder, who goes as soon as there is someone behind. */
-async function holdBehind(lock: Lock, others: Lock, scene: Scene, line: string): Promise<void> {
+/** Waits for another holder, which releases the lock as soon as the second contender is queued. */
+async function holdAfter(lock: Lock, others: Lock, scene: Scene, directory: string): Promise<void> {
   const held = await others.acquire();
   const holding = hold(lock, scene);
   holding.catch(() => {});
-  await waitForContenders(scene.other, line, 2);
+  await waitForContenders(scene.other, directory, 2);
   await held.release();
   await holding;
 }
@@ -68,25 +70,25 @@ const several = ["a", "b", "c"];
 
 export const scenarios: readonly Scenario[] = [
   {
-    name: "a mutex, its parents missing",
+    name: "a mutex with missing parents",
     run: (scene) => hold(new Mutex(scene.client, `${scene.path}/deep/l`), scene),
   },
   {
-    name: "several mutexes at once, whose requests leave together",
+    name: "several concurrent mutexes with batched requests",
     prepare: ({ other, path }) => Promise.all(several.map((name) => other.create(`${path}/${name}`))),
     run: async (scene) => {
       await Promise.all(several.map((name) => hold(new Mutex(scene.client, `${scene.path}/${name}`), scene)));
     },
   },
   {
-    name: "a mutex that another holds",
+    name: "a mutex that another client holds",
     run: (scene) => {
       const [mine, theirs] = [scene.client, scene.other].map((client) => new Mutex(client, `${scene.path}/l`));
-      return holdBehind(mine as Mutex, theirs as Mutex, scene, `${scene.path}/l`);
+      return holdAfter(mine as Mutex, theirs as Mutex, scene, `${scene.path}/l`);
     },
   },
   {
-    name: "a mutex that is taken, tried",
+    name: "tryAcquire() of a held mutex",
     run: async ({ client, other, path }) => {
       await using held = await new Mutex(other, `${path}/l`).acquire();
       held.assertHeld();
@@ -94,7 +96,7 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a mutex that is taken, given up",
+    name: "acquire() of a held mutex with a timeout",
     run: async ({ client, other, path }) => {
       await using held = await new Mutex(other, `${path}/l`).acquire();
       held.assertHeld();
@@ -104,37 +106,37 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a mutex with a lock-delay, twice",
-    // A loss would be waited out.
+    name: "acquiring a mutex with a lock delay twice",
+    // After an expiry, the second acquire would wait for the whole delay.
     excludes: "expired",
     run: async (scene) => {
-      const mutex = new Mutex(scene.client, `${scene.path}/l`, { lockDelayMs: noWaiting });
+      const mutex = new Mutex(scene.client, `${scene.path}/l`, { lockDelayMs: longDelayMs });
       await hold(mutex, scene);
       await hold(mutex, scene);
     },
   },
   {
-    name: "a mutex whose holder is asked to hand over",
+    name: "revoking a mutex",
     run: async ({ client, other, path }) => {
       const mutex = new Mutex(client, `${path}/l`);
-      let tell: () => void = () => {};
-      const told = new Promise<void>((resolve) => {
-        tell = resolve;
+      let onRevoke: () => void = () => {};
+      const revoked = new Promise<void>((resolve) => {
+        onRevoke = resolve;
       });
-      const lease = await mutex.acquire({ onRevoke: tell });
+      const lease = await mutex.acquire({ onRevoke });
       const revoke = (): Promise<boolean> => new Mutex(other, `${path}/l`).revoke();
-      // The same said twice is said once.
+      // revoke() is idempotent, so it can be retried.
       await revoke().catch(revoke);
-      await Promise.race([told, lostOf(lease)]);
+      await Promise.race([revoked, whenLost(lease)]);
       await lease.release();
     },
   },
   {
-    name: "a reader behind a writer, then a writer that becomes a reader",
+    name: "a read lock that waits for a writer, then a downgrade",
     run: async (scene) => {
       const [mine, theirs] = [scene.client, scene.other].map((client) => new ReadWriteLock(client, `${scene.path}/rw`));
       if (mine === undefined || theirs === undefined) return;
-      await holdBehind(mine.read, theirs.write, scene, `${scene.path}/rw`);
+      await holdAfter(mine.read, theirs.write, scene, `${scene.path}/rw`);
       const writer = await mine.write.acquire();
       const reader = await writer.downgrade();
       reader.assertHeld();
@@ -142,7 +144,7 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "permits of a semaphore with a shared limit, behind another",
+    name: "waiting for permits of a semaphore with a shared limit",
     prepare: ({ other, path }) => new Semaphore(other, `${path}/s`, { limit: { path: `${path}/limit` } }).setLimit(3),
     run: async ({ client, other, path }) => {
       const limit = { path: `${path}/limit` };
@@ -152,26 +154,26 @@ export const scenarios: readonly Scenario[] = [
       await waitForContenders(other, `${path}/s/locks`, 1);
       await held.release();
       const lease = await waiting;
-      await Promise.race([waitForContenders(other, `${path}/s/leases`, 3), lostOf(lease)]);
+      await Promise.race([waitForContenders(other, `${path}/s/leases`, 3), whenLost(lease)]);
       lease.assertHeld();
       await lease.release();
     },
   },
   {
-    name: "several locks, one of them held",
+    name: "a MultiLock that waits for one of its locks",
     run: (scene) => {
       const paths = ["a", "b", "c"].map((name) => `${scene.path}/${name}`);
       const theirs = new Mutex(scene.other, `${scene.path}/b`);
-      return holdBehind(new MultiLock(scene.client, paths), theirs, scene, `${scene.path}/b`);
+      return holdAfter(new MultiLock(scene.client, paths), theirs, scene, `${scene.path}/b`);
     },
   },
   {
-    name: "a term of a latch, behind another's",
+    name: "a LeaderLatch that succeeds another leader",
     run: async ({ client, other, path }) => {
       const terms = new LeaderLatch(other, `${path}/latch`, { id: "other" }).terms();
       const { value: first } = await terms.next();
       const latch = new LeaderLatch(client, `${path}/latch`, { id: "mine", priority: 1 });
-      const leading = latch.run((term) => term.proclaim("mine").catch(unlessUnknown));
+      const leading = latch.run((term) => term.proclaim("mine").catch(ignoreLoss));
       leading.catch(() => {});
       await waitForContenders(other, `${path}/latch`, 2);
       expect(first?.signal.aborted).toBe(false);
@@ -179,12 +181,12 @@ export const scenarios: readonly Scenario[] = [
       await leading;
     },
   },
-  kept("a kept node, its parents missing", "deep/node", {}),
-  kept("a kept sequential node", "node-", { mode: "ephemeral-sequential" }),
-  kept("a kept container", "container", { mode: "container" }),
-  kept("a kept TTL node", "ttl", { mode: "ttl", ttlMs: 60_000 }),
+  kept("an EphemeralNode with missing parents", "deep/node", {}),
+  kept("an EphemeralNode in sequential mode", "node-", { mode: "ephemeral-sequential" }),
+  kept("an EphemeralNode in container mode", "container", { mode: "container" }),
+  kept("an EphemeralNode in TTL mode", "ttl", { mode: "ttl", ttlMs: 60_000 }),
   {
-    name: "a member in the place of one that is gone",
+    name: "a group member that replaces an earlier one",
     prepare: ({ other, path }) => other.create(`${path}/group/id`, "old", { mode: "ephemeral", parents: "container" }),
     run: async ({ client, path }) => {
       const group = new Group(client, `${path}/group`);
@@ -194,7 +196,7 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "an item of a queue, put, taken and acked",
+    name: "put(), take() and ack() of a queue item",
     run: async ({ client, other, path }) => {
       const queue = new Queue(client, `${path}/q`);
       await queue.put("a", { delayMs: 1 });
@@ -208,7 +210,7 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "an item of a queue that is full",
+    name: "put() on a full queue",
     prepare: ({ other, path }) => new Queue(other, `${path}/q`).put("theirs"),
     run: async ({ client, other, path }) => {
       const queue = new Queue(client, `${path}/q`, { maxItems: 1 });
@@ -225,7 +227,7 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "an item of a queue, given back, set aside and put back",
+    name: "releasing, dead-lettering and retrying a queue item",
     prepare: ({ other, path }) => new Queue(other, `${path}/q`).put("a"),
     run: async ({ client, other, path }) => {
       const queue = new Queue(client, `${path}/q`);
@@ -240,23 +242,23 @@ export const scenarios: readonly Scenario[] = [
     },
   },
   {
-    name: "a barrier set and removed, waited for meanwhile",
+    name: "setting, waiting for and removing a barrier",
     run: async ({ client, other, path }) => {
       const [mine, theirs] = [client, other].map((each) => new Barrier(each, `${path}/deep/barrier`));
       if (mine === undefined || theirs === undefined) return;
       await mine.set();
-      expect(await atAnyRate(() => theirs.isSet())).toBe(true);
+      expect(await retryOnLoss(() => theirs.isSet())).toBe(true);
       const waiting = mine.wait();
       waiting.catch(() => {});
-      await atAnyRate(() => theirs.remove());
+      await retryOnLoss(() => theirs.remove());
       await waiting;
       await mine.set();
       await mine.remove();
-      expect(await atAnyRate(() => theirs.isSet())).toBe(false);
+      expect(await retryOnLoss(() => theirs.isSet())).toBe(false);
     },
   },
   {
-    name: "a double barrier, another first",
+    name: "a double barrier that another member enters first",
     run: async ({ client, other, path }) => {
       const [mine, theirs] = [client, other].map((each) => new DoubleBarrier(each, `${path}/gate`, { members: 2 }));
       if (mine === undefined || theirs === undefined) return;
@@ -264,19 +266,20 @@ export const scenarios: readonly Scenario[] = [
       entering.catch(() => {});
       await eventually(async () => (await other.exists(`${path}/gate`))?.numChildren === 1);
       const [stay, others] = await Promise.all([mine.enter(), entering]);
-      // Lost when the round had been opened with it, it joins anew as a third, and its first place is told as lost.
+      // If its session expires after the round has started, it rejoins as a third member, and its first znode is
+      // reported as lost.
       expect([2, 3]).toContain(stay.members.length);
       expect([2, stay.members.length]).toContain(others.members.length);
       const [left, round] = await Promise.allSettled([mine.leave(), theirs.leave()]);
-      if (left.status === "rejected") unlessUnknown(left.reason);
+      if (left.status === "rejected") ignoreLoss(left.reason);
       expect(round).toMatchObject({ status: "fulfilled", value: { members: stay.members.length, unknown: [] } });
       const lost = stay.members.length - 2;
       if (left.status === "fulfilled") expect(round).toMatchObject({ value: { lost: { length: lost } } });
-      expect(await atAnyRate(() => other.children(`${path}/gate`))).toEqual([]);
+      expect(await retryOnLoss(() => other.children(`${path}/gate`))).toEqual([]);
     },
   },
   {
-    name: "count-downs of a latch, waited for meanwhile",
+    name: "counting down a latch with a waiter",
     run: async ({ client, other, path }) => {
       const [mine, theirs] = [client, other].map((each) => new CountDownLatch(each, `${path}/latch`, { count: 3 }));
       if (mine === undefined || theirs === undefined) return;
@@ -286,11 +289,11 @@ export const scenarios: readonly Scenario[] = [
       expect(await mine.countDown({ id: "x" })).toEqual({ count: 1, repeated: false });
       await theirs.countDown();
       await waiting;
-      expect(await atAnyRate(() => other.children(`${path}/latch`))).toHaveLength(3);
+      expect(await retryOnLoss(() => other.children(`${path}/latch`))).toHaveLength(3);
     },
   },
   {
-    name: "increments of a counter, overtaken",
+    name: "concurrent increments of a counter",
     run: async ({ client, other, path }) => {
       const [mine, theirs] = [client, other].map((each) => new AtomicCounter(each, `${path}/deep/count`));
       if (mine === undefined || theirs === undefined) return;
@@ -309,26 +312,26 @@ export const scenarios: readonly Scenario[] = [
       await count(theirs);
       await count(mine);
       await Promise.all([mine, mine, theirs, theirs].map(count));
-      const total = await atAnyRate(() => theirs.get());
+      const total = await retryOnLoss(() => theirs.get());
       expect(total).toBeGreaterThanOrEqual(sure);
       expect(total).toBeLessThanOrEqual(sure + unknown);
     },
   },
   {
-    name: "a shared value set, updated, swapped and followed",
+    name: "setting, updating, swapping and watching a shared value",
     run: async ({ client, other, path }) => {
       const [mine, theirs] = [client, other].map((each) => new SharedValue<string>(each, `${path}/deep/value`));
       if (mine === undefined || theirs === undefined) return;
       const { told, end } = followed(mine);
       expect(await mine.set("a")).toMatchObject({ value: "a", version: 0 });
-      const theirSet = await atAnyRate(() => theirs.set("b"));
-      const updated = await mine.update((value) => `${value}c`).catch(unlessUnknown);
+      const theirSet = await retryOnLoss(() => theirs.set("b"));
+      const updated = await mine.update((value) => `${value}c`).catch(ignoreLoss);
       if (updated !== undefined) expect([updated.before, updated.after.value]).toEqual([theirSet, "bc"]);
       const seen = await mine.get();
       expect(seen.value).toBe("bc");
-      const swap = await mine.compareAndSet(seen, "d").catch(unlessUnknown);
+      const swap = await mine.compareAndSet(seen, "d").catch(ignoreLoss);
       if (swap !== undefined) expect(swap).toMatchObject({ swapped: true, current: { value: "d" } });
-      expect(await atAnyRate(() => theirs.get())).toMatchObject({ value: "d", version: 3 });
+      expect(await retryOnLoss(() => theirs.get())).toMatchObject({ value: "d", version: 3 });
       await eventually(() => told.at(-1) === "d");
       await end();
       expect(told).toEqual([undefined, "a", "b", "bc", "d"].filter((value) => told.includes(value)));
@@ -336,30 +339,33 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-/** What is repeatable, until a server answers. */
-async function atAnyRate<T>(ask: () => Promise<T>): Promise<T> {
+/** Retries an idempotent call after connection loss. */
+async function retryOnLoss<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await ask();
+      return await call();
     } catch (error) {
       if ((error as { readonly code?: string }).code !== "CONNECTION_LOSS") throw error;
     }
   }
 }
 
-function lostOf({ signal }: Lease): Promise<unknown> {
+function whenLost({ signal }: Lease): Promise<unknown> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve(undefined);
     else signal.addEventListener("abort", resolve, { once: true });
   });
 }
 
-/** A write whose answer was lost may have been applied, and one after the term's end was not. */
-function unlessUnknown(error: unknown): void {
+/**
+ * Tolerates a write with a lost response, which may have been applied, and a write after the lease or session has
+ * ended.
+ */
+function ignoreLoss(error: unknown): void {
   expect(["CONNECTION_LOSS", "LEASE_LOST", "SESSION_EXPIRED"]).toContain((error as { readonly code?: string }).code);
 }
 
-/** What a scenario may fail with when its session ends under it. */
+/** Whether a scenario may fail with this error when its session expires. */
 export function isLoss(error: unknown): boolean {
   return ["LEASE_LOST", "SESSION_EXPIRED"].includes((error as { readonly code?: string }).code ?? "");
 }
