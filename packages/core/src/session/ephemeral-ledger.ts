@@ -12,7 +12,7 @@ export function ephemeralBytes(serverPath: string, isSequential = false): number
 
 interface LedgerEntry {
   readonly bytes: number;
-  readonly onDeleted?: (() => void) | undefined;
+  onDeleted?: (() => void) | undefined;
 }
 
 const firstPollMs = 500;
@@ -79,8 +79,10 @@ export class EphemeralLedger {
     reply.then(
       (result) => {
         this.#inFlightBytes -= bytes;
-        const results = operation.op === "multi" ? (result as { results: readonly unknown[] }).results : [result];
-        for (const [index, write] of writes.entries()) this.#applied(write, results[index]);
+        if (operation.op !== "multi") return this.#applied(operation, result);
+        const { results } = result as { results: readonly unknown[] };
+        let index = 0;
+        for (const write of writes) this.#applied(write, results[index++]);
       },
       (error: unknown) => {
         this.#inFlightBytes -= bytes;
@@ -105,8 +107,13 @@ export class EphemeralLedger {
 
   /** Calls `onDeleted` once, after a sequential znode of this session is known to be deleted. */
   track(path: string, onDeleted: () => void): void {
+    const entry = this.#owned.get(path);
+    if (entry !== undefined) {
+      entry.onDeleted = onDeleted;
+      return;
+    }
     // A protected create has found this znode after a lost response.
-    if (!this.#owned.has(path)) for (const prefix of prefixesOf(path)) this.#put(this.#unknown, prefix, undefined);
+    for (const prefix of prefixesOf(path)) this.#put(this.#unknown, prefix, undefined);
     this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted });
   }
 
@@ -114,7 +121,8 @@ export class EphemeralLedger {
   deleted(path: string): void {
     const entry = this.#owned.get(path);
     if (entry === undefined) return;
-    this.#put(this.#owned, path, undefined);
+    this.#owned.delete(path);
+    this.#adjust(-entry.bytes);
     entry.onDeleted?.();
     this.onFreed();
   }
@@ -151,9 +159,14 @@ export class EphemeralLedger {
 
   #put(entries: Map<string, LedgerEntry>, path: string, entry: LedgerEntry | undefined): void {
     if (this.#isClosed) return;
-    this.#settledBytes += (entry?.bytes ?? 0) - (entries.get(path)?.bytes ?? 0);
+    const previousBytes = entries.get(path)?.bytes ?? 0;
     if (entry === undefined) entries.delete(path);
     else entries.set(path, entry);
+    this.#adjust((entry?.bytes ?? 0) - previousBytes);
+  }
+
+  #adjust(bytes: number): void {
+    this.#settledBytes += bytes;
     if (this.#settledBytes >= this.#reconcileAtBytes) void this.#reconcile();
     else this.#reconcileAtBytes = Math.min(this.#reconcileAtBytes, this.#nextReconciliation());
   }
