@@ -220,12 +220,14 @@ describe("handOffs", () => {
       });
       const options = { handOffs } as never;
       expect(() => new Mutex(one, path, options)).toThrow(invalid);
+      // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
       expect(() => new StripedLock(one, path, { stripes: 2, ...(options as object) })).toThrow(invalid);
       expect(() => new MultiLock(one, [path], { handOffs: 2 } as never)).toThrow(invalid);
     },
   );
 
   test("StripedLock accepts handOffs, and its ofAll() still works", async () => {
+    // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
     const lock = new StripedLock(one, path, { stripes: 1, handOffs: 32 });
     await Promise.all(["a", "b", "c"].map((key) => lock.run(key, (lease) => lease.assertHeld())));
     await lock.ofAll(["a", "b"]).run((lease) => lease.assertHeld());

@@ -1,3 +1,4 @@
+/* oxlint-disable typescript/no-deprecated -- tests StripedLock, which is still supported */
 import { type Client, connect, digestAcl } from "@quorate/core";
 import { MultiLock, Mutex, StripedLock } from "@quorate/lock";
 import { describe, expect, inject, test } from "vitest";

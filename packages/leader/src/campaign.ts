@@ -19,7 +19,8 @@ export interface Campaign {
 }
 
 /**
- * Contends until this candidate leads. It enqueues again after a lost session, a deleted znode or directory, or a transient error.
+ * Contends until this candidate leads. It enqueues again after a lost session, a deleted znode or directory, or a
+ * transient error.
  *
  * @throws the signal's reason; a permanent error, such as NoAuthError; ClosedError
  */

@@ -9,4 +9,5 @@ export type { ReadLock, ReadWriteAcquireOptions, WriteLease, WriteLock } from ".
 export { type ReadWriteContender, ReadWriteLock, UpgradeRefusedError } from "./read-write-lock.ts";
 export { BadLimitError, type SharedLimit } from "./semaphore/limit.ts";
 export { Semaphore, type SemaphoreAcquireOptions, type SemaphoreOptions } from "./semaphore.ts";
+// oxlint-disable-next-line typescript/no-deprecated -- it is still supported
 export { StripedLock, type StripedLockOptions } from "./striped-lock.ts";

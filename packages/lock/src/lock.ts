@@ -25,8 +25,8 @@ import { describeHolder } from "./contender.ts";
 
 export interface LockOptions {
   /**
-   * What happens to a held lock when the connection is lost but the session may still be alive. Default: `hold-until-deadline`, which keeps the lock
-   * until `lease.validUntil`.
+   * What happens to a held lock when the connection is lost but the session may still be alive. Default:
+   * `hold-until-deadline`, which keeps the lock until `lease.validUntil`.
    */
   readonly onSuspended?: SuspendedPolicy | undefined;
   /** Identifies this contender to clients that inspect the lock. Default: `<pid>@<host name>`. */
@@ -66,18 +66,20 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   }
 
   /**
-   * Waits until the lock is acquired. If the session expires or another client deletes the contender's znode, the contender enqueues again.
+   * Waits until the lock is acquired. If the session expires or another client deletes the contender's znode, the
+   * contender enqueues again.
    *
-   * A failed call deletes its znode before it rejects, and waits up to 500 ms for that. If the servers do not respond in time, the znode is deleted in
-   * the background, or when the session ends.
+   * A failed call deletes its znode before it rejects, and waits up to 500 ms for that. If the servers do not respond
+   * in time, the znode is deleted in the background, or when the session ends.
    *
-   * @throws TimeoutError, which names the holder if it can be read within those 500 ms; AbortedError; InvalidArgumentError; ServerError such as
-   *   NoAuthError; ClosedError
+   * @throws TimeoutError, which names the holder if it can be read within those 500 ms; AbortedError;
+   *   InvalidArgumentError; ServerError such as NoAuthError; ClosedError
    */
   abstract acquire(options?: Options): Promise<Held>;
 
   /**
-   * Acquires the lock only if that needs no wait for another contender. It does wait for a connection, and retries on connection loss.
+   * Acquires the lock only if that needs no wait for another contender. It does wait for a connection, and retries on
+   * connection loss.
    *
    * @returns undefined if the lock is taken; the call then leaves no znode behind
    * @throws the errors of `acquire()`; SessionExpiredError if the session expires during the call
@@ -85,10 +87,12 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   abstract tryAcquire(options?: Options): Promise<Held | undefined>;
 
   /**
-   * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost, `lease.signal` aborts.
+   * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost,
+   * `lease.signal` aborts.
    *
    * @param options `timeoutMs` and `signal` apply to the wait for the lock, not to the callback
-   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of `acquire()`
+   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of
+   *   `acquire()`
    */
   async run<T>(callback: (lease: Held) => Promise<T> | T, options: Options = {} as Options): Promise<T> {
     const lease = await this.acquire(options);

@@ -28,8 +28,8 @@ import { OwnerScope, withOwner } from "./owner.ts";
 /**
  * A fair distributed lock. Of all clients that use the same path on the same ensemble, at most one holds it at a time.
  *
- * Each contender creates the ephemeral znode `<path>/_c_<uuid>-lock-<sequence>`, and the lowest sequence number holds the lock. This layout is
- * compatible with Curator's `InterProcessMutex`.
+ * Each contender creates the ephemeral znode `<path>/_c_<uuid>-lock-<sequence>`, and the lowest sequence number holds
+ * the lock. This layout is compatible with Curator's `InterProcessMutex`.
  *
  * @example
  * ```ts
@@ -70,11 +70,12 @@ export class Mutex extends Lock<AcquireOptions> {
   }
 
   /**
-   * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost, `lease.signal` aborts. With
-   * `reentrant`, the callback owns this mutex until it settles.
+   * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost,
+   * `lease.signal` aborts. With `reentrant`, the callback owns this mutex until it settles.
    *
    * @param options `timeoutMs` and `signal` apply to the wait for the lock, not to the callback
-   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of `acquire()`
+   * @throws the callback's error; LeaseLostError if the lock was lost before the callback settled; the errors of
+   *   `acquire()`
    */
   override run<T>(callback: (lease: Lease) => Promise<T> | T, options: AcquireOptions = {}): Promise<T> {
     const owners = this.#owners;
@@ -96,8 +97,8 @@ export class Mutex extends Lock<AcquireOptions> {
   }
 
   /**
-   * Asks the holder to release the lock. Like Curator's `Revoker`, it writes `__REVOKE__` to the holder's znode. Revocation is cooperative: the holder
-   * is notified only if it passed `onRevoke`, and it may ignore the request.
+   * Asks the holder to release the lock. Like Curator's `Revoker`, it writes `__REVOKE__` to the holder's znode.
+   * Revocation is cooperative: the holder is notified only if it passed `onRevoke`, and it may ignore the request.
    *
    * @returns false if the lock has no holder
    */
@@ -136,8 +137,8 @@ class BasicAcquirer implements Acquirer {
 }
 
 /**
- * Builds the attempt to lock a mutex in one session. `acquireLease()` creates the znode and waits until it has the lowest sequence number, and
- * deleting the znode releases the lock.
+ * Builds the attempt to lock a mutex in one session. `acquireLease()` creates the znode and waits until it has the
+ * lowest sequence number, and deleting the znode releases the lock.
  *
  * @throws InvalidArgumentError, UnsupportedError
  */

@@ -24,7 +24,10 @@ const contexts = new AsyncLocalStorage<Context>();
 
 /** Determines the current owner for one lock. */
 export class OwnerScope {
-  /** The `owner` option, else the owner of an enclosing `run()` of this lock that has not ended, else the owner of `runAsOwner()`. */
+  /**
+   * The `owner` option, else the owner of an enclosing `run()` of this lock that has not ended, else the owner of
+   * `runAsOwner()`.
+   */
   ownerOf({ owner }: { readonly owner?: unknown }): unknown {
     const context = contexts.getStore();
     return (

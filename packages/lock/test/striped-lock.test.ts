@@ -11,6 +11,7 @@ test("StripedLock emits one deprecation warning and still excludes other clients
   onTestFinished(() => void process.off("warning", onWarning));
   await using client = await zookeeper.connect();
   await using other = await zookeeper.connect();
+  // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
   const [mine, theirs] = [client, other].map((each) => new StripedLock(each, "/users", { stripes: 8 }));
   const lease = await mine?.acquire("ann");
   expect(await theirs?.tryAcquire("ann")).toBeUndefined();

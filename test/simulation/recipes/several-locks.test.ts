@@ -81,6 +81,7 @@ scenario("a striped lock has at most one holder for each key", 30, async (world)
   for (const name of names) {
     world.process(name, async () => {
       await using client = await connected(zookeeper);
+      // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
       const lock = new StripedLock(client, "/users", { stripes: 3 });
       const workThrough = async (): Promise<void> => {
         while (!isOver) {

@@ -1,8 +1,9 @@
 /**
- * ZooKeeper's lock recipe: create an ephemeral sequential znode, list its siblings, and watch the predecessor until there is none.
+ * ZooKeeper's lock recipe: create an ephemeral sequential znode, list its siblings, and watch the predecessor until
+ * there is none.
  *
- * Three optimizations have their own modules: shared-listing.ts batches listings, own-contenders.ts skips listings in a long queue, and
- * admission.ts delays the create while the session is near its limit on ephemeral paths.
+ * Three optimizations have their own modules: shared-listing.ts batches listings, own-contenders.ts skips listings in a
+ * long queue, and admission.ts delays the create while the session is near its limit on ephemeral paths.
  *
  * @module
  */
@@ -27,8 +28,8 @@ export interface EnqueueOptions {
   /** The znode's data. Default: none. */
   readonly data?: Data;
   /**
-   * Called immediately after the request that lists the directory. Requests made in it go out in the same socket write, and their responses are at
-   * least as recent as the listing.
+   * Called immediately after the request that lists the directory. Requests made in it go out in the same socket write,
+   * and their responses are at least as recent as the listing.
    */
   readonly onListing?: (() => void) | undefined;
 }
@@ -47,11 +48,16 @@ export interface AcquireLeaseOptions extends EnqueueOptions {
   readonly signal?: AbortSignal | undefined;
   /** Whether to wait for earlier contenders. Default: true. */
   readonly waits?: boolean | undefined;
-  /** Called if an earlier contender blocks this one. `node` is undefined if `waits` is false and the earlier contenders have no znodes yet. */
+  /**
+   * Called if an earlier contender blocks this one. `node` is undefined if `waits` is false and the earlier contenders
+   * have no znodes yet.
+   */
   readonly onWait?: ((node?: ContenderNode) => void) | undefined;
   /** Called with the directory's children if the contender does not have to wait. */
   readonly onFirst?: ((names: readonly string[]) => void) | undefined;
-  /** Set it for long-lived leases, to watch the holder's znode from the start. Default: the watch is set after 100 ms. */
+  /**
+   * Set it for long-lived leases, to watch the holder's znode from the start. Default: the watch is set after 100 ms.
+   */
   readonly isLong?: boolean | undefined;
   /** Releases the lease, and must delete the holder's znode at `path`. Default: deletes the znode. */
   readonly release?: ((session: Session, path: string) => Promise<void>) | undefined;
@@ -81,8 +87,9 @@ export type WaitResult =
   | { readonly kind: "evicted" };
 
 /**
- * Joins a wait queue, waits until no earlier contender blocks this one, and returns the lease. If it returns no lease, it leaves no znode behind.
- * It retries on connection loss, but works in one session only: wrap it in `retryAcrossSessions()`.
+ * Joins a wait queue, waits until no earlier contender blocks this one, and returns the lease. If it returns no lease,
+ * it leaves no znode behind. It retries on connection loss, but works in one session only: wrap it in
+ * `retryAcrossSessions()`.
  *
  * While the session is near its limit on ephemeral paths, it waits locally before it creates the znode.
  *
@@ -127,7 +134,8 @@ export async function acquireLease(
 }
 
 /**
- * Creates a contender's znode and finds its position. It retries on connection loss, and deletes the znode if the listing fails.
+ * Creates a contender's znode and finds its position. It retries on connection loss, and deletes the znode if the
+ * listing fails.
  *
  * @throws SequenceExhaustedError, EphemeralLimitError, ServerError; the error that ended the session
  */
@@ -147,7 +155,8 @@ async function createContender(
   needsNames: boolean,
   slot?: Slot,
 ): Promise<ListedContenderNode> {
-  // Both requests go out in one write. The server processes a session's requests in order, so the listing includes the new znode.
+  // Both requests go out in one write. The server processes a session's requests in order, so the listing includes the
+  // new znode.
   const creating = batched(session).create(joinPath(queue.directory, options.name ?? queue.marker), options.data, {
     mode: "ephemeral-sequential",
     protected: true,
@@ -192,7 +201,8 @@ export function isFirst({ position }: ContenderNode): boolean {
 }
 
 /**
- * Waits until no contender blocks `node`. Each waiter watches only its blocker and its own znode, so a release wakes only the next waiter.
+ * Waits until no contender blocks `node`. Each waiter watches only its blocker and its own znode, so a release wakes
+ * only the next waiter.
  *
  * @throws the error that ended the session; the signal's reason; ServerError
  */
@@ -216,9 +226,11 @@ export async function waitUntilFirst(node: ContenderNode, signal: AbortSignal | 
       if (ownWatch.isGone) break;
       core.ephemerals.deleted(session.chroot.toServer(blocker));
 
-      // The blocker may have given up while an earlier contender still holds the lock. List again unless the new position is certain.
+      // The blocker may have given up while an earlier contender still holds the lock. List again unless the new
+      // position is certain.
       const inferred = inferPosition(session, queue, name, position.isLast);
-      // The whole directory may have been deleted during a disconnect, and the event for our znode may arrive after the blocker's.
+      // The whole directory may have been deleted during a disconnect, and the event for our znode may arrive after the
+      // blocker's.
       if (inferred !== undefined && connection !== core.info && !(await znodeExists(session, path))) break;
       connection = core.info;
       position = inferred ?? locate(session, queue, name, await listQueue(session, queue.directory));
@@ -234,6 +246,7 @@ export async function waitUntilFirst(node: ContenderNode, signal: AbortSignal | 
 
 function leaseOf(node: ContenderNode, options: AcquireLeaseOptions, watch: DeletionWatch | undefined): NodeLease {
   const { session, path, czxid } = node;
+  // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
   const { subject, resource, onSuspended, logger, release, giveBack } = options;
   return new NodeLease({
     session,

@@ -5,7 +5,10 @@ import { coreOf, type Session } from "../session/session.ts";
 import { timers } from "../time/timers.ts";
 import { queueKey, type WaitQueue } from "./wait-queue.ts";
 
-/** The fractions of the session's limit on ephemeral paths up to which contenders are admitted. The rest is left for other creates. */
+/**
+ * The fractions of the session's limit on ephemeral paths up to which contenders are admitted. The rest is left for
+ * other creates.
+ */
 const shares = {
   /** For a contender that would have to wait for another contender of this session anyway. */
   follower: 0.5,
@@ -107,12 +110,14 @@ interface Waiter {
 const admissions = new WeakMap<Session, Admission>();
 
 /**
- * Makes contenders wait locally while the session's ephemeral paths are near their limit. The contenders of one lock are admitted in order, and
- * different locks are served round-robin. Three rules prevent a deadlock between a holder that needs a nested lock and the contenders waiting for it:
+ * Makes contenders wait locally while the session's ephemeral paths are near their limit. The contenders of one lock
+ * are admitted in order, and different locks are served round-robin. Three rules prevent a deadlock between a holder
+ * that needs a nested lock and the contenders waiting for it:
  *
  * - Additional waiters for a lock may use only half of the limit.
  * - When the session's last znode for a lock is deleted, its capacity goes to the next waiter for that lock.
- * - If the local queue stalls, the newest contenders get half of the remaining reserve, because a nested lock is requested after the outer one.
+ * - If the local queue stalls, the newest contenders get half of the remaining reserve, because a nested lock is
+ *   requested after the outer one.
  */
 class Admission {
   readonly #session: Session;
@@ -219,7 +224,10 @@ class Admission {
     return new Slot(this, lane, bytes);
   }
 
-  /** Admits the first waiter of a lane if the session then uses at most `maxBytes`. The lane goes to the end of its queue. */
+  /**
+   * Admits the first waiter of a lane if the session then uses at most `maxBytes`. The lane goes to the end of its
+   * queue.
+   */
   #admit(lane: Lane, maxBytes: number): boolean {
     const waiter = lane.waiters?.first;
     if (waiter === undefined || !this.#fits(waiter.bytes, maxBytes)) return false;

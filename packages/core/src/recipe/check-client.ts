@@ -4,8 +4,8 @@ import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { isPlainObject } from "../runtime/realm.ts";
 
 /**
- * Checks a recipe's `client` argument for callers without a type checker. It checks the shape, not the class, so it accepts wrappers of a client
- * and clients from another copy of this package.
+ * Checks a recipe's `client` argument for callers without a type checker. It checks the shape, not the class, so it
+ * accepts wrappers of a client and clients from another copy of this package.
  *
  * @throws InvalidArgumentError
  */
@@ -20,7 +20,10 @@ export function checkClient(
   throw new InvalidArgumentError(message, context);
 }
 
-/** Names the type of an argument that should have been one of Quorate's objects. Never shows its content, which may hold credentials. */
+/**
+ * Names the type of an argument that should have been one of Quorate's objects. Never shows its content, which may hold
+ * credentials.
+ */
 export function describeType(value: unknown): string {
   if (value === undefined || value === null) return String(value);
   if (isPromise(value)) return "a promise: await it first";

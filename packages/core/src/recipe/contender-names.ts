@@ -16,8 +16,9 @@ interface RankedContender extends Contender {
 }
 
 /**
- * Returns the contenders among a directory's children, oldest first. A child is a contender if its name ends in one of the markers and a sequence
- * number; other children are ignored. The order stays correct when the server's sequence counter wraps.
+ * Returns the contenders among a directory's children, oldest first. A child is a contender if its name ends in one of
+ * the markers and a sequence number; other children are ignored. The order stays correct when the server's sequence
+ * counter wraps.
  */
 export function sortContenders(names: readonly string[], ...markers: readonly string[]): Contender[] {
   const contenders: RankedContender[] = [];
@@ -34,8 +35,8 @@ export function sequenceOf(name: string, marker: string): number {
 }
 
 /**
- * The server formats a sequence number as `%010d`. A name with two numbers sorts directly after the contender that has the first one. Curator uses
- * such names for a writer that also takes the read lock.
+ * The server formats a sequence number as `%010d`. A name with two numbers sorts directly after the contender that has
+ * the first one. Curator uses such names for a writer that also takes the read lock.
  */
 const sequenceSuffix = /^(\d{10}|-\d{9,10})(\d{10}|-\d{9,10})?$/;
 

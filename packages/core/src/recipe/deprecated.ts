@@ -305,6 +305,8 @@ export {
   clampDelay,
 } from "../time/timers.ts";
 
+/* oxlint-disable typescript/no-deprecated -- the deprecated names refer to each other */
+
 /** @deprecated Use `acquireLease`. */
 export interface Place extends Omit<ContenderNode, "queue" | "position"> {
   readonly line: WaitQueue;

@@ -1,5 +1,6 @@
 /**
- * The toolkit for writing a recipe: see docs/recipes/writing-a-recipe.md. Applications use `@quorate/core` and the recipe packages.
+ * The toolkit for writing a recipe: see docs/recipes/writing-a-recipe.md. Applications use `@quorate/core` and the
+ * recipe packages.
  *
  * @module
  */

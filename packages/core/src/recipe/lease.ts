@@ -96,7 +96,10 @@ export interface NodeLeaseOptions {
    * is never reused.
    */
   readonly path: string;
-  /** The czxid of that znode. The lease is lost if the path has another czxid. Default: the czxid that the watch reads first. */
+  /**
+   * The czxid of that znode. The lease is lost if the path has another czxid. Default: the czxid that the watch reads
+   * first.
+   */
   readonly czxid?: bigint | undefined;
   /** Usually that czxid. */
   readonly fencingToken: bigint;
@@ -113,7 +116,10 @@ export interface NodeLeaseOptions {
    * the next holder's znode has the same name.
    */
   readonly versioned?: { readonly path: string; readonly version: number } | undefined;
-  /** Further znodes that every fenced transaction checks. The lease is lost if one is missing or has another version. Default none. */
+  /**
+   * Further znodes that every fenced transaction checks. The lease is lost if one is missing or has another version.
+   * Default none.
+   */
   readonly checks?: readonly { readonly path: string; readonly version?: number | undefined }[] | undefined;
   /**
    * An additional deadline in `performance.now()` milliseconds, which limits `validUntil` and `assertHeld()`. Call
@@ -210,6 +216,7 @@ export class NodeLease implements Lease {
     const { versioned, checks = [] } = options;
     this.#checks = versioned === undefined ? checks : [versioned, ...checks];
     this.#deadline = options.deadline;
+    // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
     this.#deleteHold = options.release ?? options.giveBack ?? (() => this.#deleteZnode());
     if (leaseChannel.hasSubscribers) this.#publish("acquired");
 

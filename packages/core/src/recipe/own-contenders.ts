@@ -1,6 +1,7 @@
 /**
- * Tracks the order of a session's own contenders. New contenders always join at the end of a wait queue, so consecutive contenders of one session can
- * pass a lock along without listing the directory each time. Those listings would take quadratic time in a long queue.
+ * Tracks the order of a session's own contenders. New contenders always join at the end of a wait queue, so consecutive
+ * contenders of one session can pass a lock along without listing the directory each time. Those listings would take
+ * quadratic time in a long queue.
  *
  * @module
  */
@@ -80,7 +81,8 @@ export function inferPosition(
 }
 
 /**
- * Reports that another znode will share the position of this session's contender with this sequence number. Call it before the create.
+ * Reports that another znode will share the position of this session's contender with this sequence number. Call it
+ * before the create.
  *
  * @returns a function to call once, after that znode is deleted
  */
@@ -122,7 +124,9 @@ export class OwnContender {
     return position;
   }
 
-  /** Returns the position if the previous sequence number belongs to this session too. Otherwise a listing is needed. */
+  /**
+   * Returns the position if the previous sequence number belongs to this session too. Otherwise a listing is needed.
+   */
   async locateBySequence(): Promise<Position | undefined> {
     const predecessor = contendersIn(this.#session, this.#queue)?.get(this.sequence - 1);
     if (predecessor === undefined) return undefined;
@@ -138,7 +142,8 @@ export class OwnContender {
   }
 
   /**
-   * Follows the predecessor links to the nearest blocker. Returns undefined if they end at a contender of unknown state.
+   * Follows the predecessor links to the nearest blocker. Returns undefined if they end at a contender of unknown
+   * state.
    *
    * @param waitsFor the marker of the contenders that block this one; undefined if all do
    */

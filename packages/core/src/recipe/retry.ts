@@ -22,7 +22,8 @@ export const transientRetryDelayMs = 500;
 /**
  * Calls `attempt` until it succeeds. After a transient error it logs a warning and waits 500 ms.
  *
- * @throws a permanent error, such as NoAuthError; the attempt's error after the session has ended or the signal has aborted
+ * @throws a permanent error, such as NoAuthError; the attempt's error after the session has ended or the signal has
+ *   aborted
  */
 export async function retryTransient<T>(attempt: () => Promise<T>, options: RetryTransientOptions): Promise<T> {
   const { client, action, session, signal, shouldRetry } = options;

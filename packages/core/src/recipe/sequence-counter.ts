@@ -4,7 +4,10 @@ import { coreOf, type Session } from "../session/session.ts";
 import { parentPath } from "../znode/path.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
 
-/** A directory's sequence counter stays at `max` on servers from 3.6 on (ZOOKEEPER-3249). Older servers wrap to negative numbers. */
+/**
+ * A directory's sequence counter stays at `max` on servers from 3.6 on (ZOOKEEPER-3249). Older servers wrap to negative
+ * numbers.
+ */
 export const sequenceLimits: { readonly warning: number; readonly max: number } = {
   warning: 2 ** 30,
   max: 2 ** 31 - 1,
@@ -27,8 +30,9 @@ export function isJustWrapped(sequence: number): boolean {
 }
 
 /**
- * Checks that the sequence number of a new znode is unique and in order. Logs a warning, once for each client and directory, after half of the
- * numbers are used. Sends a request only for a number at the limit. The caller deletes the znode after an error.
+ * Checks that the sequence number of a new znode is unique and in order. Logs a warning, once for each client and
+ * directory, after half of the numbers are used. Sends a request only for a number at the limit. The caller deletes the
+ * znode after an error.
  *
  * @returns undefined if the number is valid without a request
  * @throws SequenceExhaustedError; the server's error; the session's end

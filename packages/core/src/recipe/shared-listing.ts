@@ -15,8 +15,9 @@ interface ListingCall {
 const unsent = new WeakMap<Session, Map<string, ListingCall[]>>();
 
 /**
- * Lists a directory once for all calls in the same tick, and batches the listings of different directories. The requests follow the callers' earlier
- * requests in the same socket write. Without sharing, n contenders that enqueue concurrently would fetch n listings of n names each.
+ * Lists a directory once for all calls in the same tick, and batches the listings of different directories. The
+ * requests follow the callers' earlier requests in the same socket write. Without sharing, n contenders that enqueue
+ * concurrently would fetch n listings of n names each.
  *
  * @param onSent called immediately after the requests are queued
  */

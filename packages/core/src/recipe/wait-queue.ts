@@ -1,6 +1,9 @@
 import { type Contender, sortContenders } from "./contender-names.ts";
 
-/** A directory of sequential znodes, one for each contender. Their sequence numbers define the order in which the contenders are served. */
+/**
+ * A directory of sequential znodes, one for each contender. Their sequence numbers define the order in which the
+ * contenders are served.
+ */
 export interface WaitQueue {
   /** The path of the parent znode. It is created on demand, as a container if the servers support containers. */
   readonly directory: string;
@@ -9,30 +12,40 @@ export interface WaitQueue {
   /** The markers of other kinds of contenders in the same queue. Default: none. */
   readonly others?: readonly string[];
   /**
-   * Picks the contender to wait for from the earlier ones (oldest first), or returns `undefined` if there is no need to wait. Removing contenders
-   * must never create a blocker. Default: the immediate predecessor.
+   * Picks the contender to wait for from the earlier ones (oldest first), or returns `undefined` if there is no need to
+   * wait. Removing contenders must never create a blocker. Default: the immediate predecessor.
    */
   readonly blocker?: (ahead: readonly Contender[]) => Contender | undefined;
-  /** Waits only for contenders with this marker, as a reader waits only for writers. Unlike `blocker`, it takes constant time. Default: all. */
+  /**
+   * Waits only for contenders with this marker, as a reader waits only for writers. Unlike `blocker`, it takes constant
+   * time. Default: all.
+   */
   readonly waitsFor?: string;
   /**
-   * Whether a holder may create another znode at its own position, as a writer does when it downgrades. A waiter then lists the directory again
-   * after its blocker is deleted. Default: false.
+   * Whether a holder may create another znode at its own position, as a writer does when it downgrades. A waiter then
+   * lists the directory again after its blocker is deleted. Default: false.
    */
   readonly sharesPositions?: boolean;
   /** @deprecated Use `sharesPositions`. */
   readonly handsPlacesOn?: boolean;
-  /** For Quorate's own recipes: every shared position is reported with `sharePosition()`, which saves listings in a long queue. Default: false. */
+  /**
+   * For Quorate's own recipes: every shared position is reported with `sharePosition()`, which saves listings in a long
+   * queue. Default: false.
+   */
   readonly reportsSharedPositions?: boolean;
 }
 
 export function sharesPositions(queue: WaitQueue): boolean {
+  // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
   return (queue.sharesPositions ?? queue.handsPlacesOn) === true;
 }
 
 const keys = new WeakMap<WaitQueue, string>();
 
-/** A key that is equal for queues with the same directory and markers. It is unambiguous because no path contains two slashes in a row. */
+/**
+ * A key that is equal for queues with the same directory and markers. It is unambiguous because no path contains two
+ * slashes in a row.
+ */
 export function queueKey(queue: WaitQueue): string {
   let key = keys.get(queue);
   if (key === undefined) {
@@ -82,7 +95,9 @@ export class Listing {
     return { kind: "blocked", blocker: blocking.name, isLast };
   }
 
-  /** The immediate predecessor of a listed contender. If several znodes share that position, returns the first of them. */
+  /**
+   * The immediate predecessor of a listed contender. If several znodes share that position, returns the first of them.
+   */
   predecessorOf(name: string, queue: WaitQueue): Contender | undefined {
     if (this.names.length === 1) return undefined;
     const { contenders, indexes } = this.#sorted(queue);

@@ -24,8 +24,8 @@ interface HeldZnode {
 }
 
 /**
- * Lets the tasks of one `Mutex` object share a znode. Each holder passes the lock to the next task. After `limit` holds the znode is deleted, and a
- * new one joins the end of the wait queue.
+ * Lets the tasks of one `Mutex` object share a znode. Each holder passes the lock to the next task. After `limit` holds
+ * the znode is deleted, and a new one joins the end of the wait queue.
  */
 export class HandOffs implements Acquirer {
   readonly #client: Client;
@@ -191,8 +191,9 @@ class TaskLease extends LeaseHandle {
   #unknownOutcomes = 0;
 
   /**
-   * @param onRelease returns whether to delete the znode. It must return true if a transaction's outcome is unknown: the server applies the delete
-   *   after that transaction, so the transaction cannot take effect under the next holder.
+   * @param onRelease returns whether to delete the znode. It must return true if a transaction's outcome is unknown:
+   *   the server applies the delete after that transaction, so the transaction cannot take effect under the next
+   *   holder.
    */
   constructor(held: HeldZnode, onRelease: (areOutcomesKnown: boolean) => boolean) {
     super(held.lease, () => {

@@ -16,7 +16,10 @@ export interface Acquirer {
   tryAcquire(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined>;
 }
 
-/** Tries to lock a mutex in one session. Resolves with undefined if `waits` is false and the lock is taken, or if another client deleted the znode. */
+/**
+ * Tries to lock a mutex in one session. Resolves with undefined if `waits` is false and the lock is taken, or if
+ * another client deleted the znode.
+ */
 export type Attempt = (session: Session, options: AttemptOptions) => Promise<NodeLease | undefined>;
 
 export interface AttemptOptions extends Pick<AcquireOptions, "onRevoke"> {

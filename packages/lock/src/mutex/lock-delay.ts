@@ -41,12 +41,15 @@ export function withLockDelay(attempt: Attempt, client: Client, path: string, de
   };
 }
 
-/** The marker is a sibling of the contenders. Its name does not parse as a contender, and Curator sorts it after all of them. */
+/**
+ * The marker is a sibling of the contenders. Its name does not parse as a contender, and Curator sorts it after all of
+ * them.
+ */
 const markerName = "held";
 
 /**
- * A persistent znode that exists while the lock is held. The holder creates it, and deletes it atomically with its own znode. So if the next holder
- * finds a marker, the previous holder did not release the lock.
+ * A persistent znode that exists while the lock is held. The holder creates it, and deletes it atomically with its own
+ * znode. So if the next holder finds a marker, the previous holder did not release the lock.
  */
 class HoldMarker {
   readonly #session: Session;
@@ -83,7 +86,8 @@ class HoldMarker {
     try {
       await retryOnConnectionLoss(() => this.#session.transaction().delete(path).delete(this.#path).commit());
     } catch (error) {
-      // The holder's znode is gone. Either an earlier try of this transaction deleted it, or the lock was lost and the marker must stay to record that.
+      // The holder's znode is gone. Either an earlier try of this transaction deleted it, or the lock was lost and the
+      // marker must stay to record that.
       if (this.#session.signal.aborted || (error instanceof NoNodeError && error.index === 0)) return;
       if (!(error instanceof NoNodeError)) throw error;
       await deleteOwnNode(this.#session, path);
@@ -92,7 +96,8 @@ class HoldMarker {
 
   /** @returns false if there is no marker */
   async #replace(lease: Lease): Promise<boolean> {
-    // The old marker's ACL may forbid writes, but every contender may delete and create children here. So replace the marker.
+    // The old marker's ACL may forbid writes, but every contender may delete and create children here. So replace the
+    // marker.
     const replacing = retryOnConnectionLoss(() =>
       lease.transaction().delete(this.#path).create(this.#path, nodeName(this.#holderPath)).commit(),
     );

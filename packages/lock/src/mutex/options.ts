@@ -6,15 +6,17 @@ import { type LockOptions, lockOptions } from "../lock.ts";
 /** The options that `Mutex` and `MultiLock` share. */
 export interface ExclusiveLockOptions extends LockOptions {
   /**
-   * Makes the znodes of other lock libraries count as contenders. Each entry is the part of a name that precedes the sequence number, such as
-   * `__lock__` for kazoo. `lock-`, which Curator and the Go client use, always counts. Default: none.
+   * Makes the znodes of other lock libraries count as contenders. Each entry is the part of a name that precedes the
+   * sequence number, such as `__lock__` for kazoo. `lock-`, which Curator and the Go client use, always counts.
+   * Default: none.
    */
   readonly extraLockPatterns?: readonly string[] | undefined;
   /** @deprecated Use `extraLockPatterns`. */
   readonly admit?: readonly string[] | undefined;
   /**
-   * How long the next holder waits after a holder has lost the lock without releasing it, in milliseconds. This gives the previous holder's work time
-   * to stop. It adds a round trip to each acquisition, and works only among contenders that set it. Default: no delay.
+   * How long the next holder waits after a holder has lost the lock without releasing it, in milliseconds. This gives
+   * the previous holder's work time to stop. It adds a round trip to each acquisition, and works only among contenders
+   * that set it. Default: no delay.
    */
   readonly lockDelayMs?: number | undefined;
 }
@@ -28,15 +30,15 @@ export const exclusiveLockOptions: OptionNames<ExclusiveLockOptions> = defineOpt
 
 export interface MutexOptions extends ExclusiveLockOptions {
   /**
-   * Whether the owner that holds the lock can acquire it again without waiting. The owner is the `owner` option of the call, else the enclosing
-   * `run()` callback of this mutex until it settles, else the owner given to `runAsOwner()`. Reentrancy applies per `Mutex` object. Default: false, so
-   * a second `acquire()` waits until the first is released.
+   * Whether the owner that holds the lock can acquire it again without waiting. The owner is the `owner` option of the
+   * call, else the enclosing `run()` callback of this mutex until it settles, else the owner given to `runAsOwner()`.
+   * Reentrancy applies per `Mutex` object. Default: false, so a second `acquire()` waits until the first is released.
    */
   readonly reentrant?: boolean | undefined;
   /**
-   * Lets the tasks that use this `Mutex` object share one znode and pass the lock to each other without a request. The value is the maximum number of
-   * consecutive holds before other contenders are served. Fencing tokens still increase; read a token while you hold the lock. Default: each
-   * acquisition creates its own znode.
+   * Lets the tasks that use this `Mutex` object share one znode and pass the lock to each other without a request. The
+   * value is the maximum number of consecutive holds before other contenders are served. Fencing tokens still increase;
+   * read a token while you hold the lock. Default: each acquisition creates its own znode.
    */
   readonly handOffs?: number | undefined;
 }
@@ -48,11 +50,15 @@ export const mutexOptions: OptionNames<MutexOptions> = defineOptions({
 });
 
 export interface AcquireOptions extends CallOptions {
-  /** With `reentrant`, the owner that acquires the lock, compared by identity. Default: the current owner; see `runAsOwner()`. */
+  /**
+   * With `reentrant`, the owner that acquires the lock, compared by identity. Default: the current owner; see
+   * `runAsOwner()`.
+   */
   readonly owner?: unknown;
   /**
-   * Called once when a client calls `revoke()` on this lock. To comply, finish the work and release the lease; the holder may also ignore the request.
-   * With `reentrant`, only the callback of the owner's first acquisition is used. Default: none.
+   * Called once when a client calls `revoke()` on this lock. To comply, finish the work and release the lease; the
+   * holder may also ignore the request. With `reentrant`, only the callback of the owner's first acquisition is used.
+   * Default: none.
    */
   readonly onRevoke?: ((lease: Lease) => unknown) | undefined;
 }
@@ -69,7 +75,9 @@ export const acquireOptions: OptionNames<AcquireOptions> = defineCallOptions({
  *
  * @throws InvalidArgumentError
  */
-export function mutexQueue(path: string, { extraLockPatterns, admit }: ExclusiveLockOptions): WaitQueue {
+export function mutexQueue(path: string, options: ExclusiveLockOptions): WaitQueue {
+  // oxlint-disable-next-line typescript/no-deprecated -- the alias is resolved here
+  const { extraLockPatterns, admit } = options;
   const context = { op: "lock", path };
   if (extraLockPatterns !== undefined && admit !== undefined) {
     throw new InvalidArgumentError(

@@ -38,7 +38,8 @@ export class ReentrantHolds {
   readonly #followers = new Map<unknown, LinkedQueue<() => void>>();
 
   /**
-   * Enters the owner's hold, and acquires the lock if there is none. Of several concurrent calls, one acquires and the others wait for its result.
+   * Enters the owner's hold, and acquires the lock if there is none. Of several concurrent calls, one acquires and the
+   * others wait for its result.
    *
    * @throws the signal's reason; the errors of `acquire`
    */

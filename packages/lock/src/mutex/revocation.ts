@@ -76,7 +76,8 @@ export function watchRevocation(
 
 /** @returns false if the watch ended before a request arrived */
 async function waitForRevocation(watch: Watch, session: Session, path: string): Promise<boolean> {
-  // The request may have arrived while the holder was still waiting. The watch was sent before this read, so no request is missed in between.
+  // The request may have arrived while the holder was still waiting. The watch was sent before this read, so no request
+  // is missed in between.
   if (await isRevoked(session, path)) return true;
   for await (const event of watch) {
     if (event.type !== "deleted" && (await isRevoked(session, path))) return true;
