@@ -10,7 +10,7 @@ import { usePair } from "./support/pair.ts";
 import { handOvers, Register } from "./support/register.ts";
 import { describePeer } from "./support/servers.ts";
 
-/** For each of four contenders; and a bound that a loaded machine keeps. */
+/** The number of holds for each of the four contenders, and a timeout that is long enough for a loaded machine. */
 const each = 12;
 const boundMs = 300_000;
 const ours = ["node-1", "node-2"] as const;
@@ -18,7 +18,7 @@ const ours = ["node-1", "node-2"] as const;
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  /** Two sessions in the JVM and two here, all of them behind `gate` before anyone gets a turn. */
+  /** Runs two contenders in the JVM and two in this process. `gate` is released after all four are queued. */
   async function contend(
     command: string,
     path: string,
@@ -42,7 +42,7 @@ describePeer("Apache Curator", (server) => {
     }
   }
 
-  test("a mutex: nobody overlaps by the servers' order, nothing is lost, all take turns", {
+  test("Mutex and InterProcessMutex exclude each other, lose no update, and all contenders make progress", {
     timeout: boundMs,
   }, async () => {
     const register = await Register.make(server.client);
@@ -59,7 +59,9 @@ describePeer("Apache Curator", (server) => {
     expect(await server.look.children(path)).toEqual([]);
   });
 
-  test("a read-write lock: writers are alone, readers are not", { timeout: boundMs }, async () => {
+  test("ReadWriteLock and InterProcessReadWriteLock keep writers exclusive while readers overlap", {
+    timeout: boundMs,
+  }, async () => {
     const register = await Register.make(server.client);
     const path = `${register.path}-rw`;
     const gate = await new ReadWriteLock(server.client, path).write.acquire();
@@ -74,12 +76,12 @@ describePeer("Apache Curator", (server) => {
     const { writers, readersTogether } = await register.check();
     expect(writers).toHaveLength(4 * each);
     expect(handOvers(writers)).toBeGreaterThan(2 * each);
-    // They were all let in together at first, by a JVM's or our release.
+    // All readers were admitted together at the start.
     expect(readersTogether).toBeGreaterThan(1);
     expect(await server.look.children(path)).toEqual([]);
   });
 
-  test("a latch: one leads at a time", { timeout: boundMs }, async () => {
+  test("Quorate's and Curator's LeaderLatch never have two leaders at a time", { timeout: boundMs }, async () => {
     const register = await Register.make(server.client);
     const path = `${register.path}-latch`;
     const terms = new LeaderLatch(server.client, path).terms();
@@ -96,7 +98,7 @@ describePeer("Apache Curator", (server) => {
     await eventually(async () => (await server.look.children(path)).length === 0);
   });
 
-  test("a latch: the other kind leads when one closes, loses its session or its znode; both know who does", async () => {
+  test("leadership passes between Quorate and Curator after a close, an expiry or a deletion, and both report the leader", async () => {
     const { a, b } = curator;
     const register = await Register.make(server.client);
     const path = `${register.path}-latch`;
@@ -134,17 +136,17 @@ describePeer("Apache Curator", (server) => {
     await b.call("latch.close", path);
   });
 
-  test("a group: both see everyone, while both come and go and lose sessions", async () => {
+  test("Group and Curator's group list the same members through joins, leaves and expiries", async () => {
     const { a, b } = curator;
     const register = await Register.make(server.client);
     const group = new Group(server.client, `${register.path}/group`);
-    const words: string[] = [];
+    const events: string[] = [];
     const controller = new AbortController();
     const watching = (async () => {
-      for await (const event of group.watch({ signal: controller.signal })) words.push(inWords(event));
+      for await (const event of group.watch({ signal: controller.signal })) events.push(describeEvent(event));
     })();
     const seenByBoth = (expected: Readonly<Record<string, string>>): Promise<unknown> =>
-      // Curator's members leave behind the answer.
+      // Curator's members leave asynchronously, after the command has returned.
       eventually(async () => {
         const members = (await group.members()).map(({ id, data }) => [id, Buffer.from(data ?? []).toString()]);
         expect(await a.call("group.members", group.path)).toEqual(expected);
@@ -171,10 +173,10 @@ describePeer("Apache Curator", (server) => {
     await seenByBoth({ jvm: "1", node: "2" });
     await node.set("5");
     await seenByBoth({ jvm: "1", node: "5" });
-    const before = words.length;
+    const before = events.length;
     await a.call("session.kill");
-    await eventually(() => words.slice(before).includes("joined jvm"));
-    expect(words.slice(before)).toEqual(["left jvm", "joined jvm"]);
+    await eventually(() => events.slice(before).includes("joined jvm"));
+    expect(events.slice(before)).toEqual(["left jvm", "joined jvm"]);
     await server.client.delete(`${group.path}/node`);
     await eventually(() => node.isPresent);
     await seenByBoth({ jvm: "1", node: "5" });
@@ -184,6 +186,6 @@ describePeer("Apache Curator", (server) => {
   });
 });
 
-function inWords(event: GroupEvent): string {
+function describeEvent(event: GroupEvent): string {
   return event.type === "snapshot" ? event.type : `${event.type} ${event.member.id}`;
 }

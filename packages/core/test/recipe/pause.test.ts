@@ -6,7 +6,7 @@ import { turns, watched } from "../support/turns.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-it("a pause ends with its time, or as soon as the signal aborts, and leaves nothing", async () => {
+it("pause() resolves after its delay or on abort, and leaves no timer or listener", async () => {
   const controller = new AbortController();
   const listeners = listenersOf(controller.signal);
   const whole = watched(pause(50, controller.signal));
@@ -22,7 +22,7 @@ it("a pause ends with its time, or as soon as the signal aborts, and leaves noth
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it("a pause longer than a timer can count is not over at once", async () => {
+it("pause() keeps waiting if its delay exceeds the maximum of a timer", async () => {
   const controller = new AbortController();
   const long = watched(pause(Number.MAX_SAFE_INTEGER, controller.signal));
   await vi.advanceTimersByTimeAsync(3_600_000);
