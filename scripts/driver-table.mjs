@@ -58,7 +58,12 @@ function suiteTable() {
   const rows = [...suites]
     .filter(([, { wire, native: second }]) => total(wire) + total(second) > 0)
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([suite, { wire, native: second }]) => [suite, told(wire), told(second), [...second.needs].sort().join(", ")]);
+    .map(([suite, { wire, native: second }]) => [
+      suite,
+      formatCounts(wire),
+      formatCounts(second),
+      [...second.needs].sort().join(", "),
+    ]);
   return table(["Suite", "wire", "native", "Capabilities that native lacks"], rows);
 }
 
@@ -81,7 +86,7 @@ function add(counts, { status, title, meta }) {
 }
 
 /** @param {Count} counts */
-function told({ passed, failed, skipped }) {
+function formatCounts({ passed, failed, skipped }) {
   if (passed + failed + skipped === 0) return "not run";
   const parts = [`${passed} passed`];
   if (failed > 0) parts.push(`**${failed} failed**`);

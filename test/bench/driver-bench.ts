@@ -32,12 +32,12 @@ class PeerProcess {
   }
 
   async ready(): Promise<void> {
-    await this.#answer();
+    await this.#nextResult();
   }
 
   async run(task: RunScenario): Promise<Sample> {
     this.#child.send(task);
-    const { sample, error } = await this.#answer();
+    const { sample, error } = await this.#nextResult();
     if (sample === undefined) throw new Error(`${this.name}, ${task.scenario}: ${error}`);
     return sample;
   }
@@ -47,7 +47,7 @@ class PeerProcess {
     this.#child.kill("SIGKILL");
   }
 
-  #answer(): Promise<{ readonly sample?: Sample; readonly error?: string }> {
+  #nextResult(): Promise<{ readonly sample?: Sample; readonly error?: string }> {
     return new Promise((resolve, reject) => {
       const onExit = (): void => reject(new Error(`${this.name} ended`));
       this.#child.once("exit", onExit);

@@ -12,10 +12,10 @@ import { parseArgs } from "node:util";
 import { ZooKeeperEnsemble } from "@quorate/testing";
 import { compare, resultTable, verdictsOf, verdictTable } from "./recipes/compare.ts";
 import { instanceTable, measureInstances } from "./recipes/instances.ts";
-import { lineGrowthTable, measureLineGrowth } from "./recipes/line-growth.ts";
 import { countRoundTrips, roundTripTable } from "./recipes/round-trips.ts";
 import { scenarios } from "./recipes/scenarios.ts";
 import { measureShards, shardTable } from "./recipes/shards.ts";
+import { lineGrowthTable, measureWaitQueueGrowth } from "./recipes/wait-queue-growth.ts";
 import { measureWaiters, waiterTable } from "./recipes/waiters.ts";
 
 const { values } = parseArgs({
@@ -36,7 +36,7 @@ async function bench(servers: string): Promise<void> {
   if (roundTrips.length > 0) console.log(`\n${roundTripTable(roundTrips)}`);
   const waiters = isChosen("waiters") ? await measureWaiters(server, `${base}-waiters`, 10_000) : undefined;
   if (waiters !== undefined) console.log(`\n${waiterTable(waiters)}`);
-  const lines = isChosen("waiters") ? await measureLineGrowth({ servers, base: `${base}-lines`, rounds }) : [];
+  const lines = isChosen("waiters") ? await measureWaitQueueGrowth({ servers, base: `${base}-lines`, rounds }) : [];
   if (lines.length > 0) console.log(`\n${lineGrowthTable(lines)}`);
   const instances = isChosen("instances") ? await measureInstances(server, `${base}-instances`, 20_000) : undefined;
   if (instances !== undefined) console.log(`\n${instanceTable(instances)}`);

@@ -37,7 +37,7 @@ test.concurrent("demo completes every step on a real ensemble and deletes its zn
 test("Ctrl-C stops the demo and its workers, and leaves no sessions or znodes", async () => {
   await using server = await EmbeddedServer.start();
   await using demo = new QuorateProcess(["demo", "--json"], { connect: server.connectString });
-  await demo.says("holds the lock");
+  await demo.waitForOutput("holds the lock");
   for (const line of demo.stdout.trim().split("\n")) {
     expect(JSON.parse(line)).toMatchObject({ type: expect.any(String), text: expect.any(String) });
   }

@@ -148,7 +148,7 @@ test.skipIf(provider === "process" || !(await providersHere()).includes("process
 
 test("Ctrl-C during ensemble up leaves no files", async () => {
   await using starting = new QuorateProcess(up());
-  await starting.says(/starting|quorum/);
+  await starting.waitForOutput(/starting|quorum/);
   starting.kill("SIGINT");
   const { status } = await starting.result;
   // The ensemble may have become ready before the signal.

@@ -29,7 +29,7 @@ test.each([
   ["SIGHUP", 129],
 ] as const)("watch exits on %s with status %i", async (signal, status) => {
   await using watching = new QuorateProcess(["watch", "/"], options);
-  await watching.says("watching /");
+  await watching.waitForOutput("watching /");
   watching.kill(signal);
   expect(await watching.result).toMatchObject({ status });
 });
@@ -41,9 +41,9 @@ test("a second signal exits immediately if the shutdown hangs", async () => {
   void holding.result.then(() => {
     hasEnded = true;
   });
-  await holding.says("up\n");
+  await holding.waitForOutput("up\n");
   holding.kill("SIGTERM");
-  await holding.says("asked");
+  await holding.waitForOutput("asked");
   expect(hasEnded).toBe(false);
   holding.kill("SIGHUP");
   await eventually(() => hasEnded);

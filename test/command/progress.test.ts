@@ -56,17 +56,17 @@ const slow: readonly (readonly [line: string, expected: RegExp])[] = [
 test.each(slow)("%s prints progress while the server is slow", async (line, expected) => {
   server.delay(delayMs);
   await using running = new QuorateProcess(line.split(" "), { ...options, cwd: directory });
-  if (!/^(status|doctor)/.test(line)) await running.says(/^connecting to 127\.0\.0\.1:\d+ \.\.\.$/m);
-  await running.says(expected);
+  if (!/^(status|doctor)/.test(line)) await running.waitForOutput(/^connecting to 127\.0\.0\.1:\d+ \.\.\.$/m);
+  await running.waitForOutput(expected);
   server.delay(0);
 });
 
 test("closing the session prints progress while the server is slow", async () => {
   await using running = new QuorateProcess(["create", "/kept", "--ephemeral"], options);
-  await running.says("kept until Ctrl-C");
+  await running.waitForOutput("kept until Ctrl-C");
   server.delay(delayMs);
   running.kill("SIGINT");
-  await running.says("closing the session ...");
+  await running.waitForOutput("closing the session ...");
   expect(await running.result).toMatchObject({ status: 130 });
 });
 
@@ -74,13 +74,13 @@ test("waiting for a held lock and reading stdin print progress", async () => {
   const mutex = new Mutex(client, "/locks/taken");
   await mutex.run(async () => {
     await using waiting = new QuorateProcess(["lock", "/locks/taken", "--", "echo", "mine"], options);
-    await waiting.says("waiting for /locks/taken ...");
+    await waiting.waitForOutput("waiting for /locks/taken ...");
   });
   // The FIFO is opened read-write, so it has no data and never reaches EOF.
   const command = `${process.execPath} packages/quorate/bin/quorate.js set /x --connect ${server.connectString}`;
   const fifo = join(directory, "fifo");
   await using reading = new RunningProcess("sh", ["-c", `mkfifo ${fifo} && exec ${command} 0<> ${fifo}`]);
-  await reading.says("reading stdin ...");
+  await reading.waitForOutput("reading stdin ...");
 });
 
 test("--json and --quiet suppress progress on stderr", async () => {

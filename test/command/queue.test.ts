@@ -48,14 +48,14 @@ describe.each(["the embedded server", "a real ensemble"])("on %s", (where) => {
       await queue.putMany([1, 2]);
       const finishes = "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done";
       await using finishing = new QuorateProcess(["queue", "work", queue.path, "--", "sh", "-c", finishes], options);
-      await finishing.says("up\n");
+      await finishing.waitForOutput("up\n");
       finishing.kill("SIGTERM");
       expect(await finishing.result).toMatchObject({ status: 143, stdout: "up\n" });
       await expectStats(queue, client, { ready: 1 });
 
       const dies = "echo up; while :; do sleep 0.05; done";
       await using dying = new QuorateProcess(["queue", "work", queue.path, "--", "sh", "-c", dies], options);
-      await dying.says("up\n");
+      await dying.waitForOutput("up\n");
       dying.kill("SIGTERM");
       expect(await dying.result).toMatchObject({ status: 143 });
       // Requeued without a delay, because the item did not cause the failure.
@@ -69,10 +69,10 @@ test("queue work stops the command and continues if the item's claim is lost", a
     await queue.put(1);
     const script = 'echo "attempt $QUORATE_ATTEMPT"; test "$QUORATE_ATTEMPT" = 2 || sleep 600';
     await using working = new QuorateProcess(["queue", "work", queue.path, "--", "sh", "-c", script], options);
-    await working.says("attempt 1");
+    await working.waitForOutput("attempt 1");
     const [item] = await queue.list();
     await client.delete(`${queue.path}/claims/${item?.id}`);
-    await working.says("attempt 2");
+    await working.waitForOutput("attempt 2");
     expect(working.stderr).toContain("claim lost before completion");
     await eventually(async () => (await queue.size()) === 0);
     working.kill("SIGINT");

@@ -58,7 +58,7 @@ test.each([
 test("lock holds the lock while its command runs, and locks shows the holder and the waiter", async () => {
   await using client = await connect(options.connect);
   await using holding = new QuorateProcess(["lock", "/held", "--id", "first", "--", "sleep", "600"], options);
-  await holding.says("holding /held");
+  await holding.waitForOutput("holding /held");
   expect(await new Mutex(client, "/held").tryAcquire()).toBeUndefined();
   expect(await quorate(["lock", "/held", "--try", "--", "true"], options)).toMatchObject({ status: 124 });
   const late = await quorate(["lock", "/held", "--timeout", "50ms", "--", "true"], options);
@@ -89,9 +89,9 @@ test("lock --shared admits several readers while a writer waits, and locks --sha
   const read = (id: string): QuorateProcess =>
     new QuorateProcess(["lock", "/read", "--shared", "--id", id, "--", "sleep", "600"], options);
   await using first = read("first");
-  await first.says("holding /read");
+  await first.waitForOutput("holding /read");
   await using second = read("second");
-  await second.says("holding /read");
+  await second.waitForOutput("holding /read");
   const writing = new ReadWriteLock(client, "/read", { id: "writer" }).write.acquire();
   await waitForContenders(client, "/read", 3);
   const listed = await calledJson(["locks", "/read", "--shared"], options);
@@ -105,9 +105,9 @@ test("lock -n limits the number of holders, and locks lists the holders and the 
   const lockAs = (id: string): QuorateProcess =>
     new QuorateProcess(["lock", "-n", "2", "/few", "--id", id, "--", "sleep", "600"], options);
   await using first = lockAs("first");
-  await first.says("holding /few");
+  await first.waitForOutput("holding /few");
   await using second = lockAs("second");
-  await second.says("holding /few");
+  await second.waitForOutput("holding /few");
   const late = await quorate(["lock", "/few", "-n", "2", "--timeout", "50ms", "--", "true"], options);
   expect(late).toMatchObject({ status: 124, stderr: expect.stringContaining('is held by "first" (session 0x') });
   expect(await quorate(["lock", "/few", "-n", "2", "--try", "--", "true"], options)).toMatchObject({ status: 124 });
@@ -122,7 +122,7 @@ test("lock -n limits the number of holders, and locks lists the holders and the 
     return true;
   });
   first.kill("SIGTERM");
-  await third.says("holding /few");
+  await third.waitForOutput("holding /few");
   for (const holding of [second, third]) holding.kill("SIGTERM");
   await Promise.all([first, second, third].map(({ result }) => result));
   for (const wrong of [
@@ -156,7 +156,7 @@ test("lock holds the lock until its command has exited after SIGTERM", async () 
   await using client = await connect(options.connect);
   const script = "trap 'sleep 0.5; echo cleaned up; exit 7' TERM; echo up; while :; do sleep 0.05; done";
   await using holding = new QuorateProcess(["lock", "/kept", "--", "sh", "-c", script], options);
-  await holding.says("up\n");
+  await holding.waitForOutput("up\n");
   holding.kill("SIGTERM");
   await eventually(async () => (await contendersAt(client, "/kept")).length === 0);
   // The command finished its output before the lock was released.
@@ -170,10 +170,10 @@ test("a second signal exits lock immediately and kills a command that ignores SI
     ["lock", "/twice", "--session-timeout", "8s", "--", "sh", "-c", stubborn],
     options,
   );
-  await holding.says(/up \d+\n/);
+  await holding.waitForOutput(/up \d+\n/);
   const pid = Number(/up (\d+)/.exec(holding.stdout)?.[1]);
   holding.kill("SIGTERM");
-  await holding.says("asked");
+  await holding.waitForOutput("asked");
   expect(isRunning(pid)).toBe(true);
   holding.kill("SIGTERM");
   expect(await holding.result).toMatchObject({ status: 143 });
@@ -196,7 +196,7 @@ test.each(["lock", "lead"])(
       [command, path, "--kill-after", "3s", "--", "sh", "-c", stubborn],
       options,
     );
-    await holding.says("up\n");
+    await holding.waitForOutput("up\n");
     const [contender = ""] = await contendersAt(client, path);
     await client.delete(`${path}/${contender}`);
     const { status, stdout, stderr } = await holding.result;
@@ -212,7 +212,7 @@ test("lead --again rejoins the election after losing leadership", async () => {
     ["lead", "/again", "--again", "--id", "me", "--", "sh", "-c", "echo term; sleep 600"],
     options,
   );
-  await leading.says("term");
+  await leading.waitForOutput("term");
   const [first = ""] = await contendersAt(client, "/again");
   await client.delete(`/again/${first}`);
   await eventually(() => leading.stdout === "term\nterm\n");
@@ -255,7 +255,7 @@ test("shards prints the owners, and --watch prints each change", async () => {
   const leaving = new AbortController();
   const shards = new Shards(client, "/orders", { count: 5, id: "jane" });
   const running = shards.run(() => {}, { signal: leaving.signal });
-  await watching.says("jane has 0-4");
+  await watching.waitForOutput("jane has 0-4");
   const { status, stdout } = await called(["shards", "/orders"], options);
   expect(status).toBe(0);
   expect(stdout).toMatch(/^jane +5 +0-4$/m);
@@ -263,17 +263,17 @@ test("shards prints the owners, and --watch prints each change", async () => {
   expect(JSON.parse(json.stdout)).toMatchObject({ count: 5, free: [], owners: { length: 5 } });
   leaving.abort();
   await running;
-  await watching.says("unassigned: 0-4");
+  await watching.waitForOutput("unassigned: 0-4");
   watching.kill("SIGINT");
 });
 
 test("leader lists the standby candidates, and --watch prints each new leader", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["leader", "/followed", "--watch"], options);
-  await watching.says("no leader");
+  await watching.waitForOutput("no leader");
   const terms = new LeaderLatch(client, "/followed", { id: "jane" }).terms();
   await terms.next();
-  await watching.says(/jane leads, fencing token \d+/);
+  await watching.waitForOutput(/jane leads, fencing token \d+/);
   const next = new LeaderLatch(client, "/followed", { id: "joe" }).terms();
   const leading = next.next();
   await waitForContenders(client, "/followed", 2);
@@ -282,7 +282,7 @@ test("leader lists the standby candidates, and --watch prints each new leader", 
   expect(stdout).toMatch(/^stands by +joe /m);
   await terms.return?.();
   await leading;
-  await watching.says("joe leads");
+  await watching.waitForOutput("joe leads");
   await next.return?.();
   await eventually(() => watching.stdout.trimEnd().endsWith("no leader"));
   watching.kill("SIGINT");
@@ -297,11 +297,11 @@ test("alive lists the members, and --watch prints joins and departures", async (
   expect(await calledJson(["alive", "/workers"], options)).toMatchObject([{ id: "w1", data: "data" }]);
   expect(await called(["alive", "/workers/w1"], options)).toMatchObject({ status: 0 });
   await using watching = new QuorateProcess(["alive", "/workers", "--watch"], options);
-  await watching.says(/alive\s+w1/);
+  await watching.waitForOutput(/alive\s+w1/);
   await using second = await group.join("w2");
-  await watching.says(/alive\s+w2/);
+  await watching.waitForOutput(/alive\s+w2/);
   await member.close();
-  await watching.says(/dead\s+w1/);
+  await watching.waitForOutput(/dead\s+w1/);
   await second.close();
   watching.kill("SIGINT");
   expect(await watching.result).toMatchObject({ status: 130 });
@@ -316,9 +316,9 @@ test("alive lists only ephemeral znodes, oldest first, and can watch a single on
   expect(await calledJson(["alive", "/mixed"], options)).toMatchObject([{ id: "z" }, { id: "a" }, { id: "m" }]);
   expect(await called(["alive", "/mixed/kept"], options)).toMatchObject({ status: 1 });
   await using watching = new QuorateProcess(["alive", "/mixed/m", "--watch", "--grace", "10m"], options);
-  await watching.says(/alive +m/);
+  await watching.waitForOutput(/alive +m/);
   await other.close();
-  await watching.says(/suspected +m/);
+  await watching.waitForOutput(/suspected +m/);
   expect(watching.stdout).not.toMatch(/ z|dead/);
   watching.kill("SIGINT");
   await watching.result;

@@ -143,7 +143,7 @@ test("doctor identifies the server with a skewed clock", async () => {
   await using wrong = new RunningProcess(process.execPath, ["--input-type=module", "--eval", program], {
     env: { NODE_OPTIONS: shifted(30_000) },
   });
-  await wrong.says(/at \S+\n/);
+  await wrong.waitForOutput(/at \S+\n/);
   const [, there = ""] = /at (\S+)\n/.exec(wrong.stdout) ?? [];
   await using right = await EmbeddedServer.start();
   const { stdout } = await called([...doctor(), "--json"], { connect: `${right.connectString},${there}` });

@@ -20,7 +20,7 @@ useServer((scene) => {
 
 test("register keeps the instance while its command runs, and removes it before stopping the command", async () => {
   await using watching = new QuorateProcess(["services", "orders", "--watch"], options);
-  await watching.says("watching orders");
+  await watching.waitForOutput("watching orders");
   const mayEnd = join(directory, "may-end");
   const script = `trap 'until [ -e ${mayEnd} ]; do sleep 0.05; done; echo bye; exit 0' TERM; while :; do sleep 0.05; done`;
   const args = [
@@ -40,7 +40,7 @@ test("register keeps the instance while its command runs, and removes it before 
     script,
   ];
   await using registering = new QuorateProcess(args, options);
-  await watching.says(/added\s+10\.1\.2\.3:8080 {2}one/);
+  await watching.waitForOutput(/added\s+10\.1\.2\.3:8080 {2}one/);
   expect(await calledJson(["services", "orders"], options)).toMatchObject([
     { id: "one", address: "10.1.2.3", port: 8080, payload: { zone: "a" }, enabled: true },
   ]);
@@ -48,7 +48,7 @@ test("register keeps the instance while its command runs, and removes it before 
 
   registering.kill("SIGTERM");
   // The command is still shutting down.
-  await watching.says(/removed\s+10\.1\.2\.3:8080 {2}one/);
+  await watching.waitForOutput(/removed\s+10\.1\.2\.3:8080 {2}one/);
   await writeFile(mayEnd, "");
   expect(await registering.result).toMatchObject({ status: 0, stdout: "bye\n" });
   expect(await called(["services", "orders"], options)).toMatchObject({ status: 1 });
@@ -84,7 +84,7 @@ test("register --health-url registers the instance only once the check passes", 
       "20ms",
     ];
     await using registering = new QuorateProcess(args, options);
-    await registering.says("registered");
+    await registering.waitForOutput("registered");
     expect(await client.exists("/services/checked/x")).toBeUndefined();
     isHealthy = true;
     await eventually(async () => (await client.exists("/services/checked/x")) !== undefined);
@@ -156,13 +156,13 @@ test.each([
 test("config watch prints each version and warns about one that does not parse", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["config", "watch", "/config/live", "--json"], options);
-  await watching.says("watching /config/live");
+  await watching.waitForOutput("watching /config/live");
   await called(["config", "set", "/config/live", "1"], options);
-  await watching.says('"text":"1"');
+  await watching.waitForOutput('"text":"1"');
   await client.set("/config/live", "{ not JSON");
-  await watching.says("version 1 of /config/live does not parse");
+  await watching.waitForOutput("version 1 of /config/live does not parse");
   await called(["config", "set", "/config/live", "2"], options);
-  await watching.says('"text":"2"');
+  await watching.waitForOutput('"text":"2"');
   expect(watching.stdout.trim().split("\n")).toHaveLength(2);
   watching.kill("SIGINT");
   expect(await watching.result).toMatchObject({ status: 130 });

@@ -93,29 +93,29 @@ describe.skipIf(!isHere("script"))("shell on a terminal", () => {
 
   test("survives Ctrl-C, exits on Ctrl-D, and saves the history without secrets", async () => {
     await using shell = typing("kept");
-    await shell.says(prompt("/"));
+    await shell.waitForOutput(prompt("/"));
     shell.type("create -e /typed\r");
-    await shell.says("kept until the shell exits");
+    await shell.waitForOutput("kept until the shell exits");
     shell.type("get /typed\r");
-    await shell.says("no data");
+    await shell.waitForOutput("no data");
     shell.type("addauth digest ada:s3cret\r");
     shell.type("watch /\r");
-    await shell.says("watching /");
+    await shell.waitForOutput("watching /");
     shell.type("\u0003");
     shell.type("cd /zookeeper\r");
-    await shell.says(prompt("/zookeeper"));
+    await shell.waitForOutput(prompt("/zookeeper"));
     // Ctrl-C discards the line without running it.
     shell.type("quit");
-    await shell.says("quit");
+    await shell.waitForOutput("quit");
     shell.type("\u0003");
-    await shell.says(/quit\^C/);
+    await shell.waitForOutput(/quit\^C/);
     shell.type("lock /l -- sleep 600\r");
-    await shell.says("holding /l");
+    await shell.waitForOutput("holding /l");
     shell.type("\u0003");
     expect(server.snapshot().znodes.map(({ path }) => path)).toContain("/typed");
     shell.type("pwd\r");
     // Ctrl-D only exits at the prompt.
-    await shell.says(/pwd\s+\/zookeeper\s[^>]*> /);
+    await shell.waitForOutput(/pwd\s+\/zookeeper\s[^>]*> /);
     shell.type("\u0004");
     expect(await shell.result).toMatchObject({ status: 0 });
     expect(server.snapshot().znodes.map(({ path }) => path)).not.toContain("/typed");
@@ -127,17 +127,17 @@ describe.skipIf(!isHere("script"))("shell on a terminal", () => {
 
   test("survives repeated Ctrl-C while a command is slow to exit", async () => {
     await using shell = typing("impatient");
-    await shell.says(prompt("/"));
+    await shell.waitForOutput(prompt("/"));
     shell.type("lock /l -- sh -c 'trap \"\" INT; echo read\\y; read line'\r");
-    await shell.says("ready");
+    await shell.waitForOutput("ready");
     shell.type("\u0003");
-    await shell.says("^C");
+    await shell.waitForOutput("^C");
     shell.type("\u0003");
-    await shell.says("^C^C");
+    await shell.waitForOutput("^C^C");
     shell.type("\r");
     await eventually(() => shell.stdout.split(prompt("/")).length > 2);
     shell.type("pwd\r");
-    await shell.says(/pwd\s+\/\s/);
+    await shell.waitForOutput(/pwd\s+\/\s/);
     shell.type("quit\r");
     expect(await shell.result).toMatchObject({ status: 0 });
   });
@@ -145,14 +145,14 @@ describe.skipIf(!isHere("script"))("shell on a terminal", () => {
   test("completes on Tab, and recalls an earlier session's line with the up arrow", async () => {
     for (const turn of [0, 1]) {
       await using shell = typing("again");
-      await shell.says(prompt("/"));
+      await shell.waitForOutput(prompt("/"));
       if (turn === 0) {
         shell.type("pw");
-        await shell.says("pw");
+        await shell.waitForOutput("pw");
         shell.type("\t");
-        await shell.says("pwd ");
+        await shell.waitForOutput("pwd ");
         shell.type("\u0015ls /zoo");
-        await shell.says("/zoo");
+        await shell.waitForOutput("/zoo");
         // Press Tab repeatedly, as a user would, because completion has a short timeout.
         await eventually(
           () => {
@@ -163,11 +163,11 @@ describe.skipIf(!isHere("script"))("shell on a terminal", () => {
         );
       } else {
         shell.type("\u001b[A");
-        await shell.says("ls /zookeeper");
+        await shell.waitForOutput("ls /zookeeper");
       }
       shell.type("\r");
       // Ctrl-D only exits at the prompt.
-      await shell.says(/config\s+quota[^>]*> /);
+      await shell.waitForOutput(/config\s+quota[^>]*> /);
       shell.type("\u0004");
       expect(await shell.result).toMatchObject({ status: 0 });
     }
@@ -175,20 +175,20 @@ describe.skipIf(!isHere("script"))("shell on a terminal", () => {
 
   test("reports a lost session at the prompt, and creates no file with --no-history", async () => {
     await using shell = typing("none", { args: "--no-history", terminal: "dumb" });
-    await shell.says(prompt("/"));
+    await shell.waitForOutput(prompt("/"));
     shell.type("create -e /owned-too\r");
-    await shell.says("kept until the shell exits");
+    await shell.waitForOutput("kept until the shell exits");
     await eventually(() => shell.stdout.endsWith(prompt("/")));
     for (const { lifetime } of server.snapshot().znodes) {
       if (lifetime.kind === "ephemeral") server.expireSession(BigInt(lifetime.sessionId));
     }
-    await shell.says("the session was lost");
+    await shell.waitForOutput("the session was lost");
     shell.type("ls /\r");
-    await shell.says(/zookeeper/);
+    await shell.waitForOutput(/zookeeper/);
     shell.type("bogus");
-    await shell.says("> bogus");
+    await shell.waitForOutput("> bogus");
     shell.type("\u0003");
-    await shell.says("bogus^C");
+    await shell.waitForOutput("bogus^C");
     shell.type("quit\r");
     expect(await shell.result).toMatchObject({ status: 0, stdout: expect.not.stringContaining("unknown command") });
     await expect(stat(join(directory, "none"))).rejects.toThrow("ENOENT");

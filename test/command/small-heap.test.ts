@@ -57,13 +57,13 @@ test("config set and import stop reading a file of 1 GB at the limit", async () 
 test("config get reports the size limit, and config watch skips a value that exceeds it", async () => {
   await client.create("/watched", "1");
   await using watching = new QuorateProcess(["config", "watch", "/watched"], options);
-  await watching.says("version 0");
+  await watching.waitForOutput("version 0");
   await client.set("/watched", bomb);
-  await watching.says(sizeLimit);
+  await watching.waitForOutput(sizeLimit);
   const got = await quorate(["config", "get", "/watched"], options);
   expect(got).toMatchObject({ status: 8, stderr: expect.stringContaining(sizeLimit) });
   await client.set("/watched", "2");
-  await watching.says("version 2");
+  await watching.waitForOutput("version 2");
 });
 
 test("config get --json prints text that escaping makes six times longer", async () => {
@@ -77,7 +77,7 @@ test("config get --json prints text that escaping makes six times longer", async
 test("the inspector shows and replaces an oversized value, and rejects an oversized request", async () => {
   await client.create("/config/app", bomb, { parents: true });
   await using ui = new QuorateProcess(["ui", "--no-open", "--allow-changes", "--path", "/config"], options);
-  await ui.says("token=");
+  await ui.waitForOutput("token=");
   const address = new URL(ui.stdout.trim());
   const cookie = (await fetch(address)).headers.get("set-cookie")?.split(";")[0] ?? "";
   const headers = { cookie, origin: address.origin, "content-type": "application/json" };

@@ -235,7 +235,7 @@ test("secrets do not appear in the ps output of lock or its command", async () =
     ...secure(),
     env: { ...env, QUORATE_TLS_PASSPHRASE: passphrase },
   });
-  await running.says("started");
+  await running.waitForOutput("started");
   const { stdout } = await promisify(execFile)("ps", ["-A", "-o", "args"]);
   expect(stdout).toContain(`${root}/lock`);
   expect(stdout).not.toMatch(/lovelace|sesame/);

@@ -180,7 +180,7 @@ test("import accepts an export from the first release, including its config hist
 test("watch prints one line per event and removes its watch on Ctrl-C", async () => {
   await using client = await connect(options.connect);
   await using watching = new QuorateProcess(["watch", "/a", "--data", "--json"], options);
-  await watching.says("watching /a");
+  await watching.waitForOutput("watching /a");
   await client.create("/a", "1");
   await client.create("/a/b", "2");
   await client.set("/a", "3");
@@ -205,7 +205,7 @@ test("watch prints one line per event and removes its watch on Ctrl-C", async ()
 test("create --ephemeral keeps the znode until Ctrl-C", async () => {
   await using client = await connect(options.connect);
   await using creating = new QuorateProcess(["create", "/me", "--ephemeral"], options);
-  await creating.says("kept until Ctrl-C");
+  await creating.waitForOutput("kept until Ctrl-C");
   expect(await client.exists("/me")).toBeDefined();
   creating.kill("SIGINT");
   expect(await creating.result).toMatchObject({ status: 130 });

@@ -33,7 +33,7 @@ describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
     browser = await chromium.launch({ executablePath: executablePath ?? "", args: ["--no-sandbox"] });
     page = await browser.newPage();
     page.setDefaultTimeout(45_000);
-    await serving.says(/^http:.*$/m);
+    await serving.waitForOutput(/^http:.*$/m);
     await page.goto(serving.stdout.trim());
     await page.getByRole("heading", { name: /problem/ }).waitFor();
   });

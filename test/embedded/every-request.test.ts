@@ -15,8 +15,9 @@ function open(server: EmbeddedServer): Promise<Client> {
 }
 
 /**
- * Runs the scenario with a fault after `skip` requests. @returns false if the scenario sends too few requests to reach
- * the fault
+ * Runs the scenario with a fault after `skip` requests.
+ *
+ * @returns false if the scenario sends too few requests to reach the fault
  */
 async function runWithFault(server: EmbeddedServer, scenario: Scenario, fault: Fault, skip: number): Promise<boolean> {
   const [client, other] = [await open(server), await open(server)];

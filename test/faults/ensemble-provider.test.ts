@@ -18,16 +18,16 @@ afterEach(() => {
   warnings.length = 0;
 });
 
-let nobody: RefusingPort;
+let unreachable: RefusingPort;
 /** An image on a registry that refuses connections. */
 let image: string;
 
 beforeAll(async () => {
-  nobody = await refusingPort();
-  image = `${nobody.connectString}/zookeeper:1`;
+  unreachable = await refusingPort();
+  image = `${unreachable.connectString}/zookeeper:1`;
 });
 
-afterAll(() => nobody[Symbol.asyncDispose]());
+afterAll(() => unreachable[Symbol.asyncDispose]());
 
 describe.skipIf(provider === "process")("when Docker is reachable but cannot pull the image", () => {
   test.skipIf(!isJavaHere)("start() falls back to processes and emits a warning", async () => {

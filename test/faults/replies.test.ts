@@ -152,7 +152,7 @@ describe("a lost response to an applied request", () => {
   });
 
   test.each(versioned)("a versioned %s does not touch a znode that was recreated in the meantime", async (op, call) => {
-    const path = `/anew-${op}`;
+    const path = `/recreated-${op}`;
     await client.create(path, "0");
     const replaced = routes.dropReply({ op }).dropped.then(async () => {
       routes.mode = "refuse";

@@ -1,8 +1,8 @@
 import { type Client, connect } from "@quorate/core";
 import { AtomicCounter, type CounterChange, SharedValue } from "@quorate/sync";
 import { describe, expect, test } from "vitest";
+import { collectValues } from "../support/collect-values.ts";
 import { eventually } from "../support/eventually.ts";
-import { followed } from "../support/followed.ts";
 import { type FaultFixture, useFaultFixture } from "./support/fault-fixture.ts";
 import { type SettledResult, settledResult } from "./support/recorders.ts";
 import { withoutQuorum } from "./support/without-quorum.ts";
@@ -88,7 +88,7 @@ describe("after a lost response", () => {
 test("increment(), update() and watch() continue after session expiry", async () => {
   const counter = new AtomicCounter(client, `${path}-count`);
   const value = new SharedValue<number>(client, path, { initial: 0 });
-  const { told, end } = followed(value);
+  const { told, end } = collectValues(value);
   await counter.increment();
   await value.set(1);
   await eventually(() => told.at(-1) === 1);
@@ -152,7 +152,7 @@ test("a loss of quorum neither drops nor duplicates a change, and watch() contin
     const value = new SharedValue<number>(patient, path);
     await counter.increment();
     await value.set(1);
-    const { told, end } = followed(value);
+    const { told, end } = collectValues(value);
     await eventually(() => told.length === 1);
     let work: Promise<SettledResult<CounterChange>[]> = Promise.resolve([]);
     await withoutQuorum(fixture.ensemble, async () => {

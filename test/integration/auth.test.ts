@@ -11,7 +11,7 @@ import {
 } from "@quorate/core";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
 import { proxyTo } from "../support/wire.ts";
 
@@ -158,7 +158,7 @@ describe("an unknown authentication scheme", () => {
     expect(error).toBeInstanceOf(ConnectError);
     expect(error.cause).toBeInstanceOf(AuthFailedError);
     expect(error.message).toContain("authentication failed");
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
   });
 
   test("makes addAuth() reject with AuthFailedError, and closes the client", async () => {
@@ -168,6 +168,6 @@ describe("an unknown authentication scheme", () => {
     expect(error).toBeInstanceOf(AuthFailedError);
     expect(await client.closed).toBeInstanceOf(AuthFailedError);
     expect(await failureOf(client.get(path))).toBeInstanceOf(AuthFailedError);
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
   });
 });

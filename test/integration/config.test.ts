@@ -5,7 +5,7 @@ import { ConfigTree, ConfigWatcher, type InvalidConfig } from "@quorate/config";
 import { type Client, connect, digestAcl } from "@quorate/core";
 import { afterEach, beforeEach, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { shown } from "../support/failures.ts";
+import { loggedText } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
 import { refusingPort } from "../support/refusing-port.ts";
 import { watchersBelow } from "../support/watched-paths.ts";
@@ -86,7 +86,7 @@ describe("ConfigWatcher", () => {
     const { mzxid } = await observer.set(path, '{"n": "hunter2"}');
     await eventually(() => invalid.length === 1);
     expect(invalid[0]).toMatchObject({ version: 1, mzxid, reason: "schema", issues: [{ path: ["n"] }] });
-    expect(shown(invalid)).not.toContain("hunter2");
+    expect(loggedText(invalid)).not.toContain("hunter2");
     expect([config.value.n, config.stale]).toEqual([0, false]);
   });
 
@@ -132,8 +132,8 @@ describe("ConfigWatcher", () => {
       const before = await ConfigWatcher.open(await connectTo(1), path, options);
       await before.close();
       expect(JSON.parse(await readFile(options.snapshotFile, "utf8"))).toHaveProperty("sha256");
-      await using nobody = await refusingPort();
-      await using alone = await connect(nobody.connectString, { waitForSession: false });
+      await using unreachable = await refusingPort();
+      await using alone = await connect(unreachable.connectString, { waitForSession: false });
       await using config = await ConfigWatcher.open(alone, path, options);
       expect(config.version).toMatchObject({ value: { n: 7 }, stale: true, source: "snapshot" });
       alone.setServers(members[0] as string);

@@ -2,7 +2,7 @@ import { type Client, connect, InvalidArgumentError, type Session } from "@quora
 import { Mutex } from "@quorate/lock";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import type { Proxy } from "../support/proxies.ts";
 import { proxyTo, traffic } from "../support/wire.ts";
 
@@ -186,7 +186,7 @@ async function rejectsArguments<T extends Zk>(
     const error = await failsImmediately(() => call(zk));
     expect(error, call.toString()).toBeInstanceOf(InvalidArgumentError);
     expect(error.message).toContain(value);
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
   }
 }
 
@@ -222,7 +222,7 @@ describe("connect() opens no connection and rejects", () => {
     const before = proxy.stats().connections;
     const error = await failsImmediately(() => connect(anything(servers), options));
     expect(error, JSON.stringify(servers)).toBeInstanceOf(InvalidArgumentError);
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
     expect(proxy.stats().connections).toBe(before);
     return error;
   }

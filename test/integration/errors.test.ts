@@ -17,7 +17,7 @@ import {
   UnsupportedError,
 } from "@quorate/core";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import { observing } from "../support/observing.ts";
 import { ownPath } from "../support/own-path.ts";
 
@@ -173,7 +173,7 @@ describe.each([
       expect(error).toBeInstanceOf(ServerError);
       expect(error).toMatchObject({ name: type.name, code, serverCode, op, path, index: undefined, retryable: false });
       expect(error.message).toContain(`${op} ${path}: `);
-      expect(shown(error)).not.toMatch(/top-secret|\/inner/);
+      expect(loggedText(error)).not.toMatch(/top-secret|\/inner/);
       await owner.sync("/");
       expect(await owner.countDescendants("/")).toBe(before);
       expect((await owner.get("/there")).stat.version).toBe(0);
@@ -209,7 +209,7 @@ describe("other server errors", () => {
     const error = await failureOf(client.create(path, secret, { ttlMs: 1000 }));
     expect(error).toBeInstanceOf(UnsupportedError);
     expect(error).toMatchObject({ code: "UNSUPPORTED", op: "create", path });
-    expect(shown(error)).not.toContain(secret);
+    expect(loggedText(error)).not.toContain(secret);
   });
 
   test("server errors do not end the session or the connection", async () => {
@@ -250,5 +250,5 @@ test("AUTH_FAILED closes the client, and later calls reject with it", async () =
   expect(client.state).toBe("closed");
   const after = await failureOf(client.get(path));
   expect(after.code).toBe("AUTH_FAILED");
-  for (const shownError of [error, reason, after]) expect(shown(shownError)).not.toContain("top-secret");
+  for (const shownError of [error, reason, after]) expect(loggedText(shownError)).not.toContain("top-secret");
 });

@@ -1,6 +1,6 @@
 import { type Client, connect, TooLargeError } from "@quorate/core";
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from "vitest";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import { observing } from "../support/observing.ts";
 import { ownPath } from "../support/own-path.ts";
 import type { Proxy } from "../support/proxies.ts";
@@ -68,7 +68,7 @@ test("a request that is one byte too large is rejected before it is sent, and th
     expect(error).toMatchObject({ code: "TOO_LARGE", op: "set", path, retryable: false });
     expect(error.message).toContain(String(maxRequestBytes + 1));
     expect(error.message).toContain("jute.maxbuffer");
-    expect(shown(error)).not.toContain("aaaa");
+    expect(loggedText(error)).not.toContain("aaaa");
     const rejected = [
       client.create(`${root}/other`, tooMuch),
       client.session.set(path, tooMuch),

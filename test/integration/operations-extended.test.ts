@@ -3,7 +3,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
 
 let ensemble: ZooKeeperEnsemble;
@@ -125,7 +125,7 @@ test("create() and set() reject with QUOTA_EXCEEDED at a hard quota", async () =
     const error = await failureOf(call);
     expect(error).toBeInstanceOf(ServerError);
     expect(error).toMatchObject({ code: "QUOTA_EXCEEDED", serverCode: -125 });
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
   }
   expect(await client.children(`${root}/full`)).toHaveLength(2);
 });

@@ -2,7 +2,7 @@ import { AuthFailedError, type Client, ConnectError, connect, creatorAcl, NoAuth
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { startEnsemble } from "../support/ensembles.ts";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
 
 const passwords = {
@@ -90,7 +90,7 @@ describe("SASL DIGEST-MD5", () => {
     expect(error.cause).toBeInstanceOf(AuthFailedError);
     expect(error.cause).toMatchObject({ code: "AUTH_FAILED", op: "sasl" });
     expect(error.message).toContain("authentication failed");
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
   });
 
   test("a client without SASL closes on its first request if the server requires SASL", async () => {
@@ -113,6 +113,6 @@ test("connect() with SASL rejects without retrying if the servers do not offer i
   const error = await failureOf(connect(connectString, { auth: as("ann"), connectTimeoutMs: 50_000 }));
   expect(error).toBeInstanceOf(ConnectError);
   expect(error.cause).toBeInstanceOf(AuthFailedError);
-  expect(shown(error)).toContain("does not offer SASL authentication");
-  expect(shown(error)).not.toContain("top-secret");
+  expect(loggedText(error)).toContain("does not offer SASL authentication");
+  expect(loggedText(error)).not.toContain("top-secret");
 });

@@ -17,7 +17,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from 
 import { wireDriver } from "../../packages/core/src/wire/wire-driver.ts";
 import { bytes, text } from "../support/bytes.ts";
 import { eventually } from "../support/eventually.ts";
-import { failureOf, shown } from "../support/failures.ts";
+import { failureOf, loggedText } from "../support/failures.ts";
 import { ownPath } from "../support/own-path.ts";
 import { proxyTo, traffic } from "../support/wire.ts";
 
@@ -151,7 +151,7 @@ describe.each([
     const error = await failureOf(add(zk().transaction()).create(`${root}/after`).commit());
     expect(error).toMatchObject({ code, op, path: `${root}${path}`, index });
     expect(error.message).toContain(`operation ${index} of the transaction`);
-    expect(shown(error)).not.toContain("top-secret");
+    expect(loggedText(error)).not.toContain("top-secret");
     expect(await tree(root)).toEqual(before);
   });
 

@@ -56,7 +56,7 @@ describePeer("Apache Curator", (server) => {
     const { writers } = await register.check();
     expect(writers).toHaveLength(4 * each);
     expect(handOvers(writers)).toBeGreaterThan(2 * each);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 
   test("ReadWriteLock and InterProcessReadWriteLock keep writers exclusive while readers overlap", {
@@ -78,7 +78,7 @@ describePeer("Apache Curator", (server) => {
     expect(handOvers(writers)).toBeGreaterThan(2 * each);
     // All readers were admitted together at the start.
     expect(readersTogether).toBeGreaterThan(1);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 
   test("Quorate's and Curator's LeaderLatch never have two leaders at a time", { timeout: boundMs }, async () => {
@@ -95,7 +95,7 @@ describePeer("Apache Curator", (server) => {
     const { writers } = await register.check();
     expect(writers).toHaveLength(4 * each);
     expect(handOvers(writers)).toBeGreaterThan(2 * each);
-    await eventually(async () => (await server.look.children(path)).length === 0);
+    await eventually(async () => (await server.view.children(path)).length === 0);
   });
 
   test("leadership passes between Quorate and Curator after a close, an expiry or a deletion, and both report the leader", async () => {
@@ -120,7 +120,7 @@ describePeer("Apache Curator", (server) => {
     expect(await a.call("latch.leader", path)).toBe("node");
     expect(await a.call("latch.leads", path)).toBe(false);
     const again = terms.next();
-    const [mine] = (await server.look.children(path)).sort((x, y) => (x.slice(-10) < y.slice(-10) ? -1 : 1));
+    const [mine] = (await server.view.children(path)).sort((x, y) => (x.slice(-10) < y.slice(-10) ? -1 : 1));
     await server.client.delete(`${path}/${mine}`);
     expect(await a.call("latch.await", path, 30_000)).toBe(true);
     await eventually(() => first?.signal.aborted);
@@ -151,7 +151,7 @@ describePeer("Apache Curator", (server) => {
         const members = (await group.members()).map(({ id, data }) => [id, Buffer.from(data ?? []).toString()]);
         expect(await a.call("group.members", group.path)).toEqual(expected);
         expect(Object.fromEntries(members)).toEqual(expected);
-        expect(await server.look.children(group.path)).toEqual(Object.keys(expected).sort());
+        expect(await server.view.children(group.path)).toEqual(Object.keys(expected).sort());
         return true;
       });
     await a.call("group.join", group.path, "jvm", "1");

@@ -18,7 +18,7 @@ describePeer("Apache Curator", (server) => {
     expect(await b.call("count.start", path, 99)).toBe(7);
     expect(await a.call("count.trySet", path, -8)).toBe(true);
     await eventually(async () => (await b.call("count.get", path)) === -8);
-    expect(await server.look.bytes(path)).toEqual(Buffer.from([0xff, 0xff, 0xff, 0xf8]));
+    expect(await server.view.bytes(path)).toEqual(Buffer.from([0xff, 0xff, 0xff, 0xf8]));
 
     await server.client.set(path, Buffer.from([0, 0, 1, 0]));
     await eventually(async () => (await a.call("count.get", path)) === 256);
@@ -33,7 +33,7 @@ describePeer("Apache Curator", (server) => {
     const additions = Array.from({ length: 20 }, (_, index) => (index % 2 === 0 ? a : b).call("long.add", path, 3));
     const values = (await Promise.all(additions)) as [string, string][];
     expect(values.map(([, after]) => Number(after)).sort((x, y) => x - y)).toEqual(values.map((_, i) => 3 * (i + 1)));
-    expect((await server.look.bytes(path)).readBigInt64BE()).toBe(60n);
+    expect((await server.view.bytes(path)).readBigInt64BE()).toBe(60n);
   });
 
   test("DistributedBarrier blocks waiters until it is removed", async () => {
@@ -53,14 +53,14 @@ describePeer("Apache Curator", (server) => {
     const path = `${await ownPath(server.client)}/gate`;
 
     const first = a.call("gate.enter", path, 2, longWaitMs);
-    await eventually(async () => (await server.look.children(path)).length === 1);
+    await eventually(async () => (await server.view.children(path)).length === 1);
     expect(await b.call("gate.enter", path, 2, longWaitMs)).toBe(true);
     expect(await first).toBe(true);
-    expect(await server.look.children(path)).toContain("ready");
+    expect(await server.view.children(path)).toContain("ready");
 
     const leaving = a.call("gate.leave", path, longWaitMs);
     expect(await b.call("gate.leave", path, longWaitMs)).toBe(true);
     expect(await leaving).toBe(true);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 });

@@ -27,7 +27,7 @@ describePeer("Apache Curator", (server) => {
         "two http://10.0.0.2:8081 green",
       ]),
     );
-    expect(JSON.parse(await server.look.text(`${base}/orders/two`))).toEqual({
+    expect(JSON.parse(await server.view.text(`${base}/orders/two`))).toEqual({
       name: "orders",
       id: "two",
       address: "10.0.0.2",
@@ -53,10 +53,10 @@ describePeer("Apache Curator", (server) => {
     );
     // Curator registers its instances again after a session expiry.
     await a.call("session.kill");
-    await eventually(async () => expect(await server.look.owner(`${base}/orders/two`)).toBe(await a.call("session")));
+    await eventually(async () => expect(await server.view.owner(`${base}/orders/two`)).toBe(await a.call("session")));
     await b.call("services.close", base);
     await a.call("discovery.close", base);
-    await eventually(async () => (await server.look.children(`${base}/orders`)).length === 0);
+    await eventually(async () => (await server.view.children(`${base}/orders`)).length === 0);
     await b.call("discovery.close", base);
   });
 });

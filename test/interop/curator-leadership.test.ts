@@ -18,19 +18,19 @@ describePeer("Apache Curator", (server) => {
     await a.call("latch.start", path, "first");
     expect(await a.call("latch.await", path, longTimeoutMs)).toBe(true);
     await b.call("latch.start", path, "second");
-    await eventually(async () => (await server.look.children(path)).length === 2);
+    await eventually(async () => (await server.view.children(path)).length === 2);
     expect(await b.call("latch.await", path, shortTimeoutMs)).toBe(false);
     await eventually(async () => expect(await b.call("latch.participants", path)).toEqual(["first", "second"]));
     expect(await b.call("latch.leader", path)).toBe("first");
-    const leader = (await server.look.children(path)).find((name) => name.endsWith("-latch-0000000000"));
-    expect(await server.look.text(`${path}/${leader}`)).toBe("first");
+    const leader = (await server.view.children(path)).find((name) => name.endsWith("-latch-0000000000"));
+    expect(await server.view.text(`${path}/${leader}`)).toBe("first");
 
     await a.call("latch.close", path);
     expect(await b.call("latch.await", path, longTimeoutMs)).toBe(true);
-    expect(await server.look.children(path)).toHaveLength(1);
+    expect(await server.view.children(path)).toHaveLength(1);
 
     await a.call("latch.start", path, "third");
-    await eventually(async () => (await server.look.children(path)).length === 2);
+    await eventually(async () => (await server.view.children(path)).length === 2);
     await b.call("session.kill");
     expect(await a.call("latch.await", path, longTimeoutMs)).toBe(true);
     // The latch that lost its session rejoins at the end of the queue.
@@ -39,7 +39,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("latch.close", path);
     await b.call("latch.close", path);
     // close() does not wait for its delete.
-    await eventually(async () => (await server.look.children(path)).length === 0);
+    await eventually(async () => (await server.view.children(path)).length === 0);
   });
 
   test("LeaderSelector elects the next participant when the leader resigns", async () => {

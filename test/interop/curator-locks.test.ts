@@ -12,7 +12,7 @@ const uuid = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}";
 
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
-  const children = (path: string): Promise<string[]> => server.look.children(path);
+  const children = (path: string): Promise<string[]> => server.view.children(path);
 
   test("InterProcessMutex is exclusive and reentrant, and a failed attempt leaves no znode", async () => {
     const { a, b } = curator;
@@ -23,7 +23,7 @@ describePeer("Apache Curator", (server) => {
     const [held, ...others] = await children(path);
     expect(others).toEqual([]);
     expect(held).toMatch(new RegExp(`^_c_${uuid}-lock-0000000000$`));
-    expect(await server.look.owner(`${path}/${held}`)).toBe(await a.call("session"));
+    expect(await server.view.owner(`${path}/${held}`)).toBe(await a.call("session"));
 
     expect(await b.call("mutex.acquire", path, shortTimeoutMs)).toBe(false);
     expect(await children(path)).toEqual([held]);
@@ -69,7 +69,7 @@ describePeer("Apache Curator", (server) => {
     const holder = `${path}/${(await children(path))[0]}`;
     await b.call("mutex.revoke", holder);
     await eventually(async () => (await a.call("mutex.revocations", path)) === 1);
-    expect(await server.look.text(holder)).toBe("__REVOKE__");
+    expect(await server.view.text(holder)).toBe("__REVOKE__");
     await a.call("mutex.release", path);
   });
 

@@ -11,25 +11,25 @@ describePeer("Apache Curator", (server) => {
   test("PersistentNode: comes back when it is deleted and when its session is lost, and goes when it is closed", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/alive`;
-    const owner = (): Promise<string | undefined> => server.look.owner(path);
+    const owner = (): Promise<string | undefined> => server.view.owner(path);
 
     expect(await a.call("persistent.start", path, "one")).toBe(true);
     const session = await a.call("session");
     expect(await owner()).toBe(session);
-    expect(await server.look.text(path)).toBe("one");
+    expect(await server.view.text(path)).toBe("one");
 
     await server.client.delete(path);
     await eventually(async () => (await owner()) === session);
 
     await a.call("persistent.set", path, "two");
-    await eventually(async () => (await server.look.text(path)) === "two");
+    await eventually(async () => (await server.view.text(path)) === "two");
 
     await a.call("session.kill");
     await eventually(async () => {
       const now = await owner();
       return now !== undefined && now !== session;
     });
-    expect(await server.look.text(path)).toBe("two");
+    expect(await server.view.text(path)).toBe("two");
 
     await a.call("persistent.close", path);
     await eventually(async () => (await owner()) === undefined);
@@ -47,7 +47,7 @@ describePeer("Apache Curator", (server) => {
       );
     await b.call("group.leave", path);
     await eventually(async () => expect(await a.call("group.members", path)).toEqual({ first: "1" }));
-    expect(await server.look.children(path)).toEqual(["first"]);
+    expect(await server.view.children(path)).toEqual(["first"]);
     await a.call("group.leave", path);
   });
 
@@ -74,7 +74,7 @@ describePeer("Apache Curator", (server) => {
     for (const [event, change] of changes) {
       await change();
       expected.push(event);
-      // The cache reads a changed znode before it tells of it: one change at a time keeps them apart.
+      // The cache reads a changed znode before it reports the change, so concurrent changes could be merged.
       await eventually(async () =>
         expect(((await a.call("cache.events", path)) as string[]).slice(seen)).toEqual(expected),
       );
@@ -100,7 +100,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("persistent.start", `${path}/mine`, "alive");
     await a.call("cache.start", path);
     const session = await a.call("session");
-    const made = (await server.look.stat(`${path}/mine`))?.czxid;
+    const made = (await server.view.stat(`${path}/mine`))?.czxid;
 
     await server.whileCutOff(async () => {
       await server.client.delete(`${path}/old`);
@@ -117,7 +117,7 @@ describePeer("Apache Curator", (server) => {
     await server.client.set(`${path}/new`, "2");
     await eventually(async () => expect(await a.call("cache.contents", path)).toMatchObject({ [`${path}/new`]: "2" }));
     expect(await a.call("session")).toBe(session);
-    expect((await server.look.stat(`${path}/mine`))?.czxid).toBe(made);
+    expect((await server.view.stat(`${path}/mine`))?.czxid).toBe(made);
     await a.call("cache.close", path);
     await a.call("persistent.close", `${path}/mine`);
   });
@@ -135,13 +135,13 @@ describePeer("Apache Curator", (server) => {
         `create ${path}/y y`,
       ),
     ).toEqual([`CREATE ${path}/x`, `CHECK ${path}/x`, `SET_DATA ${path}/x`, `CREATE ${path}/y`]);
-    expect(await server.look.text(`${path}/x`)).toBe("two");
+    expect(await server.view.text(`${path}/x`)).toBe("two");
 
     expect(await a.call("transaction", `delete ${path}/y`, `check ${path}/x 7`, `create ${path}/z z`)).toEqual([
       "OK",
       "BADVERSION",
       "RUNTIMEINCONSISTENCY",
     ]);
-    expect(await server.look.children(path)).toEqual(["x", "y"]);
+    expect(await server.view.children(path)).toEqual(["x", "y"]);
   });
 });

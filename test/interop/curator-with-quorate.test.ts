@@ -28,7 +28,7 @@ describePeer("Apache Curator", (server) => {
     const path = `${await ownPath(server.client)}/lock`;
     const inLine = (count: number): Promise<string[]> =>
       eventually(async () => {
-        const names = await server.look.children(path);
+        const names = await server.view.children(path);
         return names.length === count && names;
       });
     const order: [string, unknown][] = [];
@@ -71,7 +71,7 @@ describePeer("Apache Curator", (server) => {
       ["quorate", true],
       ["curator b", true],
     ]);
-    await eventually(async () => (await server.look.children(path)).length === 0);
+    await eventually(async () => (await server.view.children(path)).length === 0);
   });
 
   test("Mutex gets the lock when the session of the InterProcessMutex before it is lost", async () => {
@@ -80,11 +80,11 @@ describePeer("Apache Curator", (server) => {
 
     await a.call("mutex.acquire", path, patientlyMs);
     const acquiring = new Mutex(server.client, path).acquire();
-    await eventually(async () => (await server.look.children(path)).length === 2);
+    await eventually(async () => (await server.view.children(path)).length === 2);
     await a.call("session.kill");
     await using lease = await acquiring;
     lease.assertHeld();
-    expect(await server.look.children(path)).toHaveLength(1);
+    expect(await server.view.children(path)).toHaveLength(1);
   });
 
   test("a JVM and a Node.js process contend for one lock and never hold it together", async () => {
@@ -101,7 +101,7 @@ describePeer("Apache Curator", (server) => {
       const output = Promise.all([text(worker.stdout), text(worker.stderr), once(worker, "exit")]);
       const contending = curator.a.call("mutex.contend", path, directory, holdsEach);
       // They start together, once both stand in line.
-      await eventually(async () => (await server.look.children(path)).length === 3, { boundMs: 30_000 });
+      await eventually(async () => (await server.view.children(path)).length === 3, { boundMs: 30_000 });
       await gate.release();
       const [[out, errors, [status]], contended] = await Promise.all([output, contending]);
 
@@ -115,7 +115,7 @@ describePeer("Apache Curator", (server) => {
       // First come first served: whoever gives the lock back finds the other one in line.
       const handOvers = turns.filter((turn, index) => index > 0 && turn !== turns[index - 1]).length;
       expect(handOvers).toBeGreaterThan(holdsEach / 2);
-      expect(await server.look.children(path)).toEqual([]);
+      expect(await server.view.children(path)).toEqual([]);
     } finally {
       worker.kill("SIGKILL");
       await rm(directory, { recursive: true, force: true });

@@ -15,7 +15,7 @@ describePeer("kazoo", (server) => {
   const kazoo = usePair(server, startKazoo);
   const waitForContenders = (path: string, count: number): Promise<string[]> =>
     eventually(async () => {
-      const names = await server.look.children(path);
+      const names = await server.view.children(path);
       return names.length === count && names;
     });
 
@@ -28,11 +28,11 @@ describePeer("kazoo", (server) => {
     expect(await a.call("lock.acquire", path, longTimeoutSeconds)).toBe(true);
     const [held] = await waitForContenders(path, 1);
     expect(held).toMatch(/^[0-9a-f]{32}__lock__0000000000$/);
-    expect(await server.look.text(`${path}/${held}`)).toBe("first");
-    expect(await server.look.owner(`${path}/${held}`)).toBe(await a.call("session"));
+    expect(await server.view.text(`${path}/${held}`)).toBe("first");
+    expect(await server.view.owner(`${path}/${held}`)).toBe(await a.call("session"));
     expect(await b.call("lock.acquire", path, shortTimeoutSeconds)).toBe(false);
     expect(await b.call("lock.try", path)).toBe(false);
-    expect(await server.look.children(path)).toEqual([held]);
+    expect(await server.view.children(path)).toEqual([held]);
 
     const waiting = b.call("lock.acquire", path, longTimeoutSeconds);
     await waitForContenders(path, 2);
@@ -40,7 +40,7 @@ describePeer("kazoo", (server) => {
     await a.call("lock.release", path);
     expect(await waiting).toBe(true);
     await b.call("lock.release", path);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 
   test("Lock passes to the next waiter when the holder's session is lost", async () => {
@@ -52,7 +52,7 @@ describePeer("kazoo", (server) => {
     await a.call("session.kill");
     expect(await waiting).toBe(true);
     await b.call("lock.release", path);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 
   test("ReadLock and WriteLock admit many readers or one writer", async () => {
@@ -67,7 +67,7 @@ describePeer("kazoo", (server) => {
     expect(await writing).toBe(true);
     expect(await a.call("read.acquire", path, shortTimeoutSeconds)).toBe(false);
     await b.call("write.release", path);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 
   test("Semaphore grants no more leases than its limit", async () => {
@@ -93,7 +93,7 @@ describePeer("kazoo", (server) => {
     expect(acquired).toBe(false);
     await lease.release();
     await waiting;
-    expect(await server.look.children(path)).toEqual([expect.stringMatching(/__lock__0000000001$/)]);
+    expect(await server.view.children(path)).toEqual([expect.stringMatching(/__lock__0000000001$/)]);
     await a.call("lock.release", path);
   });
 
@@ -132,7 +132,7 @@ describePeer("kazoo", (server) => {
       const { writers } = await register.check();
       expect(writers).toHaveLength(4 * each);
       expect(handOvers(writers)).toBeGreaterThan(2 * each);
-      expect(await server.look.children(path)).toEqual([]);
+      expect(await server.view.children(path)).toEqual([]);
     },
   );
 
@@ -148,6 +148,6 @@ describePeer("kazoo", (server) => {
     expect(await a.call("election.resign", path)).toBe(true);
     expect(await b.call("election.await", path, longTimeoutSeconds)).toBe(true);
     expect(await b.call("election.resign", path)).toBe(true);
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 });

@@ -24,9 +24,9 @@ describePeer("kazoo", (server) => {
 
     const entering = [a, b].map((actor) => actor.call("gate.enter", `${root}/gate`, 2));
     expect(await Promise.all(entering)).toEqual([true, true]);
-    expect(await server.look.children(`${root}/gate`)).toContain("ready");
+    expect(await server.view.children(`${root}/gate`)).toContain("ready");
     await Promise.all([a, b].map((actor) => actor.call("gate.leave", `${root}/gate`)));
-    expect(await server.look.children(`${root}/gate`)).toEqual([]);
+    expect(await server.view.children(`${root}/gate`)).toEqual([]);
   });
 
   test("Counter: no addition is lost, in kazoo's layout and in Curator's", async () => {
@@ -37,10 +37,10 @@ describePeer("kazoo", (server) => {
     );
     const after = ((await Promise.all(additions)) as [number, number][]).map(([, value]) => value);
     expect(after.sort((x, y) => x - y)).toEqual(additions.map((_, index) => 3 * (index + 1)));
-    expect(await server.look.text(`${root}/text`)).toBe("30");
+    expect(await server.view.text(`${root}/text`)).toBe("30");
 
     expect(await a.call("counter.add", `${root}/int32`, -2, "curator")).toEqual([0, -2]);
-    expect(await server.look.bytes(`${root}/int32`)).toEqual(Buffer.from([0xff, 0xff, 0xff, 0xfe]));
+    expect(await server.view.bytes(`${root}/int32`)).toEqual(Buffer.from([0xff, 0xff, 0xff, 0xfe]));
   });
 
   test("Queue and Party", async () => {
@@ -107,13 +107,13 @@ describePeer("kazoo", (server) => {
       "ok",
       "ok",
     ]);
-    expect(await server.look.text(`${root}/x`)).toBe("two");
+    expect(await server.view.text(`${root}/x`)).toBe("two");
     expect(await a.call("transaction", `set ${root}/x three`, `check ${root}/x 9`, `delete ${root}/x`)).toEqual([
       "RolledBackError",
       "BadVersionError",
       "RuntimeInconsistency",
     ]);
-    expect(await server.look.text(`${root}/x`)).toBe("two");
+    expect(await server.view.text(`${root}/x`)).toBe("two");
   });
 
   test("ACLs: enforced, read and replaced, and opened by a credential", async () => {
@@ -138,7 +138,7 @@ describePeer("kazoo", (server) => {
     await a.call("sync", path);
     expect(await a.call("set", path, "ours", 1)).toBe(2);
     await a.call("delete_all", path);
-    expect(await server.look.stat(path)).toBeUndefined();
+    expect(await server.view.stat(path)).toBeUndefined();
     expect(await a.call("outcome", "get", path)).toBe("NoNodeError");
   });
 });

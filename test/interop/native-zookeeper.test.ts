@@ -87,23 +87,23 @@ describePeer("zookeeper", (server) => {
     expect(await client.create(path, Buffer.from("one"), 0)).toBe(path);
     // The binding reports the error code only inside the message.
     await expect(client.create(path, Buffer.from("again"), 0)).rejects.toThrow(/^-110 /);
-    expect(await server.look.text(path)).toBe("one");
+    expect(await server.view.text(path)).toBe("one");
     const [stat, data] = await client.get(path, false);
     expect([stat.version, String(data)]).toEqual([0, "one"]);
     expect(await client.set(path, Buffer.from("two"), 0)).toMatchObject({ version: 1 });
     await expect(client.set(path, Buffer.from("stale"), 0)).rejects.toThrow(/^-103 /);
-    expect(await server.look.text(path)).toBe("two");
+    expect(await server.view.text(path)).toBe("two");
 
     const sequential = await client.create(`${path}/n-`, Buffer.from(""), constants.ZOO_PERSISTENT_SEQUENTIAL);
     expect(sequential).toBe(`${path}/n-0000000000`);
     await client.create(`${path}/mine`, Buffer.from(""), constants.ZOO_EPHEMERAL);
-    expect(await server.look.owner(`${path}/mine`)).toBe(client.client_id.replace(/^0+/, ""));
+    expect(await server.view.owner(`${path}/mine`)).toBe(client.client_id.replace(/^0+/, ""));
     expect(await client.exists(path, false)).toMatchObject({ version: 1, numChildren: 2 });
     expect((await client.get_children(path, false)).sort()).toEqual(["mine", "n-0000000000"]);
     await expect(client.delete_(path, -1)).rejects.toThrow(/^-111 /);
     await client.delete_(`${path}/mine`, -1);
     await expect(client.get(`${path}/mine`, false)).rejects.toThrow(/^-101 /);
-    expect(await server.look.children(path)).toEqual(["n-0000000000"]);
+    expect(await server.view.children(path)).toEqual(["n-0000000000"]);
   });
 
   test("the binding's watches fire once, and survive a reconnect", async () => {
@@ -166,8 +166,8 @@ describePeer("zookeeper", (server) => {
   test("closing the binding ends its session", async () => {
     const root = await ownPath(server.client);
     await client.create(`${root}/gone`, Buffer.from(""), library().constants.ZOO_EPHEMERAL);
-    expect(await server.look.children(root)).toEqual(["gone"]);
+    expect(await server.view.children(root)).toEqual(["gone"]);
     await close();
-    await eventually(async () => (await server.look.children(root)).length === 0);
+    await eventually(async () => (await server.view.children(root)).length === 0);
   });
 });

@@ -88,22 +88,22 @@ describePeer("node-zookeeper-client", (server) => {
 
     expect(await run("create", path, Buffer.from("one"))).toBe(path);
     await expect(run("create", path)).rejects.toMatchObject({ name: "NODE_EXISTS" });
-    expect(await server.look.text(path)).toBe("one");
+    expect(await server.view.text(path)).toBe("one");
     expect(String(await run("getData", path))).toBe("one");
     expect(await run("setData", path, Buffer.from("two"), 0)).toMatchObject({ version: 1, dataLength: 3 });
     await expect(run("setData", path, Buffer.from("stale"), 0)).rejects.toMatchObject({ name: "BAD_VERSION" });
-    expect(await server.look.text(path)).toBe("two");
+    expect(await server.view.text(path)).toBe("two");
 
     expect(await run("create", `${path}/n-`, library().CreateMode.PERSISTENT_SEQUENTIAL)).toBe(`${path}/n-0000000000`);
     expect(await run("create", `${path}/mine`, library().CreateMode.EPHEMERAL)).toBe(`${path}/mine`);
-    expect(await server.look.owner(`${path}/mine`)).toBe(client.getSessionId().toString("hex").replace(/^0+/, ""));
+    expect(await server.view.owner(`${path}/mine`)).toBe(client.getSessionId().toString("hex").replace(/^0+/, ""));
     await run("mkdirp", `${path}/a/b/c`);
     expect([...((await run("getChildren", path)) as string[])].sort()).toEqual(["a", "mine", "n-0000000000"]);
     await expect(run("remove", path, -1)).rejects.toMatchObject({ name: "NOT_EMPTY" });
     await run("remove", `${path}/mine`, -1);
     expect(await run("exists", `${path}/mine`)).toBeNull();
     await expect(run("getData", `${path}/mine`)).rejects.toMatchObject({ name: "NO_NODE" });
-    expect(await server.look.children(path)).toEqual(["a", "n-0000000000"]);
+    expect(await server.view.children(path)).toEqual(["a", "n-0000000000"]);
   });
 
   test("the client's watches fire once, and survive a reconnect", async () => {
@@ -152,12 +152,12 @@ describePeer("node-zookeeper-client", (server) => {
         .setData(`${root}/x`, Buffer.from("two"))
         .commit(callback),
     );
-    expect(await server.look.text(`${root}/x`)).toBe("two");
+    expect(await server.view.text(`${root}/x`)).toBe("two");
     const refused = settled((callback) =>
       client.transaction().remove(`${root}/x`).create(`${root}/no/parent`, Buffer.from("")).commit(callback),
     );
     await expect(refused).rejects.toMatchObject({ name: "NO_NODE" });
-    expect(await server.look.children(root)).toEqual(["x"]);
+    expect(await server.view.children(root)).toEqual(["x"]);
   });
 
   test("the client authenticates, and reads and sets ACLs", async () => {
@@ -179,8 +179,8 @@ describePeer("node-zookeeper-client", (server) => {
     const root = await ownPath(server.client);
     const other = await open();
     await settled((callback) => other.create(`${root}/gone`, library().CreateMode.EPHEMERAL, callback));
-    expect(await server.look.children(root)).toEqual(["gone"]);
+    expect(await server.view.children(root)).toEqual(["gone"]);
     await close(other);
-    await eventually(async () => (await server.look.children(root)).length === 0);
+    await eventually(async () => (await server.view.children(root)).length === 0);
   });
 });

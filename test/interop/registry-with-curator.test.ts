@@ -47,7 +47,7 @@ describePeer("Apache Curator", (server) => {
 
     await a.call("session.kill");
     await eventually(async () =>
-      expect(await server.look.owner(`${basePath}/orders/one`)).toBe(await a.call("session")),
+      expect(await server.view.owner(`${basePath}/orders/one`)).toBe(await a.call("session")),
     );
     await eventually(() => expect(orders.instances.map(({ id }) => id)).toEqual(["one"]));
     await a.call("discovery.unregister", basePath, "orders", "one", "10.0.0.1", 8080, "blue");
@@ -171,7 +171,7 @@ describePeer("Apache Curator", (server) => {
       uriSpec,
       payload: spring.payload,
     });
-    const written = await server.look.text(`${basePath}/orders/ours`);
+    const written = await server.view.text(`${basePath}/orders/ours`);
     const registrationTimeUTC = ours.instance.registrationTimeUTC;
     expect(written).toBe(JSON.stringify({ ...entry, id: "ours", registrationTimeUTC }));
   });

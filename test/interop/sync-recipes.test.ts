@@ -1,7 +1,7 @@
 import { AtomicCounter, Barrier, type CounterLayout, DoubleBarrier, SharedValue } from "@quorate/sync";
 import { expect, test } from "vitest";
+import { collectValues } from "../support/collect-values.ts";
 import { eventually } from "../support/eventually.ts";
-import { followed } from "../support/followed.ts";
 import { ownPath } from "../support/own-path.ts";
 import { startCurator } from "./support/java.ts";
 import { startKazoo } from "./support/kazoo.ts";
@@ -23,7 +23,7 @@ describePeer("Apache Curator", (server) => {
     const ours = ten.map(async () => (await counter.add(-5)).after);
     await Promise.all([...theirs, ...ours]);
     expect(await counter.get()).toBe(-20n);
-    expect((await server.look.bytes(path)).readBigInt64BE()).toBe(-20n);
+    expect((await server.view.bytes(path)).readBigInt64BE()).toBe(-20n);
     expect(await curator.b.call("long.add", path, 1)).toEqual(["-20", "-19"]);
   });
 
@@ -43,7 +43,7 @@ describePeer("Apache Curator", (server) => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/value`;
     const value = new SharedValue<string>(server.client, path, { codec: "text" });
-    const { told, end } = followed(value);
+    const { told, end } = collectValues(value);
     expect(await a.call("value.start", path, "theirs")).toBe("theirs");
     await eventually(() => told.at(-1) === "theirs");
     const seen = await value.get();
@@ -57,7 +57,7 @@ describePeer("Apache Curator", (server) => {
     await value.set("ours by force");
     await a.call("value.set", path, "theirs by force");
     await eventually(() => told.at(-1) === "theirs by force");
-    expect(String(await server.look.bytes(path))).toBe("theirs by force");
+    expect(String(await server.view.bytes(path))).toBe("theirs by force");
     await a.call("value.close", path);
     await end();
   });
@@ -86,7 +86,7 @@ describePeer("Apache Curator", (server) => {
       "Curator's": () => a.call("gate.enter", path, 2, longWaitMs),
     };
     const early = enter[first as keyof typeof enter]();
-    await eventually(async () => (await server.look.children(path)).length === 1);
+    await eventually(async () => (await server.view.children(path)).length === 1);
     const late = enter[first === "ours" ? "Curator's" : "ours"]();
     await Promise.all([early, late]);
 
@@ -94,7 +94,7 @@ describePeer("Apache Curator", (server) => {
     const round = await gate.leave({ timeoutMs: longWaitMs });
     expect(await leaving).toBe(true);
     expect(round).toMatchObject({ members: 2, lost: [], unknown: [expect.any(String)] });
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 });
 
@@ -144,6 +144,6 @@ describePeer("kazoo", (server) => {
     const round = await gate.leave({ timeoutMs: longWaitMs });
     await leaving;
     expect(round).toMatchObject({ members: 2, lost: [] });
-    expect(await server.look.children(path)).toEqual([]);
+    expect(await server.view.children(path)).toEqual([]);
   });
 });

@@ -22,10 +22,10 @@ describePeer("ZooKeeper's command line", (server) => {
 
     expect(await cli.run(`create ${path} "some words"`)).toBe(`Created ${path}`);
     expect(await cli.run(`create ${path} again`)).toBe(`Node already exists: ${path}`);
-    expect(await server.look.text(path)).toBe("some words");
+    expect(await server.view.text(path)).toBe("some words");
     expect(await cli.run(`get ${path}`)).toBe("some words");
     expect(await cli.run(`set ${path} more`)).toBe("");
-    expect(await server.look.text(path)).toBe("more");
+    expect(await server.view.text(path)).toBe("more");
     expect(await cli.run(`set -v 0 ${path} stale`)).toBe(`version No is not valid : ${path}`);
 
     expect(await cli.run(`create -s ${path}/n- first`)).toBe(`Created ${path}/n-0000000000`);
@@ -41,7 +41,7 @@ describePeer("ZooKeeper's command line", (server) => {
     ]);
     expect(await cli.run(`getAllChildrenNumber ${path}`)).toBe("3");
 
-    const stat = await server.look.stat(path);
+    const stat = await server.view.stat(path);
     expect((await cli.run(`stat ${path}`)).split("\n")).toEqual([
       `cZxid = 0x${stat?.czxid.toString(16)}`,
       expect.stringMatching(/^ctime = /),
@@ -62,7 +62,7 @@ describePeer("ZooKeeper's command line", (server) => {
     expect(await cli.run(`delete ${path}/n-0000000000`)).toBe(`Node does not exist: ${path}/n-0000000000`);
     // Deletes the subtree by transactions.
     expect(await cli.run(`deleteall ${path}`)).toBe("");
-    expect(await server.look.stat(path)).toBeUndefined();
+    expect(await server.view.stat(path)).toBeUndefined();
     expect(await cli.run(`get ${path}`)).toBe(`Node does not exist: ${path}`);
   });
 
@@ -75,7 +75,7 @@ describePeer("ZooKeeper's command line", (server) => {
     const names = (await cli.run(`getEphemerals ${root}`)).slice(1, -1).split(", ").sort();
     expect(names).toEqual([`${root}/mine`, `${root}/mine-0000000001`]);
     expect(await cli.run("getEphemerals /nowhere")).toBe("[]");
-    expect(await server.look.owner(`${root}/mine`)).toBe(await server.look.owner(`${root}/mine-0000000001`));
+    expect(await server.view.owner(`${root}/mine`)).toBe(await server.view.owner(`${root}/mine-0000000001`));
   });
 
   test("zkCli authenticates, and reads and sets ACLs", async () => {
@@ -97,7 +97,7 @@ describePeer("ZooKeeper's command line", (server) => {
     expect(await cli.run(`get ${path}`)).toBe("treasure");
     expect(await cli.run(`setAcl ${path} world:anyone:r,auth::cdrwa`)).toBe("");
     expect(await cli.run(`getAcl ${path}`)).toBe(`'world,'anyone\n: r\n'digest,'${guard.id.id}\n: cdrwa`);
-    expect(await server.look.text(path)).toBe("treasure");
+    expect(await server.view.text(path)).toBe("treasure");
     await expect(server.client.set(path, "mine")).rejects.toMatchObject({ code: "NO_AUTH" });
     expect(await cli.run(`setAcl ${path} nonsense:x:r`)).toContain("Acl is not valid");
     expect(await cli.run(`delete ${path}`)).toBe("");

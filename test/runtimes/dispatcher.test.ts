@@ -46,12 +46,15 @@ test.for(["undici-6", "undici-7", "undici-8"] as const)(
 const callByName = "test/runtimes/programs/call-by-name.mjs";
 
 test("createDispatcher() throws UNSUPPORTED on Bun, where discover() works", async () => {
-  const answers = JSON.parse(await runOn("bun", [callByName]));
-  expect(answers).toEqual(["orders", expect.stringMatching(/^UNSUPPORTED: .* on Bun: discover\(\) the service/)]);
+  const responses = JSON.parse(await runOn("bun", [callByName]));
+  expect(responses).toEqual(["orders", expect.stringMatching(/^UNSUPPORTED: .* on Bun: discover\(\) the service/)]);
 });
 
 test("createDispatcher() throws UNSUPPORTED on Deno unless undici's fetch is the global fetch", async () => {
-  const answers = JSON.parse(await runOn("deno", [callByName]));
-  expect(answers).toEqual(["orders", expect.stringMatching(/^UNSUPPORTED: .*set globalThis.fetch to undici's fetch/)]);
+  const responses = JSON.parse(await runOn("deno", [callByName]));
+  expect(responses).toEqual([
+    "orders",
+    expect.stringMatching(/^UNSUPPORTED: .*set globalThis.fetch to undici's fetch/),
+  ]);
   expect(JSON.parse(await runOn("deno", [callByName, "undici"]))).toEqual(["orders", "orders", "orders"]);
 });

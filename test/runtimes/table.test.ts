@@ -14,7 +14,7 @@ type Outcomes = Readonly<Record<string, string>>;
 const columns: readonly Runtime[] = ["node-20", "node-22", "node-24", "node-26", "bun", "deno"];
 
 /** The table's column for a runtime: the first word of each cell, by package. */
-async function told(runtime: Runtime): Promise<Outcomes> {
+async function documented(runtime: Runtime): Promise<Outcomes> {
   const page = await readFile("docs/reference/runtimes.md", "utf8");
   const rows = page.split("\n").filter((line) => line.startsWith("| `"));
   return Object.fromEntries(
@@ -46,9 +46,9 @@ async function useCommand(runtime: Runtime): Promise<string> {
 test.for(columns)("docs/reference/runtimes.md lists the packages that work on %s", async (runtime) => {
   // If the binding is not installed, it cannot be compiled for another runtime.
   const { "@quorate/native": native, ...others } = await found(runtime);
-  const { "@quorate/native": nativeTold, ...othersTold } = await told(runtime);
-  expect(others).toEqual(othersTold);
-  if (isNativeExpected) expect(native).toBe(nativeTold);
+  const { "@quorate/native": nativeDocumented, ...othersDocumented } = await documented(runtime);
+  expect(others).toEqual(othersDocumented);
+  if (isNativeExpected) expect(native).toBe(nativeDocumented);
 });
 
 test("a lock works on Deno with only --allow-net and --allow-sys", async () => {

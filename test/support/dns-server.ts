@@ -12,7 +12,7 @@ export class DnsServer implements AsyncDisposable {
 
   private constructor(socket: Socket) {
     this.#socket = socket;
-    socket.on("message", (question, { port, address }) => socket.send(this.#answer(question), port, address));
+    socket.on("message", (question, { port, address }) => socket.send(this.#respond(question), port, address));
   }
 
   static async start(): Promise<DnsServer> {
@@ -31,7 +31,7 @@ export class DnsServer implements AsyncDisposable {
     await once(this.#socket, "close");
   }
 
-  #answer(message: Buffer): Buffer {
+  #respond(message: Buffer): Buffer {
     const end = message.indexOf(0, headBytes) + 5;
     const question = message.subarray(headBytes, end);
     const servers = this.services.get(nameIn(question));

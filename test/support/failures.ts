@@ -16,6 +16,6 @@ export async function failureOf(call: Promise<unknown> | (() => unknown)): Promi
 }
 
 /** Everything that a log would print for an error, including its causes. */
-export function shown(error: unknown): string {
+export function loggedText(error: unknown): string {
   return inspect(error, { depth: Number.POSITIVE_INFINITY, showHidden: true });
 }

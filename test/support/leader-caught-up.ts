@@ -8,7 +8,7 @@ import { ask } from "./wire.ts";
  * @param clients one client for each member, in the same order
  */
 export async function leaderCaughtUp(members: readonly string[], clients: readonly Client[]): Promise<void> {
-  const answers = await Promise.all(members.map((member) => ask(member, "srvr")));
-  const leading = answers.findIndex((answer) => answer.includes("Mode: leader"));
+  const responses = await Promise.all(members.map((member) => ask(member, "srvr")));
+  const leading = responses.findIndex((response) => response.includes("Mode: leader"));
   await clients[leading]?.sync("/", { quorum: true });
 }

@@ -63,7 +63,7 @@ export class RunningProcess implements AsyncDisposable {
   }
 
   /** Resolves when the process has printed this. */
-  async says(text: string | RegExp): Promise<void> {
+  async waitForOutput(text: string | RegExp): Promise<void> {
     await eventually(() => {
       const all = `${this.#stdout}\n${this.#stderr}`;
       if (typeof text === "string" ? all.includes(text) : text.test(all)) return true;

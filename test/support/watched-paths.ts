@@ -6,9 +6,9 @@ export async function watchersBelow(
   path: string,
 ): Promise<ReadonlyMap<string, ReadonlySet<bigint>>> {
   const watchers = new Map<string, Set<bigint>>();
-  for (const answer of await Promise.all(members.map((member) => ask(member, "wchp")))) {
+  for (const response of await Promise.all(members.map((member) => ask(member, "wchp")))) {
     let current = "";
-    for (const line of answer.split("\n").map((text) => text.trim())) {
+    for (const line of response.split("\n").map((text) => text.trim())) {
       if (line.startsWith("/")) current = line;
       else if (line.startsWith("0x") && current.startsWith(path)) {
         watchers.set(current, (watchers.get(current) ?? new Set()).add(BigInt.asIntN(64, BigInt(line))));

@@ -6,15 +6,16 @@ import { openProxy, type Proxy } from "./proxies.ts";
 export function ask(server: string, word: string): Promise<string> {
   const { host, port } = addressOf(server);
   return new Promise((resolve, reject) => {
-    let answer = "";
+    let response = "";
     const stream = defaultTransport().connect(
       { host, address: host, port, tls: undefined },
       {
         open: () => stream.write(Buffer.from(word)),
         data(chunk) {
-          answer += Buffer.from(chunk).toString();
+          response += Buffer.from(chunk).toString();
         },
-        close: (cause) => (answer === "" ? reject(new Error(`no answer to ${word}`, { cause })) : resolve(answer)),
+        close: (cause) =>
+          response === "" ? reject(new Error(`no response to ${word}`, { cause })) : resolve(response),
       },
     );
   });

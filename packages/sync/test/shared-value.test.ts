@@ -3,7 +3,7 @@ import { zookeeperTest } from "@quorate/testing/vitest";
 import { beforeEach, describe, expect, onTestFinished, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../test/support/eventually.ts";
-import { failureOf, shown } from "../../../test/support/failures.ts";
+import { failureOf, loggedText } from "../../../test/support/failures.ts";
 import { type SharedState, SharedValue } from "../src/index.ts";
 
 /** A leaked watch fails the test. */
@@ -62,7 +62,7 @@ describe("SharedValue", () => {
     for (const call of [value.set(bad), value.compareAndSet(seen, bad)]) {
       const error = await failureOf(call);
       expect(error).toMatchObject({ code: "SHARED_VALUE_INVALID", reason: "schema", path });
-      expect(shown(error)).not.toContain("secret");
+      expect(loggedText(error)).not.toContain("secret");
     }
     expect(await client.exists(path)).toBeUndefined();
     await value.set({ n: 1 });
@@ -78,7 +78,7 @@ describe("SharedValue", () => {
       for (const call of [value.get(), value.update(({ n }) => ({ n }))]) {
         const error = await failureOf(call);
         expect(error).toMatchObject({ code: "SHARED_VALUE_INVALID", path });
-        expect(shown(error)).not.toContain("secret");
+        expect(loggedText(error)).not.toContain("secret");
       }
     }
     const failed = await value.compareAndSet({ version: 9, mzxid: 9n }, { n: 3 });

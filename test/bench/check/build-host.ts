@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { argv } from "node:process";
 import { pathToFileURL } from "node:url";
 import { measure, type Sample } from "../measure.ts";
-import { answer } from "../recipes/answering.ts";
+import { serveCommands } from "../recipes/serve-commands.ts";
 
 const { resolve } = createRequire(join(argv[2] ?? ".", "package.json"));
 const load = (name: string): Promise<unknown> => import(pathToFileURL(resolve(name)).href);
@@ -25,7 +25,7 @@ function scenario(prepare: (client: Awaited<ReturnType<typeof connect>>, base: s
   };
 }
 
-await answer({
+await serveCommands({
   get: scenario((client, base) => () => client.get(base)),
   set: scenario((client, base) => () => client.set(base, "data")),
   lock: scenario((client, base) => {

@@ -77,7 +77,7 @@ def hand_overs(servers, base, count):
 
 
 def views(servers, base, count, instances):
-    """ChildrenWatch and a get of each child: less than the others do, as nobody watches the data."""
+    """ChildrenWatch and a get of each child: less work than the other clients do, because the data is not watched."""
     kazoo = client(servers, 0)
     path = f"{base}/orders"
     latencies = []
@@ -172,10 +172,10 @@ commands = {
 for line in sys.stdin:
     command, servers, base, *numbers = line.split()
     try:
-        answer = commands[command](servers, base, *map(int, numbers))
+        response = commands[command](servers, base, *map(int, numbers))
     except Exception as failure:
         traceback.print_exc()
-        answer = {"error": repr(failure)}
-    print(json.dumps(answer), flush=True)
+        response = {"error": repr(failure)}
+    print(json.dumps(response), flush=True)
 for each in clients.values():
     each.stop()

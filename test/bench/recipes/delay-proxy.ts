@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { answer } from "./answering.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 function hold(source: Socket, sink: Socket, delayMs: number): void {
   const held: { readonly bytes: Buffer; readonly dueAt: number }[] = [];
@@ -38,7 +38,7 @@ async function inFrontOf(target: string, delayMs: number): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-await answer({
+await serveCommands({
   delay: async (servers, delayMs) => ({
     servers: (await Promise.all(servers.split(",").map((server) => inFrontOf(server, Number(delayMs))))).join(","),
   }),

@@ -32,16 +32,16 @@ export class Host<Name extends string = string> implements AsyncDisposable {
     return sampleOf(Float64Array.from(latenciesUs), elapsedMs, cpuMs);
   }
 
-  async ask<Answer extends object>(...words: readonly (string | number)[]): Promise<Answer> {
-    const answered = once(this.#lines, "line") as Promise<[string]>;
+  async ask<Result extends object>(...words: readonly (string | number)[]): Promise<Result> {
+    const responded = once(this.#lines, "line") as Promise<[string]>;
     this.#process.stdin.write(`${words.join(" ")}\n`);
     const ended = this.#process.ended.then((failure): never => {
       throw new Error(`${this.name} ended: ${failure}\n${this.#process.errors}`);
     });
-    const [line] = await Promise.race([answered, ended]);
-    const answer = JSON.parse(line) as Answer & { readonly error?: string };
-    if (answer.error !== undefined) throw new Error(`${this.name}, ${words.join(" ")}: ${answer.error}`);
-    return answer;
+    const [line] = await Promise.race([responded, ended]);
+    const response = JSON.parse(line) as Result & { readonly error?: string };
+    if (response.error !== undefined) throw new Error(`${this.name}, ${words.join(" ")}: ${response.error}`);
+    return response;
   }
 
   [Symbol.asyncDispose](): Promise<void> {

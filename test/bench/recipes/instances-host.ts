@@ -1,8 +1,8 @@
 /** Discovers a service, and reports the memory per instance. */
 import { connect } from "@quorate/core";
 import { type Service, ServiceRegistry } from "@quorate/registry";
-import { answer } from "./answering.ts";
 import { growthOfEach, memory } from "./memory.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 async function keep(servers: string, basePath: string, instances: number): Promise<object> {
   await using client = await connect(servers);
@@ -17,4 +17,4 @@ async function keep(servers: string, basePath: string, instances: number): Promi
   return growthOfEach(before, memory(), instances);
 }
 
-await answer({ keep });
+await serveCommands({ keep });

@@ -5,11 +5,11 @@
 import type { Client } from "@quorate/core";
 import { LeaderLatch, type Term } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
-import { answer } from "./answering.ts";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
 import { share } from "./quorate-shards.ts";
 import { increments, queued } from "./quorate-sync.ts";
 import { arrivals, fanOut, views } from "./quorate-views.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 const mutexes = new Map<Client, Map<string, Mutex>>();
 
@@ -76,4 +76,4 @@ async function handOvers(servers: string, base: string, count: number): Promise<
   return result;
 }
 
-await answer({ cycles, handOvers, views, arrivals, fanOut, increments, queued, share });
+await serveCommands({ cycles, handOvers, views, arrivals, fanOut, increments, queued, share });

@@ -12,8 +12,8 @@ import {
   RequestHeader,
   Writer,
 } from "@quorate/protocol";
-import { answer } from "./answering.ts";
 import { measured, pause } from "./quorate-clients.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 const everybody = [{ perms: 31, id: { scheme: "world", id: "anyone" } }];
 const headerBytes = 4 + 16;
@@ -33,13 +33,13 @@ function request<Name extends OperationName>(operation: Operation<Name>): Buffer
 }
 
 /** Sends bytes, and resolves with the given number of responses in one buffer. The next read overwrites that buffer. */
-type Ask = (bytes: Buffer, answers: number) => Promise<Buffer>;
+type Ask = (bytes: Buffer, responses: number) => Promise<Buffer>;
 
 function open(host: string, port: number): { readonly socket: Socket; readonly ask: Ask } {
   const received = Buffer.alloc(64 * 1024);
   let length = 0;
   let awaited = 0;
-  let done: (answers: Buffer) => void = () => {};
+  let done: (responses: Buffer) => void = () => {};
   const isComplete = (): boolean => {
     let end = 0;
     for (let left = awaited; left > 0; left--) {
@@ -59,9 +59,9 @@ function open(host: string, port: number): { readonly socket: Socket; readonly a
   // Bypasses the stream API, as the client does, so that the lower bound includes no avoidable cost.
   const onread = { buffer: () => (length === 0 ? received : received.subarray(length)), callback };
   const socket = connect({ host, port, noDelay: true, onread });
-  const ask: Ask = (bytes, answers) =>
+  const ask: Ask = (bytes, responses) =>
     new Promise((resolve) => {
-      awaited = answers;
+      awaited = responses;
       done = resolve;
       socket.write(bytes);
     });
@@ -127,8 +127,8 @@ async function handOvers(servers: string, base: string, count: number): Promise<
     ]),
   );
   const resign = paths.map((path) => request({ op: "delete", path, version: -1 }));
-  const ask = (index: number, bytes: Buffer, answers: number): Promise<Buffer> =>
-    (sessions[index % 2] as (typeof sessions)[number]).ask(bytes, answers);
+  const ask = (index: number, bytes: Buffer, responses: number): Promise<Buffer> =>
+    (sessions[index % 2] as (typeof sessions)[number]).ask(bytes, responses);
   await ask(0, request({ op: "create", path: paths[0] ?? "", data: null, acl: everybody, flags: 1 }), 1);
   const latenciesUs = new Float64Array(count);
   const result = await measured(latenciesUs, async () => {
@@ -146,4 +146,4 @@ async function handOvers(servers: string, base: string, count: number): Promise<
   return result;
 }
 
-await answer({ cycles, handOvers });
+await serveCommands({ cycles, handOvers });

@@ -1,8 +1,8 @@
 /** Enqueues many waiters for one lock, reports their cost, and passes the lock from each to the next. */
 import { type Client, connect, type Lease } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
-import { answer } from "./answering.ts";
 import { growthOfEach, memory } from "./memory.ts";
+import { serveCommands } from "./serve-commands.ts";
 
 let held: Lease | undefined;
 let onTurn: (lease: Lease) => void = () => {};
@@ -42,4 +42,4 @@ function pause(delayMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, delayMs));
 }
 
-await answer({ wait, pass });
+await serveCommands({ wait, pass });

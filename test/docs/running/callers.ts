@@ -23,16 +23,16 @@ export async function leaveUnderLoad({ client, webPort }: Stage, running: Runnin
   void running.result.then(() => {
     isGone = true;
   });
-  const answers = { leaving: 0, staying: 0 };
+  const responses = { leaving: 0, staying: 0 };
   const call = async (): Promise<void> => {
     while (!isGone) {
       const { statusCode, body } = await request("http://orders.service/orders/17", { dispatcher });
       expect(statusCode).toBeLessThan(300);
-      answers[(await body.text()).includes("the stand-in") ? "staying" : "leaving"] += 1;
+      responses[(await body.text()).includes("the stand-in") ? "staying" : "leaving"] += 1;
     }
   };
   const callers = Promise.all([call(), call(), call(), call()]);
-  await Promise.race([callers, eventually(() => answers.leaving > 20 && answers.staying > 20)]);
+  await Promise.race([callers, eventually(() => responses.leaving > 20 && responses.staying > 20)]);
   running.kill("SIGTERM");
   await callers;
 }

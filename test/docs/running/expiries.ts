@@ -43,7 +43,7 @@ export const reports = (change: (stage: Stage) => Promise<unknown>, shows: strin
   continues: async (stage, running) => {
     await stage.isWatched();
     await change(stage);
-    await running.says(shows);
+    await running.waitForOutput(shows);
   },
 });
 
@@ -92,7 +92,7 @@ const requests = (count = 1): Expiry => ({
 /** The sample is registered again, and its route responds. */
 const serves = (name: string): Expiry =>
   keeps(`/services/${name}/`, {
-    ready: (_, running) => running.says("serving"),
+    ready: (_, running) => running.waitForOutput("serving"),
     continues: async ({ client }) => {
       await using registry = new ServiceRegistry(client);
       const service = await registry.discover(name);
@@ -150,14 +150,14 @@ function wholeService(): Expiry {
     ready: async (stage, running) => {
       await stage.hasEphemerals("/queues/invoices/claims/");
       await stage.hasEphemerals("/locks/ledger/");
-      await running.says("closes the books");
+      await running.waitForOutput("closes the books");
     },
     continues: async (stage, running) => {
       await releaseLedger();
       await serves("orders").continues(stage, running);
-      await running.says("invoice for order 17");
+      await running.waitForOutput("invoice for order 17");
       await isDrained("/queues/invoices")(stage, running);
-      await running.says(/closes the books[^]*closes the books/);
+      await running.waitForOutput(/closes the books[^]*closes the books/);
       expect(running.stdout.match(/invoice for order 16/g)).toHaveLength(1);
     },
   });
@@ -168,24 +168,24 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/concepts/client.md#watches": reports(joins("/orders/2"), "created /orders/2"),
   "docs/concepts/client.md#caches": {
     ...reports(joins("/orders/2"), "added /orders/2"),
-    ready: (_, running) => running.says("false"),
+    ready: (_, running) => running.waitForOutput("false"),
   },
   "docs/recipes/config.md#one-znode": reports(sets("/config/orders", '{"poolSize":9}'), "poolSize: 9"),
   "docs/recipes/config.md#a-subtree": {
     ...reports(sets("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}'), "changed db.host"),
-    ready: (_, running) => running.says("db.eu-1"),
+    ready: (_, running) => running.waitForOutput("db.eu-1"),
   },
   "docs/operating/frameworks.md#nestjs": serves("orders"),
   "docs/operating/frameworks.md#fastify": serves("orders"),
   "docs/getting-started.md#when-the-connection-breaks": {
-    ready: (_, running) => running.says("connected"),
-    continues: (_, running) => running.says(/^connected\n[^]*^connected\n/m),
+    ready: (_, running) => running.waitForOutput("connected"),
+    continues: (_, running) => running.waitForOutput(/^connected\n[^]*^connected\n/m),
   },
   "docs/operating/inspector.md#behind-your-own-login": inspects(printedPort),
   "docs/recipes/leader.md#run-something-as-leader": keeps("/leaders/scheduler/", requests()),
   "docs/recipes/leader.md#run-something-as-leader 2": keeps("/leaders/scheduler/", {
-    ready: (_, running) => running.says("leading"),
-    continues: (_, running) => running.says(/not any more[^]*leading, token/),
+    ready: (_, running) => running.waitForOutput("leading"),
+    continues: (_, running) => running.waitForOutput(/not any more[^]*leading, token/),
   }),
   "docs/recipes/leader.md#finding-the-leader": reports(leads("/leaders/scheduler"), "newcomer"),
   "docs/recipes/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
@@ -201,7 +201,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   },
   "docs/recipes/registry.md#discovering": {
     ...reports(registers, "added newcomer"),
-    ready: (_, running) => running.says(/stand-in' \}\n\[/),
+    ready: (_, running) => running.waitForOutput(/stand-in' \}\n\[/),
   },
   "docs/recipes/schedule.md#run-a-job": {
     ...requests(),
@@ -213,7 +213,7 @@ export const expiries: Readonly<Record<string, Expiry>> = {
     continues: ({ client }) => eventually(async () => (await client.children("/reports")).length > 0),
   },
   "docs/recipes/schedule.md#with-node-cron": {
-    ready: (_, running) => running.says("sends mail"),
+    ready: (_, running) => running.waitForOutput("sends mail"),
     continues: async ({ client }) => {
       const expiredAt = new Date();
       await eventually(async () =>
@@ -231,24 +231,25 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/shards.md#reading-the-owners": reports(runsShards, "64 of 64"),
   "docs/recipes/counters-and-values.md#shared-values": {
     ...reports(sets("/shared/routing", '{"zone":"c","weight":1}'), "zone: 'c'"),
-    ready: (_, running) => running.says("} 1\n"),
+    ready: (_, running) => running.waitForOutput("} 1\n"),
   },
   // It only keeps a client open.
   "docs/testing/test-runners.md#hot-reload": { ready: isConnected, continues: isConnected },
   "packages/config/README.md#quorateconfig": {
     ...reports(sets("/config/orders", '{"poolSize":9,"endpoints":["newcomer"]}'), "newcomer"),
-    ready: (_, running) => running.says("[ 'a' ]"),
+    ready: (_, running) => running.waitForOutput("[ 'a' ]"),
   },
   "packages/inspector/README.md#quorateinspector": inspects(printedPort),
   "packages/liveness/README.md#quorateliveness": keeps("/groups/workers/", {
-    ready: (_, running) => running.says("snapshot"),
+    ready: (_, running) => running.waitForOutput("snapshot"),
     continues: async (stage, running) => {
       await joins("/groups/workers/newcomer")(stage);
-      await running.says("joined");
+      await running.waitForOutput("joined");
     },
   }),
   "packages/shards/README.md#quorateshards": {
-    ready: (_, running) => running.says(/(\d+ \d+n\n){64}/),
-    continues: (stage, running) => Promise.all([ownsAllShards(stage, running), running.says(/(\d+ \d+n\n){128}/)]),
+    ready: (_, running) => running.waitForOutput(/(\d+ \d+n\n){64}/),
+    continues: (stage, running) =>
+      Promise.all([ownsAllShards(stage, running), running.waitForOutput(/(\d+ \d+n\n){128}/)]),
   },
 };

@@ -34,10 +34,10 @@ const showsPage = inspects((stdout) => new URL(/^http:\S+/.exec(stdout)?.[0] ?? 
 const holdsMail: Expiry = {
   ready: async ({ client }, running) => {
     await new Queue(client, "/queues/mail").put("slow");
-    await running.says("blocked");
+    await running.waitForOutput("blocked");
   },
   continues: async (stage, running) => {
-    await running.says('sent "slow"');
+    await running.waitForOutput('sent "slow"');
     await isDrained("/queues/mail")(stage, running);
   },
 };
@@ -73,8 +73,8 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate lead /leaders/scheduler --again -- node scheduler.js": {
     shows: /^scheduled\n/,
     endless: keeps("/leaders/scheduler/", {
-      ready: (_, running) => running.says("scheduled"),
-      continues: (_, running) => running.says("scheduled\nscheduled\n"),
+      ready: (_, running) => running.waitForOutput("scheduled"),
+      continues: (_, running) => running.waitForOutput("scheduled\nscheduled\n"),
     }),
   },
   "quorate leader /leaders/scheduler --watch": {

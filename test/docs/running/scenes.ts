@@ -99,7 +99,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/concepts/client.md#caches": {
     before: znodes("/orders/1"),
     meanwhile: async ({ client }, running) => {
-      await running.says("false");
+      await running.waitForOutput("false");
       await client.delete("/orders/1");
     },
     shows: /^\[ '1' \] 0 false\nremoved \/orders\/1\n/,
@@ -120,7 +120,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^db\.eu-1\nchanged db\.host\n/,
     meanwhile: async ({ client }, running) => {
-      await running.says("db.eu-1");
+      await running.waitForOutput("db.eu-1");
       await client.set("/config/orders-eu-1/db", '{"host":"db.eu-2","port":5432}');
     },
     isEndless: true,
@@ -137,7 +137,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/getting-started.md#when-the-connection-breaks": {
     shows: /^connected\nsuspended\n(connecting\n)?connected\n/,
     meanwhile: async ({ server }, running) => {
-      await running.says("connected");
+      await running.waitForOutput("connected");
       await server.restart();
     },
     isEndless: true,
@@ -208,14 +208,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/schedule.md#run-a-job": {
     shows: /^the next report is due at \d{4}-\d\d-\d\dT0[12]:00:00\.000Z\n$/,
     meanwhile: async (_, running) => {
-      await running.says("is due at");
+      await running.waitForOutput("is due at");
       running.kill("SIGTERM");
     },
   },
   "docs/recipes/schedule.md#with-node-cron": { shows: /^sends mail\n/, isEndless: true },
   "docs/operating/inspector.md#behind-your-own-login": {
     meanwhile: async (_, running) => {
-      await running.says(/port: \d+/);
+      await running.waitForOutput(/port: \d+/);
       const address = `http://127.0.0.1:${/port: (\d+)/.exec(running.stdout)?.[1]}/zk/`;
       expect((await fetch(address)).status).toBe(401);
       const page = await fetch(address, { headers: { "x-forwarded-user": "ada" } });
@@ -231,12 +231,12 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^serving at port \d+\n[^]*stopped\n$/,
     meanwhile: async (stage, running) => {
-      await running.says(/serving at port \d+/);
+      await running.waitForOutput(/serving at port \d+/);
       const address = `http://127.0.0.1:${/port (\d+)/.exec(running.stdout)?.[1]}`;
-      await running.says("closes the books");
+      await running.waitForOutput("closes the books");
       const statuses = ["/livez", "/readyz", "/orders/17"].map(async (path) => (await fetch(address + path)).status);
       expect(await Promise.all(statuses)).toEqual([200, 200, 202]);
-      await running.says("invoice for order 17");
+      await running.waitForOutput("invoice for order 17");
       expect(await (await fetch(`${address}/metrics`)).text()).toMatch(
         /^quorate_queue_item_count\{.*"ready".*\} \d+$/m,
       );
@@ -246,7 +246,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/shards.md#run-your-shards": {
     shows: /^(shard \d+, token \d+\n){64}$/,
     meanwhile: async (_, running) => {
-      await running.says(/(shard \d+, token \d+\n){64}/);
+      await running.waitForOutput(/(shard \d+, token \d+\n){64}/);
       running.kill("SIGTERM");
     },
   },
@@ -263,7 +263,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/recipes/counters-and-values.md#shared-values": {
     shows: /^true \{ zone: 'b', weight: 1 \}\n\{ zone: 'b', weight: 1 \} 1\n\{ zone: 'c', weight: 1 \} 2\n/,
     meanwhile: async ({ client }, running) => {
-      await running.says("} 1\n");
+      await running.waitForOutput("} 1\n");
       await client.set("/shared/routing", '{"zone":"c","weight":1}');
     },
     isEndless: true,

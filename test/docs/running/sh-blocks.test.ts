@@ -66,7 +66,7 @@ describe.concurrent("runs as typed:", () => {
       const script = isEndless ? `exec ${command}` : command;
       await using running = new RunningProcess(shell, ["-c", stage.adapted(script)], { cwd, env });
       if (isEndless) {
-        await running.says(shows);
+        await running.waitForOutput(shows);
         await surviveExpiry(endless, stage, running);
         running.kill("SIGINT");
       }

@@ -29,7 +29,7 @@ describe.concurrent("runs as written:", () => {
     const { shows = /^/ } = scene;
     await scene.meanwhile?.(stage, running);
     if (scene.isEndless === true) {
-      await running.says(shows);
+      await running.waitForOutput(shows);
       return;
     }
     expectHere(await running.result).toEqual({ status: 0, stderr: "", stdout: expect.stringMatching(shows) });

@@ -4,8 +4,8 @@ import { EphemeralNode, Group, type KeepOptions } from "@quorate/liveness";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
 import { expect } from "vitest";
+import { collectValues } from "../../support/collect-values.ts";
 import { eventually } from "../../support/eventually.ts";
-import { followed } from "../../support/followed.ts";
 import { waitForContenders } from "../../support/lock-queue.ts";
 
 /**
@@ -322,7 +322,7 @@ export const scenarios: readonly Scenario[] = [
     run: async ({ client, other, path }) => {
       const [mine, theirs] = [client, other].map((each) => new SharedValue<string>(each, `${path}/deep/value`));
       if (mine === undefined || theirs === undefined) return;
-      const { told, end } = followed(mine);
+      const { told, end } = collectValues(mine);
       expect(await mine.set("a")).toMatchObject({ value: "a", version: 0 });
       const theirSet = await retryOnLoss(() => theirs.set("b"));
       const updated = await mine.update((value) => `${value}c`).catch(ignoreLoss);

@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Runs commands on Curator's recipes, one JSON object per line: {"id":1,"actor":"a","command":"mutex.acquire","args":["/lock","1000"]} is
- * answered by {"id":1,"result":true} or {"id":1,"error":"..."}. Each actor is a thread with a session of its own, so several of them can
+ * acknowledged with {"id":1,"result":true} or {"id":1,"error":"..."}. Each actor is a thread with a session of its own, so several of them can
  * contend within one JVM. The end of the input ends every session and the process.
  */
 public final class Peer {
@@ -33,7 +33,7 @@ public final class Peer {
             JsonNode request = JSON.readTree(line);
             Worker worker = workers.computeIfAbsent(
                 request.get("actor").asText(), name -> new Worker(Executors.newSingleThreadExecutor(), new Actor()));
-            worker.thread.execute(() -> answer(worker.actor, request));
+            worker.thread.execute(() -> respond(worker.actor, request));
         }
         for (Worker worker : workers.values()) {
             worker.thread.execute(() -> worker.actor.close());
@@ -45,7 +45,7 @@ public final class Peer {
         System.exit(0);
     }
 
-    private static void answer(Actor actor, JsonNode request) {
+    private static void respond(Actor actor, JsonNode request) {
         Map<String, Object> reply = new LinkedHashMap<>();
         reply.put("id", request.get("id").asInt());
         try {

@@ -262,7 +262,7 @@ class Actor:
             return type(error).__name__
 
     def sync(self, path):
-        """A refused write is ordered behind all others, also at the member that leads, which answers a sync at once."""
+        """A failing write is ordered after all earlier writes, even on the leader, which responds to a sync immediately."""
         try:
             self.client.delete(f"{path}/{uuid.uuid4()}")
         except (NoNodeError, NoAuthError):

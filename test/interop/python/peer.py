@@ -1,5 +1,5 @@
 """Runs commands on kazoo's recipes, one JSON object per line: {"id": 1, "actor": "a", "command": "lock.acquire", "args": ["/lock", "1"]}
-is answered by {"id": 1, "result": true} or {"id": 1, "error": "..."}. Each actor is a thread with a session of its own. The end of the
+is acknowledged with {"id": 1, "result": true} or {"id": 1, "error": "..."}. Each actor is a thread with a session of its own. The end of the
 input ends every session and the process.
 """
 import json
@@ -13,7 +13,7 @@ from actor import Actor
 output_lock = threading.Lock()
 
 
-def answer(reply):
+def respond(reply):
     with output_lock:
         sys.stdout.write(json.dumps(reply) + "\n")
         sys.stdout.flush()
@@ -24,10 +24,10 @@ def work(requests):
     for request in iter(requests.get, None):
         try:
             result = actor.run(request["command"], request["args"])
-            answer({"id": request["id"], "result": result})
+            respond({"id": request["id"], "result": result})
         except Exception as error:
             traceback.print_exc()
-            answer({"id": request["id"], "error": repr(error)})
+            respond({"id": request["id"], "error": repr(error)})
     actor.close()
 
 

@@ -20,7 +20,7 @@ export class Actors implements AsyncDisposable {
 
   constructor(process: PeerProcess) {
     this.#process = process;
-    createInterface({ input: process.stdout }).on("line", (line) => this.#answer(line));
+    createInterface({ input: process.stdout }).on("line", (line) => this.#onResponse(line));
     void process.ended.then((failure) => {
       for (const { reject } of this.#calls.values()) reject(new Error(`${failure ?? "ended"}\n${process.errors}`));
       this.#calls.clear();
@@ -46,7 +46,7 @@ export class Actors implements AsyncDisposable {
     });
   }
 
-  #answer(line: string): void {
+  #onResponse(line: string): void {
     const { id, result, error } = JSON.parse(line) as Reply;
     const call = this.#calls.get(id);
     this.#calls.delete(id);

@@ -1,7 +1,7 @@
 import type { Client } from "@quorate/core";
 import { expect } from "vitest";
 import { ownPath } from "../../support/own-path.ts";
-import { Looking } from "./looking.ts";
+import { ServerView } from "./server-view.ts";
 
 /**
  * Checks mutual exclusion among clients of any kind. A holder reads a number from a znode and writes it back without a
@@ -44,7 +44,7 @@ export class Register {
    * @returns the writers in the servers' order, and the largest number of concurrent readers
    */
   async check(): Promise<{ readonly writers: readonly string[]; readonly readersTogether: number }> {
-    const look = new Looking(this.#client);
+    const look = new ServerView(this.#client);
     const writers: string[] = [];
     const inside = new Map<string, string>();
     let readersTogether = 0;

@@ -2,8 +2,8 @@ import { type Client, connect } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, inject } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { Looking } from "./looking.ts";
 import { missing, type PeerName } from "./peers.ts";
+import { ServerView } from "./server-view.ts";
 
 /** The server for one peer's tests. Valid only inside tests and hooks. */
 export interface TestedServer {
@@ -11,7 +11,7 @@ export interface TestedServer {
   readonly connectString: string;
   /** A Quorate client for making changes. */
   readonly client: Client;
-  readonly look: Looking;
+  readonly view: ServerView;
   /** Disconnects the peer, and lets it reconnect only after `change` has finished. */
   whileCutOff(change: () => Promise<unknown>): Promise<void>;
 }
@@ -76,8 +76,8 @@ export function describePeer(peer: PeerName, body: (server: TestedServer) => voi
           if (client === undefined) throw new Error("the server is available only inside tests and hooks");
           return client;
         },
-        get look() {
-          return new Looking(this.client);
+        get view() {
+          return new ServerView(this.client);
         },
         async whileCutOff(change) {
           for (const proxy of proxies) proxy.mode = "refuse";

@@ -65,7 +65,7 @@ export class Registry implements AsyncDisposable {
       // Verdaccio needs a newer Node.js than Quorate does.
       server = new RunningProcess(join(folderOf("node-24"), "bin/node"), ["server.cjs"], { cwd: directory });
       const address = /http:\/\/127\.0\.0\.1:\d+\//;
-      await server.says(address);
+      await server.waitForOutput(address);
       const [url] = address.exec(server.stdout) as RegExpExecArray;
       const user = { name: "maintainer", password: "for-this-test" };
       const { token } = (await put(`${url}-/user/org.couchdb.user:${user.name}`, user)) as { token: string };

@@ -17,16 +17,16 @@ const registry = new ServiceRegistry(client);
 await registry.register({ name: "orders", address: "127.0.0.1", port: http.address().port });
 
 const orders = await registry.discover("orders");
-const answers = [await orders.run(async (instance) => (await fetch(orders.resolve(instance))).text())];
+const responses = [await orders.run(async (instance) => (await fetch(orders.resolve(instance))).text())];
 try {
   const dispatcher = createDispatcher(registry);
-  answers.push(await (await fetch("http://orders.service", { dispatcher })).text());
-  answers.push(await (await request("http://orders.service", { dispatcher })).body.text());
+  responses.push(await (await fetch("http://orders.service", { dispatcher })).text());
+  responses.push(await (await request("http://orders.service", { dispatcher })).body.text());
   await dispatcher.close();
 } catch (error) {
-  answers.push(`${error.code}: ${error.message}`);
+  responses.push(`${error.code}: ${error.message}`);
 }
-console.log(JSON.stringify(answers));
+console.log(JSON.stringify(responses));
 
 await client.close();
 await server.close();

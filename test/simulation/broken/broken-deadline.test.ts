@@ -6,8 +6,8 @@ import { expect, test } from "vitest";
 import type { SimulatedWorld } from "../../../packages/testing/src/simulation/world.ts";
 import { connected, quick } from "../support/connected.ts";
 import { Holds } from "../support/holds.ts";
+import { deadlineFromResponse } from "./deadline-from-response.ts";
 import { foundWithin } from "./found.ts";
-import { fromTheAnswer } from "./from-the-answer.ts";
 
 /**
  * Pauses each process in turn for longer than its session timeout, while a response to it is in flight on a
@@ -33,7 +33,7 @@ function pausedHolders(driver: () => Driver) {
       world.at(5_000 * (index + 1) + 4_500, () => process.resume());
     }
     await world.run("20s");
-    assert.deepEqual(holds.clashes(), [], "held at once");
+    assert.deepEqual(holds.clashes(), [], "held concurrently");
   };
 }
 
@@ -41,6 +41,6 @@ test("the simulation finds no violation if the deadline counts from the request"
   simulate({ runs: 30 }, pausedHolders(wireDriver)));
 
 test("the simulation finds a deadline that counts from the response within 10 runs", async () => {
-  const failure = await foundWithin(10, pausedHolders(fromTheAnswer));
-  expect(failure?.message).toMatch(/^held at once/);
+  const failure = await foundWithin(10, pausedHolders(deadlineFromResponse));
+  expect(failure?.message).toMatch(/^held concurrently/);
 });

@@ -33,7 +33,7 @@ function contention(lockOf: (client: Client, name: string) => Acquire, options?:
     }
     world.faults(storm);
     await world.run(storm.until);
-    expect(holds.clashes(), "held at once").toEqual([]);
+    expect(holds.clashes(), "held concurrently").toEqual([]);
   };
 }
 
@@ -73,10 +73,10 @@ test.each([
   ["whose waiters watch the wrong znode", 1, wrongZnode],
 ] as const)("the simulation finds a lock %s within %i runs", async (_, runs, lockOf) => {
   const failure = await foundWithin(runs, contention(lockOf));
-  expect(failure?.message).toMatch(/^held at once/);
+  expect(failure?.message).toMatch(/^held concurrently/);
 });
 
 test("the simulation finds a margin that is too short for a partitioned member within 50 runs", async () => {
   const failure = await foundWithin(50, contention(whole, { sessionTimeoutMs: 1_000 }));
-  expect(failure?.message).toMatch(/^held at once/);
+  expect(failure?.message).toMatch(/^held concurrently/);
 });

@@ -27,13 +27,13 @@ export default class CapabilityRunner extends TestRunner {
   /**
    * The capabilities that were reported missing during the current test. A failed assertion does not always name them.
    */
-  readonly #refused = new Set<string>();
+  readonly #unsupported = new Set<string>();
 
   constructor(...options: ConstructorParameters<typeof TestRunner>) {
     super(...options);
     subscribe("tracing:quorate:operation:error", (message) => {
-      const capability = lackIn((message as { readonly error?: unknown }).error);
-      if (capability !== undefined) this.#refused.add(capability);
+      const capability = missingCapabilityOf((message as { readonly error?: unknown }).error);
+      if (capability !== undefined) this.#unsupported.add(capability);
     });
   }
 
@@ -48,7 +48,7 @@ export default class CapabilityRunner extends TestRunner {
 
   override onBeforeTryTask(test: RunnerTestCase): void {
     super.onBeforeTryTask(test);
-    this.#refused.clear();
+    this.#unsupported.clear();
     if (listedNeed(test) === undefined) delete process.env["QUORATE_EVENTUALLY_MS"];
     else process.env["QUORATE_EVENTUALLY_MS"] = listedBoundMs;
   }
@@ -64,7 +64,7 @@ export default class CapabilityRunner extends TestRunner {
       });
     }
     if (result.state !== "fail") return;
-    const missing = listed === undefined ? this.#lacksIn(result.errors ?? []) : [capabilityOf(listed)];
+    const missing = listed === undefined ? this.#missingCapabilitiesOf(result.errors ?? []) : [capabilityOf(listed)];
     if (missing === undefined) return;
     // For the report of scripts/driver-table.mjs.
     Object.assign(test.meta, { needs: missing });
@@ -73,12 +73,13 @@ export default class CapabilityRunner extends TestRunner {
   }
 
   /** The missing capabilities, or undefined if any failure has another cause. */
-  #lacksIn(failures: readonly Thrown[]): readonly string[] | undefined {
+  #missingCapabilitiesOf(failures: readonly Thrown[]): readonly string[] | undefined {
     const missing = new Set<string>();
     for (const failure of failures) {
-      const lack = lackIn(failure) ?? lackIn(failure.actual);
+      const lack = missingCapabilityOf(failure) ?? missingCapabilityOf(failure.actual);
       if (lack !== undefined) missing.add(lack);
-      else if (isAboutRefusal(failure) && this.#refused.size > 0) for (const each of this.#refused) missing.add(each);
+      else if (isAboutUnsupportedError(failure) && this.#unsupported.size > 0)
+        for (const each of this.#unsupported) missing.add(each);
       else return undefined;
     }
     return missing.size === 0 ? undefined : [...missing].sort();
@@ -86,7 +87,7 @@ export default class CapabilityRunner extends TestRunner {
 }
 
 /** The missing capability that this error, or one of its causes, names. */
-function lackIn(error: unknown): string | undefined {
+function missingCapabilityOf(error: unknown): string | undefined {
   for (let each = error; typeof each === "object" && each !== null; each = (each as Thrown).cause) {
     const { code, capability } = each as Thrown;
     if (code === "UNSUPPORTED" && typeof capability === "string") return capability;
@@ -95,7 +96,7 @@ function lackIn(error: unknown): string | undefined {
 }
 
 /** For a partial match, vitest keeps only the printed form of the compared part. */
-function isAboutRefusal({ actual }: Thrown): boolean {
+function isAboutUnsupportedError({ actual }: Thrown): boolean {
   return typeof actual === "string" && actual.startsWith('UnsupportedError {\n  "code": "UNSUPPORTED"');
 }
 

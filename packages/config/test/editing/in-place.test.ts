@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
-import { failureOf, shown } from "../../../../test/support/failures.ts";
+import { failureOf, loggedText } from "../../../../test/support/failures.ts";
 import type { Documents } from "../support/documents.ts";
 import { type Change, updated, updatedBytes } from "../support/updated.ts";
 
@@ -237,7 +237,7 @@ test.each<[about: string, Documents, before: string, Change, location: string]>(
     const error = await failureOf(() => updated(codec, before, change));
     expect(error).toMatchObject({ code: "CONFIG_INVALID", reason: "unencodable" });
     expect((error as unknown as { issues: { path: PropertyKey[] }[] }).issues[0]?.path.join(".")).toBe(location);
-    expect(shown(error)).not.toContain("900719925474099");
+    expect(loggedText(error)).not.toContain("900719925474099");
   },
 );
 

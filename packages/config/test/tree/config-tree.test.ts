@@ -3,7 +3,7 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, expectTypeOf, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { shown } from "../../../../test/support/failures.ts";
+import { loggedText } from "../../../../test/support/failures.ts";
 import { ConfigTree, ConfigWatcher, type TreeVersion } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
 
@@ -115,7 +115,7 @@ test("ConfigTree reports the keys of an invalid state and keeps the whole last v
   await other.set("/c/db/port", "{hunter2");
   await eventually(() => tree.invalid?.reason === "undecodable");
   expect(tree.invalid?.issues).toEqual([{ path: ["db", "port"], message: "is not valid JSON" }]);
-  expect(shown(tree.invalid)).not.toContain("hunter2");
+  expect(loggedText(tree.invalid)).not.toContain("hunter2");
   await other.set("/c/db/port", "2");
   await eventually(() => tree.value.db.port === 2);
   expect([tree.value.db.host, tree.invalid]).toEqual(["b", undefined]);

@@ -6,7 +6,7 @@ import * as v from "valibot";
 import { beforeEach, describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { failureOf, shown } from "../../../../test/support/failures.ts";
+import { failureOf, loggedText } from "../../../../test/support/failures.ts";
 import { ConfigWatcher, type InvalidConfig } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
 
@@ -134,7 +134,7 @@ describe("ConfigWatcher.open()", () => {
     const error = await failureOf(ConfigWatcher.open(client, path, { schema, default: { port: 1 } }));
     expect(error).toMatchObject({ code: "CONFIG_INVALID", reason: "schema", version: 0, mzxid: stat.mzxid, path });
     expect(error).toMatchObject({ issues: [{ path: ["port"] }] });
-    expect(shown(error)).not.toContain("hunter2");
+    expect(loggedText(error)).not.toContain("hunter2");
     await eventually(() => server.stats.watches === 0);
   });
 
@@ -249,7 +249,7 @@ describe("an open ConfigWatcher", () => {
     await other.set(path, "{hunter2");
     await eventually(() => invalid.length === 2);
     expect(invalid[1]).toMatchObject({ reason: "undecodable", version: 2 });
-    expect(shown(invalid)).not.toContain("hunter2");
+    expect(loggedText(invalid)).not.toContain("hunter2");
     await other.set(path, '{"port": 2}');
     await eventually(() => config.value.port === 2);
     expect([config.invalid, changes]).toEqual([undefined, [2]]);
@@ -261,7 +261,7 @@ describe("an open ConfigWatcher", () => {
 
   test("never logs the znode's data", async () => {
     const lines: string[] = [];
-    const log = (message: string, details?: object): void => void lines.push(`${message} ${shown(details)}`);
+    const log = (message: string, details?: object): void => void lines.push(`${message} ${loggedText(details)}`);
     const own = await clientOf(server, { logger: { debug: log, info: log, warn: log, error: log } });
     await other.create(path, '{"port": 1}', { parents: true });
     await using config = await ConfigWatcher.open(own, path, { schema: v.object({ port: v.number() }) });

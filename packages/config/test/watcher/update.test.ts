@@ -3,7 +3,7 @@ import type { Client } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
-import { failureOf, shown } from "../../../../test/support/failures.ts";
+import { failureOf, loggedText } from "../../../../test/support/failures.ts";
 import { ConfigWatcher } from "../../src/index.ts";
 import { clientOf, startServer } from "../support/servers.ts";
 
@@ -60,7 +60,7 @@ describe.each([undefined, 5])("ConfigWatcher with history: %s", (history) => {
     ]) {
       const error = await failureOf(call);
       expect(error).toMatchObject({ code: "CONFIG_INVALID", path, version: undefined });
-      expect(shown(error)).not.toContain("hunter2");
+      expect(loggedText(error)).not.toContain("hunter2");
     }
     expect((await other.exists(path))?.version).toBe(0);
   });

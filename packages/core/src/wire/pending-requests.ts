@@ -73,4 +73,3 @@ const maxXid = 0x7fff_ffff;
 export function nextXid(xid: number): number {
   return xid >= maxXid ? 1 : xid + 1;
 }
-

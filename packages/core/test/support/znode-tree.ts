@@ -81,7 +81,7 @@ export class ZnodeTree {
     if (watcher !== undefined) this.#state.watches.removeAllOf(watcher);
   }
 
-  /** @throws the embedded server's Refusal */
+  /** @throws the embedded server's error */
   apply(operation: Operation, sessionId = 0n, listener: Listener = noListener): object {
     const command = commands.get(OpCode[operation.op]);
     if (command === undefined) throw new Error(`${operation.op} is not known to the embedded server`);

@@ -212,8 +212,7 @@ export class Relay {
   }
 
   #handshakeResponded(frame: Buffer): void {
-    if (this.#handshake === "none")
-      throw new ProtocolError("received a response before the handshake was sent");
+    if (this.#handshake === "none") throw new ProtocolError("received a response before the handshake was sent");
     if (!this.#admit(ConnectResponse.read(new Reader(frame)))) return;
     this.#handshake = "complete";
     this.#session.acknowledgedAt = this.#handshakeSentAt;

@@ -37,7 +37,7 @@ function started(): { readonly client: CClient; readonly handle: Recorder; reado
   const eventLog: string[] = [];
   const client = new CClient(Recorder as unknown as Binding, {
     connected: () => eventLog.push("connected"),
-    responded: () => eventLog.push("answered"),
+    responded: () => eventLog.push("responded"),
     lost: ({ message }) => eventLog.push(message),
   });
   client.start({ port: 4711, token: Buffer.alloc(16, 0xab) }, 6000);
@@ -105,10 +105,10 @@ test("CClient counts pending requests and reports responses until dispose()", ()
   expect(client.pendingCount).toBe(3);
   const [first, second] = handle.asked.map((given) => given.at(-1) as () => void);
   first?.();
-  expect([client.pendingCount, eventLog]).toEqual([2, ["answered"]]);
+  expect([client.pendingCount, eventLog]).toEqual([2, ["responded"]]);
   client.dispose();
   second?.();
-  expect([client.pendingCount, eventLog]).toEqual([1, ["answered"]]);
+  expect([client.pendingCount, eventLog]).toEqual([1, ["responded"]]);
 });
 
 test("a request that the C client rejects does not count as pending", () => {

@@ -67,9 +67,9 @@ test("Loopback closes a connection with the wrong token and still accepts the C 
   expect(await received).toBe("");
   expect(eventLog).toEqual([]);
   const client = await cClient();
-  const answered = once(client, "data");
+  const responded = once(client, "data");
   loopback.write(Buffer.from("response"));
-  expect(String((await answered)[0])).toBe("response");
+  expect(String((await responded)[0])).toBe("response");
   client.write("request");
   await expect.poll(() => eventLog).toEqual(["open", "request"]);
 });

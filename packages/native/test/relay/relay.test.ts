@@ -95,9 +95,9 @@ function connectResponse(): Uint8Array {
 
 /** Completes the handshake, and starts recording the frames that the C client receives. */
 async function open(): Promise<void> {
-  const answered = once(client, "data");
+  const responded = once(client, "data");
   fromServer(connectResponse());
-  await answered;
+  await responded;
   const decoder = new FrameDecoder();
   client.on("data", (chunk) => decoder.push(chunk, (frame) => seen.push(frame.readInt32BE(0))));
 }

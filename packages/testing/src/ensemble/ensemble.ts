@@ -218,8 +218,9 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   }
 
   /**
-   * Sends a four-letter word to the member, bypassing its proxy. @throws EnsembleError if there is no response within 5
-   * s
+   * Sends a four-letter word to the member, bypassing its proxy.
+   *
+   * @throws EnsembleError if there is no response within 5 s
    */
   async fourLetter(id: number, word: string): Promise<string> {
     return queryServer(await this.#backendMember(id).address("client"), word, wordTimeoutMs);

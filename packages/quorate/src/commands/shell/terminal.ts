@@ -112,7 +112,9 @@ function historyFile(): string {
 }
 
 /**
- * Returns the saved lines, newest first, and makes the file readable only by its owner. @throws any file system error
+ * Returns the saved lines, newest first, and makes the file readable only by its owner.
+ *
+ * @throws any file system error
  */
 export function loadHistory(file: string): string[] {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });

@@ -150,7 +150,9 @@ export class LocalCluster {
   }
 
   /**
-   * Starts a member with its existing data. Does nothing if it is running. @throws InvalidArgumentError, EnsembleError
+   * Starts a member with its existing data. Does nothing if it is running.
+   *
+   * @throws InvalidArgumentError, EnsembleError
    */
   async start(id: number): Promise<void> {
     const member = this.#member(id);
@@ -158,7 +160,9 @@ export class LocalCluster {
   }
 
   /**
-   * Shuts a member down and keeps its data. Does nothing if it is stopped. @throws InvalidArgumentError, EnsembleError
+   * Shuts a member down and keeps its data. Does nothing if it is stopped.
+   *
+   * @throws InvalidArgumentError, EnsembleError
    */
   async stop(id: number): Promise<void> {
     const member = this.#member(id);

@@ -159,8 +159,9 @@ export class Leading implements Leader {
   }
 
   /**
-   * Validates a proposal and updates session ownership before the vote. @returns an error code if it is rejected;
-   * otherwise 0
+   * Validates a proposal and updates session ownership before the vote.
+   *
+   * @returns an error code if it is rejected; otherwise 0
    */
   #validate(proposal: Proposal, origin: RequestOrigin | undefined): number {
     if (proposal.kind === "open") this.#track(proposal.sessionId, proposal.timeoutMs, origin?.memberId);

@@ -1,7 +1,7 @@
 import type { SharedState, SharedValue } from "@quorate/sync";
 
 /** Collects the values that `watch()` yields, with undefined for an absent value. `end` stops the watch. */
-export function followed<Value>(value: SharedValue<Value>): {
+export function collectValues<Value>(value: SharedValue<Value>): {
   readonly told: readonly SharedState<Value>["value"][];
   end(): Promise<void>;
 } {

@@ -2,7 +2,7 @@ import type { Client, Stat } from "@quorate/core";
 import { ignoreNoNode } from "@quorate/core/recipe";
 
 /** Reads the servers' current state, including earlier writes through other members that a plain read can miss. */
-export class Looking {
+export class ServerView {
   readonly #client: Client;
 
   constructor(client: Client) {

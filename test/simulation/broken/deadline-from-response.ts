@@ -5,7 +5,7 @@ import { defaultTransport } from "../../../packages/core/src/transport/default-t
  * A broken driver that counts the session deadline from the last response instead of its request, so a slow response
  * extends a lease too far.
  */
-export function fromTheAnswer(): Driver {
+export function deadlineFromResponse(): Driver {
   const transport = defaultTransport();
   let answeredAt: number | undefined;
   const driver = wireDriver({

@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline";
 
 /** Implements the protocol of `host.ts`. Exits at the end of its input. */
-export async function answer(
+export async function serveCommands(
   commands: Readonly<Record<string, (servers: string, base: string, ...numbers: number[]) => Promise<object>>>,
 ): Promise<never> {
   for await (const line of createInterface({ input: process.stdin })) {

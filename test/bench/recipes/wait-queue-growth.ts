@@ -4,7 +4,7 @@ import type { CompareOptions } from "./compare.ts";
 import { nodeHost } from "./hosts.ts";
 
 /** The client's CPU time until every waiter of one lock has acquired it. */
-export interface LineCost {
+export interface WaitQueueCost {
   readonly waiters: number;
   readonly cpuMs: number;
 }
@@ -12,7 +12,7 @@ export interface LineCost {
 const lengths = [500, 5_000];
 
 /** Alternates between a short and a long wait queue on one client. The first round is a warm-up. */
-export async function measureLineGrowth({ servers, base, rounds }: CompareOptions): Promise<LineCost[]> {
+export async function measureWaitQueueGrowth({ servers, base, rounds }: CompareOptions): Promise<WaitQueueCost[]> {
   await using host = nodeHost("quorate", "quorate-host.ts");
   const lines = lengths.map((waiters) => ({ waiters, samplesMs: [] as number[] }));
   for (let round = 0; round <= rounds; round++) {
@@ -24,7 +24,7 @@ export async function measureLineGrowth({ servers, base, rounds }: CompareOption
   return lines.map(({ waiters, samplesMs }) => ({ waiters, cpuMs: median(samplesMs) }));
 }
 
-export function lineGrowthTable(costs: readonly LineCost[]): string {
+export function lineGrowthTable(costs: readonly WaitQueueCost[]): string {
   const shortestMs = costs[0]?.cpuMs ?? Number.NaN;
   const rows = costs.map(({ waiters, cpuMs }) => [String(waiters), cpuMs.toFixed(0), (cpuMs / shortestMs).toFixed(1)]);
   return markdownTable([["waiters of one client", "CPU ms of all", "times the first"], ...rows], { align: "r" });
