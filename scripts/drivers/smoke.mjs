@@ -35,13 +35,13 @@ await client.close();
 await server.close();
 
 /**
- * Loads the binding from `folder`, because the one in this repository is compiled for the Node.js version that
+ * Loads the binding from `bindingFolder`, because the one in this repository is compiled for the Node.js version that
  * installed it.
  *
- * @param {string} folder
+ * @param {string} bindingFolder
  */
-function useBindingOf(folder) {
-  const require = createRequire(join(folder, "package.json"));
+function useBindingOf(bindingFolder) {
+  const require = createRequire(join(bindingFolder, "package.json"));
   const name = "zookeeper";
   const path = require.resolve(name);
   const resolve = /** @type {any} */ (Module)._resolveFilename;

@@ -121,11 +121,11 @@ export function decodeMember(data: Uint8Array | null): MemberInfo | undefined {
 export const maxCount = 10_000;
 export const maxWeight = 1_000;
 
-export function isCount(count: unknown): count is number {
+function isCount(count: unknown): count is number {
   return Number.isInteger(count) && (count as number) >= 1 && (count as number) <= maxCount;
 }
 
-export function isWeight(weight: unknown): weight is number {
+function isWeight(weight: unknown): weight is number {
   return Number.isInteger(weight) && (weight as number) >= 1 && (weight as number) <= maxWeight;
 }
 

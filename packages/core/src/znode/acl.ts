@@ -63,7 +63,7 @@ export function checkAcl(acl: readonly Acl[], context: CallTarget): void {
  * @param algorithm the Java name, as in the servers' configuration, or the `node:crypto` name
  * @throws InvalidArgumentError if this Node.js does not support the algorithm
  */
-export function credentialDigest(credential: string, algorithm: string = "SHA1"): string {
+function credentialDigest(credential: string, algorithm: string = "SHA1"): string {
   const user = credential.split(":")[0] ?? "";
   return `${user}:${hashOf(algorithm).update(credential, "utf8").digest("base64")}`;
 }

@@ -58,7 +58,7 @@ export const fourLetterWords: ReadonlyMap<string, Word> = new Map<string, Word>(
 ]);
 
 /** The version string. Tools parse the number from it. */
-export function version(report: ServerReport): string {
+function version(report: ServerReport): string {
   return `${report.release}-embedded, built on 2022-02-25 08:49 UTC`;
 }
 
