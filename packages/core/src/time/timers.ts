@@ -53,7 +53,7 @@ export function holdRealTime(): () => void {
 const fakeTimeHolders = sharedState("fake-time-holders", () => new Set<symbol>());
 
 /**
- * If fake timers are installed now, lets them drive the clock and timeouts despite {@link holdRealTime}. An embedded
+ * If fake timers are installed now, lets them drive the clock and timeouts despite `holdRealTime()`. An embedded
  * server that starts under fake timers uses this: both ends of its sockets are in this process, so they can share the
  * fake clock.
  *
@@ -92,7 +92,7 @@ function ownerOf(handle: Timeout | Immediate): Omit<Timers, "nextTick"> {
 
 /**
  * The clock and the timers of clients, recipes and the embedded server. They are the global ones, so a simulation or fake timers drive them, except
- * during {@link holdRealTime}.
+ * during `holdRealTime()`.
  */
 export const timers: Timers = {
   get performance() {
