@@ -5,7 +5,7 @@ import { type Certificates, makeCertificates } from "../support/certificates.ts"
 import { startEnsemble } from "../support/ensembles.ts";
 import { providersHere } from "../support/providers.ts";
 
-test("the shared ensemble has three members behind proxies, and serves", async () => {
+test("the shared ensemble has three serving members, each with a proxy", async () => {
   const { connectString, members } = inject("zookeeper");
   expect(members).toHaveLength(3);
   expect(connectString).toBe(members.join(","));

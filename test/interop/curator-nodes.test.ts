@@ -8,7 +8,7 @@ import { describePeer } from "./support/servers.ts";
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("PersistentNode: comes back when it is deleted and when its session is lost, and goes when it is closed", async () => {
+  test("PersistentNode recreates its znode after a deletion or a lost session, and deletes it on close", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/alive`;
     const owner = (): Promise<string | undefined> => server.view.owner(path);
@@ -35,7 +35,7 @@ describePeer("Apache Curator", (server) => {
     await eventually(async () => (await owner()) === undefined);
   });
 
-  test("GroupMember: members see one another", async () => {
+  test("GroupMember lists the other members", async () => {
     const { a, b } = curator;
     const path = `${await ownPath(server.client)}/group`;
 
@@ -51,7 +51,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("group.leave", path);
   });
 
-  test("CuratorCache: a subtree by one persistent recursive watch, each change once and in order", async () => {
+  test("CuratorCache reports each change of a subtree once and in order", async () => {
     const { a } = curator;
     const { client } = server;
     const path = await ownPath(client);
@@ -93,7 +93,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("cache.close", path);
   });
 
-  test("a cut connection: the session goes on, its znodes stay, and the cache has what it missed", async () => {
+  test("Curator keeps its session and znodes across a disconnect, and its cache catches up", async () => {
     const { a } = curator;
     const path = await ownPath(server.client);
     await server.client.create(`${path}/old`, "old");
@@ -113,7 +113,7 @@ describePeer("Apache Curator", (server) => {
         [`${path}/new`]: "1",
       }),
     );
-    // The watch itself goes on too.
+    // The watch also survives the disconnect.
     await server.client.set(`${path}/new`, "2");
     await eventually(async () => expect(await a.call("cache.contents", path)).toMatchObject({ [`${path}/new`]: "2" }));
     expect(await a.call("session")).toBe(session);
@@ -122,7 +122,7 @@ describePeer("Apache Curator", (server) => {
     await a.call("persistent.close", `${path}/mine`);
   });
 
-  test("transactions: all or nothing, with an outcome for every step", async () => {
+  test("Curator's transactions are atomic, and report a result for each operation", async () => {
     const { a } = curator;
     const path = await ownPath(server.client);
 

@@ -23,10 +23,10 @@ const workerFile = await bundled(new URL("../processes/lock-worker.ts", import.m
 describePeer("Apache Curator", (server) => {
   const curator = usePair(server, startCurator);
 
-  test("Mutex and InterProcessMutex stand in one line, first come first served", async () => {
+  test("Mutex and InterProcessMutex share one wait queue and acquire in arrival order", async () => {
     const { a, b } = curator;
     const path = `${await ownPath(server.client)}/lock`;
-    const inLine = (count: number): Promise<string[]> =>
+    const enqueued = (count: number): Promise<string[]> =>
       eventually(async () => {
         const names = await server.view.children(path);
         return names.length === count && names;
@@ -36,21 +36,21 @@ describePeer("Apache Curator", (server) => {
 
     const first = await mutex.acquire();
     const acquiring: Promise<unknown>[] = [];
-    const lines: string[][] = [];
+    const listings: string[][] = [];
     acquiring.push(a.call("mutex.acquire", path, patientlyMs).then((got) => order.push(["curator a", got])));
-    lines.push(await inLine(2));
+    listings.push(await enqueued(2));
     const third = mutex.acquire().then((lease) => {
       order.push(["quorate", true]);
       return lease;
     });
-    lines.push(await inLine(3));
+    listings.push(await enqueued(3));
     acquiring.push(b.call("mutex.acquire", path, patientlyMs).then((got) => order.push(["curator b", got])));
-    lines.push(await inLine(4));
+    listings.push(await enqueued(4));
     expect(await mutex.tryAcquire()).toBeUndefined();
     expect(order).toEqual([]);
 
-    // Each newcomer's znode is the one with the highest sequence number, whoever made it.
-    const arrivals = lines.map((names) =>
+    // Each new contender has the highest sequence number, whichever library created it.
+    const arrivals = listings.map((names) =>
       names
         .map((name) => name.slice(-"lock-0000000000".length))
         .sort()
@@ -74,7 +74,7 @@ describePeer("Apache Curator", (server) => {
     await eventually(async () => (await server.view.children(path)).length === 0);
   });
 
-  test("Mutex gets the lock when the session of the InterProcessMutex before it is lost", async () => {
+  test("Mutex acquires the lock when the InterProcessMutex holder loses its session", async () => {
     const { a } = curator;
     const path = `${await ownPath(server.client)}/lock`;
 
@@ -100,7 +100,7 @@ describePeer("Apache Curator", (server) => {
     try {
       const output = Promise.all([text(worker.stdout), text(worker.stderr), once(worker, "exit")]);
       const contending = curator.a.call("mutex.contend", path, directory, holdsEach);
-      // They start together, once both stand in line.
+      // Both start after they have enqueued behind the gate.
       await eventually(async () => (await server.view.children(path)).length === 3, { boundMs: 30_000 });
       await gate.release();
       const [[out, errors, [status]], contended] = await Promise.all([output, contending]);
@@ -112,7 +112,7 @@ describePeer("Apache Curator", (server) => {
       expect(await readFile(join(directory, "counter"), "utf8")).toBe(String(2 * holdsEach));
       const turns = await holders(directory);
       expect(turns).toHaveLength(2 * holdsEach);
-      // First come first served: whoever gives the lock back finds the other one in line.
+      // The lock is fair, so it usually alternates between the two processes.
       const handOvers = turns.filter((turn, index) => index > 0 && turn !== turns[index - 1]).length;
       expect(handOvers).toBeGreaterThan(holdsEach / 2);
       expect(await server.view.children(path)).toEqual([]);
@@ -123,7 +123,7 @@ describePeer("Apache Curator", (server) => {
   });
 });
 
-/** Who held the lock, in order. */
+/** The holders of the lock, in order. */
 async function holders(directory: string): Promise<string[]> {
   const log = await readFile(join(directory, "holds.jsonl"), "utf8").catch(() => "");
   return log

@@ -6,19 +6,19 @@ import { startKazoo } from "./support/kazoo.ts";
 import { usePair } from "./support/pair.ts";
 import { describePeer } from "./support/servers.ts";
 
-const inVainSeconds = 0.1;
-const patientlySeconds = 15;
+const shortWaitSeconds = 0.1;
+const longWaitSeconds = 15;
 
 describePeer("kazoo", (server) => {
   const kazoo = usePair(server, startKazoo);
 
-  test("Barrier and DoubleBarrier", async () => {
+  test("kazoo's Barrier and DoubleBarrier block and release their members", async () => {
     const { a, b } = kazoo;
     const root = await ownPath(server.client);
     await a.call("barrier.create", `${root}/barrier`);
     await b.call("sync", root);
-    expect(await b.call("barrier.wait", `${root}/barrier`, inVainSeconds)).toBe(false);
-    const waiting = b.call("barrier.wait", `${root}/barrier`, patientlySeconds);
+    expect(await b.call("barrier.wait", `${root}/barrier`, shortWaitSeconds)).toBe(false);
+    const waiting = b.call("barrier.wait", `${root}/barrier`, longWaitSeconds);
     expect(await a.call("barrier.remove", `${root}/barrier`)).toBe(true);
     expect(await waiting).toBe(true);
 
@@ -29,7 +29,7 @@ describePeer("kazoo", (server) => {
     expect(await server.view.children(`${root}/gate`)).toEqual([]);
   });
 
-  test("Counter: no addition is lost, in kazoo's layout and in Curator's", async () => {
+  test("kazoo's Counter loses no addition, and supports Curator's layout", async () => {
     const { a, b } = kazoo;
     const root = await ownPath(server.client);
     const additions = Array.from({ length: 10 }, (_, index) =>
@@ -43,7 +43,7 @@ describePeer("kazoo", (server) => {
     expect(await server.view.bytes(`${root}/int32`)).toEqual(Buffer.from([0xff, 0xff, 0xff, 0xfe]));
   });
 
-  test("Queue and Party", async () => {
+  test("kazoo's Queue delivers in order, and Party lists its members", async () => {
     const { a, b } = kazoo;
     const root = await ownPath(server.client);
     for (const value of ["one", "two"]) await a.call("queue.put", `${root}/queue`, value);
@@ -60,7 +60,7 @@ describePeer("kazoo", (server) => {
     await a.call("party.leave", `${root}/party`);
   });
 
-  test("DataWatch, ChildrenWatch and TreeCache see every state they are given time for", async () => {
+  test("kazoo's DataWatch, ChildrenWatch and TreeCache report each change", async () => {
     const { a } = kazoo;
     const { client } = server;
     const root = await ownPath(client);
@@ -91,7 +91,7 @@ describePeer("kazoo", (server) => {
     await holds(`${root}/node/y`, null);
     await a.call("tree.close", root);
 
-    // Watches outlive a cut connection, and the session.
+    // The watches survive a disconnect and a lost session.
     await server.whileCutOff(() => client.set(`${root}/node`, "three"));
     await sees("data", [null, "one", "two", "three"]);
     await a.call("session.kill");
@@ -99,7 +99,7 @@ describePeer("kazoo", (server) => {
     await sees("data", [null, "one", "two", "three", "four"]);
   });
 
-  test("transactions: all or nothing, with an outcome for every step", async () => {
+  test("kazoo's transactions are atomic, and report a result for each operation", async () => {
     const { a } = kazoo;
     const root = await ownPath(server.client);
     expect(await a.call("transaction", `create ${root}/x one`, `check ${root}/x 0`, `set ${root}/x two`)).toEqual([
@@ -116,7 +116,7 @@ describePeer("kazoo", (server) => {
     expect(await server.view.text(`${root}/x`)).toBe("two");
   });
 
-  test("ACLs: enforced, read and replaced, and opened by a credential", async () => {
+  test("kazoo authenticates, reads and sets ACLs, and is subject to them", async () => {
     const { a, b } = kazoo;
     const path = `${await ownPath(server.client)}/guarded`;
     await a.call("create_guarded", path, "treasure", "guard", "secret");

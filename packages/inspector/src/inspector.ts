@@ -30,7 +30,9 @@ export interface InspectorOptions extends InspectionOptions {
  *
  * @example
  * ```ts
- * await using inspector = await createInspector(client);
+ * import { createServer } from "node:http";
+ *
+ * const inspector = await createInspector(client);
  * createServer(inspector.handle).listen(8080, "127.0.0.1");
  * ```
  */

@@ -26,6 +26,15 @@ const hooks = Symbol("Quorate hooks");
  *
  * Methods with `@RunAsLeader()` and `@RunOnSchedule()` start after all `onApplicationBootstrap()` hooks. They stop after the HTTP server has
  * closed, before the `onApplicationShutdown()` hooks. The client closes after those hooks.
+ *
+ * @example
+ * ```ts
+ * import { NestFactory } from "@nestjs/core";
+ *
+ * const app = await NestFactory.createApplicationContext(QuorateModule.forRoot({ servers: "zk1:2181" }));
+ * console.log(await app.get(Client).children("/"));
+ * await app.close();
+ * ```
  */
 // oxlint-disable-next-line typescript/no-extraneous-class -- Nest identifies a module by its class.
 export class QuorateModule {

@@ -28,6 +28,8 @@ export interface QuorateInstrumentationConfig {
  *
  * @example
  * ```ts
+ * import { registerInstrumentations } from "@opentelemetry/instrumentation";
+ *
  * registerInstrumentations({ instrumentations: [new QuorateInstrumentation()] });
  * ```
  */

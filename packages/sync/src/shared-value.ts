@@ -35,7 +35,7 @@ const notApplied = (): "not-applied" => "not-applied";
  *
  * @example
  * ```ts
- * const limits = new SharedValue(client, "/values/limits", { initial: { rate: 100 } });
+ * const limits = new SharedValue<{ rate: number }>(client, "/values/limits", { initial: { rate: 100 } });
  * await limits.update(({ rate }) => ({ rate: rate * 2 }));
  * const { value } = await limits.get();
  * ```

@@ -10,7 +10,7 @@ threads = ThreadPoolExecutor(max_workers=200)
 
 
 def client(servers, index):
-    """One session for each number; the first is with the first of the servers, and so on."""
+    """Returns the session with this index. Sessions are assigned to the servers round-robin."""
     key = (servers, index)
     if key not in clients:
         hosts = servers.split(",")
@@ -20,7 +20,7 @@ def client(servers, index):
 
 
 def in_lanes(lanes, count, operation):
-    """Runs the operation `count` times, in so many threads."""
+    """Runs the operation `count` times, in concurrent threads."""
     numbers = itertools.count()
 
     def run(lane):

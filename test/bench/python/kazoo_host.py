@@ -39,7 +39,7 @@ def cycles(servers, base, clients_count, locks_count, lanes, count, *_):
 
 
 class Candidate:
-    """Takes part from a thread of its own; leads until told to resign."""
+    """Contends in its own thread, and leads until it is asked to resign."""
 
     def __init__(self, client, path):
         self.elected_at = None

@@ -11,7 +11,7 @@ groups = {}
 class Member:
     def __init__(self, servers, index, path, count):
         self.is_leaving = False
-        # As long as Quorate gathers changes: the default of 30 s would be all there is to see.
+        # The same debounce time as Quorate's. The default of 30 s would dominate the result.
         self.partitioner = client(servers, index).SetPartitioner(
             path, set=tuple(range(count)), identifier=f"{index:04}", time_boundary=0.1
         )

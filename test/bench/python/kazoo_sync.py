@@ -10,7 +10,7 @@ counters = threading.local()
 
 
 def counter(servers, index, path):
-    """One for each thread, as they keep the last result."""
+    """One counter per thread, because each stores its last result."""
     own = counters.__dict__.setdefault("own", {})
     key = (servers, index, path)
     if key not in own:
@@ -19,7 +19,7 @@ def counter(servers, index, path):
 
 
 def newest(servers, path):
-    """Its member may lag behind those that served the others."""
+    """Syncs first, because this client's server may lag."""
     client(servers, 0).sync(path)
     return counter(servers, 0, path).value
 
@@ -61,7 +61,7 @@ def queued(servers, base, producers, consumers, lanes, count, is_leased):
 
     def consume(own):
         while not is_over.is_set():
-            # Whom another gets ahead of waits for a next change, which may not come.
+            # A consumer that loses a race waits for the next change, which may never come.
             item = own.get(0.05) if is_leased else own.get()
             if item is not None:
                 index = int(item)

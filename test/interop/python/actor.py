@@ -8,7 +8,7 @@ from kazoo.security import make_acl, make_digest_acl
 
 
 class Actor:
-    """One of kazoo's clients, the recipes it has in use, and the commands for them: the command "lock.acquire" is the method lock_acquire.
+    """A kazoo client with its open recipes and their commands: the command "lock.acquire" is the method lock_acquire.
     Used by one thread only.
     """
 
@@ -20,7 +20,7 @@ class Actor:
         return getattr(self, command.replace(".", "_"))(*args)
 
     def recipe(self, kind, path, make):
-        """The recipe in use under this kind and path, made at its first mention."""
+        """Returns the recipe of this kind and path, and creates it on first use."""
         key = (kind, path)
         if key not in self.recipes:
             self.recipes[key] = make()
@@ -37,7 +37,7 @@ class Actor:
         return "%x" % self.client.client_id[0]
 
     def session_kill(self):
-        """Ends the session at the server behind the client's back: a second connection takes it over and closes it."""
+        """Ends the session without the client's knowledge: a second connection takes it over and closes it."""
         hosts = ",".join("%s:%d" % host for host in self.client.hosts)
         thief = KazooClient(hosts=hosts, timeout=8, client_id=self.client.client_id)
         thief.start(timeout=20)
@@ -110,7 +110,7 @@ class Actor:
 
     def election_register(self, path, register, name, terms, pattern):
         election = self.client.Election(path, name)
-        # An election knows no other names by itself.
+        # Election has no option for extra lock patterns.
         election.lock = self.client.Lock(path, name, extra_lock_patterns=[pattern])
         for _ in range(int(terms)):
             election.run(self.write, register, name)
@@ -127,7 +127,7 @@ class Actor:
     # Elections
 
     def election_start(self, path, identifier):
-        """Takes part from a thread of its own; leads until told to resign."""
+        """Contends in its own thread, and leads until it receives the command to resign."""
         elected, resigned = threading.Event(), threading.Event()
 
         def lead():
