@@ -129,7 +129,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
   "docs/reference/errors.md#troubleshooting-by-error-code": { before: znodes("/orders") },
   // Nest's logger prints the registry's warning about the stage's loopback address.
   "docs/operating/frameworks.md#nestjs": {
-    shows: /^(.*registers 127\.0\.0\.1.*\n)?serving at port \d+\n$/,
+    shows: /^(.*registering 127\.0\.0\.1.*\n)?serving at port \d+\n$/,
     meanwhile: leaveUnderLoad,
   },
   "docs/operating/frameworks.md#fastify": { shows: /^serving at \S+\n$/, meanwhile: leaveUnderLoad },
