@@ -22,7 +22,9 @@ beforeAll(async () => {
 afterAll(() => rm(clone, { recursive: true, force: true }));
 
 test("npm run demo works in a fresh clone, with only the minimal install", async () => {
-  expect(await runIn(clone, { QUORATE_CONNECT: undefined }, "npm", "run", "demo")).toContain("Who is alive");
+  expect(await runIn(clone, { QUORATE_CONNECT: undefined }, "npm", "run", "demo")).toContain(
+    "which processes are alive",
+  );
   const installed = await readFile(join(clone, "node_modules/.package-lock.json"), "utf8");
   expect(installed).toContain('"node_modules/vitest"');
   for (const heavy of ["zookeeper", "testcontainers", "oxlint"]) expect(installed).not.toContain(`/${heavy}"`);

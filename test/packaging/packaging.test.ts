@@ -94,7 +94,11 @@ describe("a project with only @quorate/lock and its dependencies", () => {
 });
 
 test("every package installs from its tarball, and every entry point loads", async () => {
-  await using consumer = await Consumer.install(tarballsOf());
+  await using consumer = await Consumer.install({
+    ...tarballsOf(),
+    "@nestjs/common": "11.2.14",
+    "@nestjs/core": "11.2.14",
+  });
   const specifiers: string[] = [];
   for (const { name } of tarballs) {
     const { exports } = JSON.parse(

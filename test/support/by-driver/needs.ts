@@ -29,16 +29,16 @@ export const needs: Readonly<Record<string, Needs>> = {
         "persistent-watches",
     },
     "integration/config": {
-      "a watcher > leaves no watch behind": "remove-watches",
+      "ConfigWatcher > close() removes all watches from the servers": "remove-watches",
     },
     "integration/sync-barrier": {
       // On a slow machine, the wait is aborted before the watch is set.
-      "a barrier > given up: no watch at the servers": { sometimes: "remove-watches" },
-      "a double barrier > given up while it waits: no znode, no watch": "transactions",
+      "Barrier > wait() removes its watch from the server after a timeout": { sometimes: "remove-watches" },
+      "DoubleBarrier > a cancelled enter() leaves no znode or watch": "transactions",
     },
     "integration/transactions": {
       // The test expects one of the two to be applied, but this driver rejects both.
-      "of two transactions on one version, one is applied": "transactions",
+      "only one of two concurrent transactions on the same version is applied": "transactions",
     },
     "integration/watches-modes": {
       "on a server with persistent watches > breaking out of the loop removes the watch from the server":
@@ -58,24 +58,24 @@ export const needs: Readonly<Record<string, Needs>> = {
   },
   "zookeeper-3.4": {
     "integration/config": {
-      "a watcher > leaves no watch behind": "remove-watches",
-      "a tree > sees each transaction whole, in all layers, while changes come in bursts": {
+      "ConfigWatcher > close() removes all watches from the servers": "remove-watches",
+      "ConfigTree > applies each transaction atomically across layers during bursts of changes": {
         sometimes: "multi-read",
       },
     },
     // These servers need different requests, or more of them.
     "integration/lock": {
-      "on the wire > acquiring takes one round trip, releasing one more": "create2",
-      "on the wire > both requests of an acquisition leave in one write": "create2",
-      "on the wire > a hand-over costs the next in line nothing: no second listing": "create2",
-      "on the wire > missing parents cost one more round trip each way, once": "containers",
+      "on the wire > acquire() takes one round trip, and release() takes one more": "create2",
+      "on the wire > acquire() sends its create and its listing in one socket write": "create2",
+      "on the wire > the next waiter sends no request when the holder releases the lock": "create2",
+      "on the wire > only the first acquire() sends requests to create missing parents": "containers",
     },
     "integration/operations": {
-      'through a client > create > parents: "container" makes them by the one request that makes containers':
+      'through a client > create() > with parents: "container" creates the ancestors with createContainer requests':
         "containers",
-      'through a session > create > parents: "container" makes them by the one request that makes containers':
+      'through a session > create() > with parents: "container" creates the ancestors with createContainer requests':
         "containers",
-      "ensembleConfig: the three voting members": "reconfig",
+      "ensembleConfig() lists the three voting members": "reconfig",
     },
   },
 };
