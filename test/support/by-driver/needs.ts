@@ -71,9 +71,9 @@ export const needs: Readonly<Record<string, Needs>> = {
       "on the wire > only the first acquire() sends requests to create missing parents": "containers",
     },
     "integration/operations": {
-      'through a client > create() > with parents: "container" creates the ancestors with createContainer requests':
+      'on a client > create() > with parents: "container" creates the ancestors with createContainer requests':
         "containers",
-      'through a session > create() > with parents: "container" creates the ancestors with createContainer requests':
+      'on a session > create() > with parents: "container" creates the ancestors with createContainer requests':
         "containers",
       "ensembleConfig() lists the three voting members": "reconfig",
     },
