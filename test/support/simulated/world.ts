@@ -8,6 +8,10 @@ export function thisWorld(): SimulatedWorld {
   return world;
 }
 
+export function isSimulated(): boolean {
+  return world !== undefined;
+}
+
 export function beIn(entered: SimulatedWorld): void {
   world = entered;
 }
