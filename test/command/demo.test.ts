@@ -6,7 +6,7 @@ import type { Result } from "../support/running-process.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
 
 function expectAllSteps({ status, stdout, stderr }: Result): void {
-  expect({ status, stderr }).toMatchObject({ status: 0 });
+  expect(status, stderr).toBe(0);
   expect(stdout).not.toContain("\x1b");
   const tokens = [...stdout.matchAll(/holds the lock, fencing token (\d+)/g)].map(([, token]) => BigInt(token ?? 0));
   expect(tokens.length).toBeGreaterThanOrEqual(7);
@@ -32,6 +32,16 @@ test.concurrent("demo completes every step on a real ensemble and deletes its zn
   expectAllSteps(await quorate(["demo"], { connect: connectString }));
   await using client = await connect(connectString);
   expect((await client.children("/")).filter((name) => name.startsWith("quorate-demo"))).toEqual([]);
+}, 120_000);
+
+test.concurrent("demo gives only its workers short sessions, and completes every step after those expire", async () => {
+  await using server = await EmbeddedServer.start({ tickTimeMs: 1_000 });
+  await using demo = new QuorateProcess(["demo"], { connect: server.connectString });
+  await eventually(() => new Set(demo.stdout.match(/\w+ holds the lock/g)).size === 3);
+  const timeouts = [...server.fourLetterWord("cons").matchAll(/\bto=(\d+)/g)].map(([, ms]) => Number(ms));
+  expect(timeouts.map((ms) => ms > 2_000).sort()).toEqual([false, false, false, true]);
+  for (const id of new Set(server.leaks().ephemerals.map(({ sessionId }) => sessionId))) server.expireSession(id);
+  expectAllSteps(await demo.result);
 }, 120_000);
 
 test("Ctrl-C stops the demo and its workers, and leaves no sessions or znodes", async () => {

@@ -7,7 +7,8 @@ import { codeOf } from "../../cli/exit-status.ts";
 import { loadTesting } from "../../cli/load-testing.ts";
 import type { Run } from "../../cli/run.ts";
 
-const sessionTimeoutMs = 2000;
+/** Short, so that the failover after `kill -9` is quick. The workers survive the expiry that this risks on a busy machine. */
+const workerSessionTimeoutMs = 2000;
 
 export function demo(): Command {
   const command = serverCommand({
@@ -36,7 +37,7 @@ export function demo(): Command {
 /** @param where the servers to name before writing to them, or undefined for the embedded server */
 async function runDemo(run: Run, options: ConnectionOptions, where?: string): Promise<void> {
   const { runScenario } = await import("./scenario.ts");
-  const connectOptions = { sessionTimeoutMs, ...(await connectOptionsOf(options)) };
+  const connectOptions = { sessionTimeoutMs: workerSessionTimeoutMs, ...(await connectOptionsOf(options)) };
   const common = { out: run.out, servers: options.connect, connectOptions, signal: run.signal };
   await withClient(
     run,
@@ -51,7 +52,8 @@ async function runDemo(run: Run, options: ConnectionOptions, where?: string): Pr
         await run.out.progress(`removing ${root}`, deleteRoot(client, root));
       }
     },
-    { sessionTimeoutMs },
+    // A client of its own, also in a shell.
+    {},
   );
 }
 

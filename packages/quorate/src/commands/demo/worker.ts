@@ -4,7 +4,7 @@
  */
 
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import { type Client, connect, LeaseLostError } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Group } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
@@ -31,13 +31,17 @@ async function contendForLock(client: Client, root: string): Promise<void> {
   const mutex = new Mutex(client, paths.lock(root));
   while (!shutdown.signal.aborted) {
     report({ type: "waiting" });
-    await mutex.run(
-      async ({ fencingToken, signal }) => {
-        report({ type: "holding", token: fencingToken.toString() });
-        await pause(holdMs, signal);
-      },
-      { signal: shutdown.signal },
-    );
+    try {
+      await mutex.run(
+        async ({ fencingToken, signal }) => {
+          report({ type: "holding", token: fencingToken.toString() });
+          await pause(holdMs, signal);
+        },
+        { signal: shutdown.signal },
+      );
+    } catch (error) {
+      if (!(error instanceof LeaseLostError)) throw error;
+    }
     report({ type: "released" });
   }
 }
