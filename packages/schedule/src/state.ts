@@ -196,7 +196,7 @@ export function runWrite(
 ): CompareAndSetTransaction {
   const { path } = state;
   return {
-    commit: async (data, writing) => {
+    commit: async (data, writing = callOptions) => {
       if (base !== undefined) return set(data, base.stat.version, writing);
       return (await client.create(path, data, { ...callOptions, parents: "container" })).stat;
     },

@@ -98,7 +98,7 @@ export class HistoryStore {
     let seen = base;
     return {
       // A retry does not skip versions: the size of that request may be the reason why the server closed the connection.
-      commit: (data, writing) =>
+      commit: (data, writing = callOptions) =>
         this.#commit(seen, data, { id, rollbackOf, maySkip: seen === base }, callOptions, writing),
       fate: async () => {
         const before = seen;
