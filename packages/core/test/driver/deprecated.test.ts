@@ -16,8 +16,8 @@ const aliases = [
 ] as const;
 
 test.for(aliases)("the deprecated export %s of @quorate/core/driver is an alias of %s", ([alias, name]) => {
-  expect(driver[name]).toBeTypeOf("function");
-  expect(driver[alias]).toBe(driver[name]);
+  expect(Reflect.get(driver, name)).toBeTypeOf("function");
+  expect(Reflect.get(driver, alias)).toBe(Reflect.get(driver, name));
 });
 
 test("@quorate/core/driver exports no deprecated values other than the listed aliases", () => {
