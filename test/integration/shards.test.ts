@@ -109,7 +109,8 @@ test("Shards balances the shards and moves as few as possible when a member join
   await a.client.close();
   await eventually(async () => expect(await sizes()).toEqual({ c: 12 }));
   expect(await failureOf(a.ended)).toMatchObject({ code: "CLOSED" });
-  expect(c.shards.owned).toHaveLength(12);
+  // The observer can see the new owner before that member has received its own response.
+  await eventually(async () => expect(c.shards.owned).toHaveLength(12));
 });
 
 test("a member watches only its own znodes, the plan and its predecessor", async () => {
