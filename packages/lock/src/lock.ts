@@ -35,7 +35,7 @@ export interface LockOptions {
 
 export const lockOptions: OptionNames<LockOptions> = defineOptions({ onSuspended: true, id: true });
 
-/** The methods that all locks share. */
+/** The methods that all locks share. Applications subclass the locks, so the protected members are public API. */
 export abstract class Lock<Options extends CallOptions = CallOptions, Held extends Lease = Lease> {
   /** The directory of the lock's znodes. It is created on demand, as a container if the servers support containers. */
   readonly path: string;
@@ -75,7 +75,11 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * @throws TimeoutError, which names the holder if it can be read within those 500 ms; AbortedError;
    *   InvalidArgumentError; ServerError such as NoAuthError; ClosedError
    */
-  abstract acquire(options?: Options): Promise<Held>;
+  acquire(options: Options = {} as Options): Promise<Held> {
+    if (!waitChannel.hasSubscribers) return this.#acquire(options);
+    const message: WaitTrace = { ...this.resource, client: this.client };
+    return traced(waitChannel, message, () => this.#acquire(options));
+  }
 
   /**
    * Acquires the lock only if that needs no wait for another contender. It does wait for a connection, and retries on
@@ -84,7 +88,11 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
    * @returns undefined if the lock is taken; the call then leaves no znode behind
    * @throws the errors of `acquire()`; SessionExpiredError if the session expires during the call
    */
-  abstract tryAcquire(options?: Options): Promise<Held | undefined>;
+  tryAcquire(options: Options = {} as Options): Promise<Held | undefined> {
+    const context = { op: "tryAcquire", path: this.path, options: this.#optionNames };
+    const cleanupMs = cleanupTimeoutMs(this.client);
+    return withDeadline(options, context, ({ signal }) => this.tryTake(options, signal), discard, cleanupMs);
+  }
 
   /**
    * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost,
@@ -106,35 +114,25 @@ export abstract class Lock<Options extends CallOptions = CallOptions, Held exten
   }
 
   /** The wait queues whose first contenders hold this lock. */
-  protected abstract get holderQueues(): readonly WaitQueue[];
+  protected abstract get lines(): readonly WaitQueue[];
 
-  /** Applies the caller's timeout and signal to an `acquire()`, and publishes the wait on the diagnostics channel. */
-  protected acquireWithDeadline(options: Options, acquire: (inner: CallOptions) => Promise<Held>): Promise<Held> {
-    if (!waitChannel.hasSubscribers) return this.#acquire(options, acquire);
-    const message: WaitTrace = { ...this.resource, client: this.client };
-    return traced(waitChannel, message, () => this.#acquire(options, acquire));
-  }
+  /** Implements `acquire()`. `signal` combines the caller's signal and timeout. */
+  protected abstract take(options: Options, signal: AbortSignal | undefined): Promise<Held>;
 
-  /** Applies the caller's timeout and signal to a `tryAcquire()`. */
-  protected tryWithDeadline(
-    options: Options,
-    tryAcquire: (inner: CallOptions) => Promise<Held | undefined>,
-  ): Promise<Held | undefined> {
-    const context = { op: "tryAcquire", path: this.path, options: this.#optionNames };
-    return withDeadline(options, context, tryAcquire, discard, cleanupTimeoutMs(this.client));
-  }
+  /** Implements `tryAcquire()`. `signal` combines the caller's signal and timeout. */
+  protected abstract tryTake(options: Options, signal: AbortSignal | undefined): Promise<Held | undefined>;
 
-  #acquire(options: Options, acquire: (inner: CallOptions) => Promise<Held>): Promise<Held> {
+  #acquire(options: Options): Promise<Held> {
     const context = { op: "acquire", path: this.path, options: this.#optionNames };
     const cleanupMs = cleanupTimeoutMs(this.client);
-    const acquiring = withDeadline(options, context, acquire, discard, cleanupMs);
+    const acquiring = withDeadline(options, context, ({ signal }) => this.take(options, signal), discard, cleanupMs);
     if (options.timeoutMs === undefined) return acquiring;
     const deadline = timers.performance.now() + options.timeoutMs;
     // After a timeout, use the rest of the cleanup time to add the holder to the message.
     return acquiring.catch(async (error: Error) => {
       if (!(error instanceof TimeoutError)) throw error;
       const remainingMs = deadline + cleanupMs() - timers.performance.now();
-      const holder = remainingMs > 0 ? await describeHolder(this.client, this.holderQueues, remainingMs) : undefined;
+      const holder = remainingMs > 0 ? await describeHolder(this.client, this.lines, remainingMs) : undefined;
       if (holder === undefined) throw error;
       const { op, path, outcome } = error;
       throw new TimeoutError(`${error.message}; ${holder}`, { op, path, outcome });

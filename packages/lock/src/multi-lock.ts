@@ -67,19 +67,18 @@ export class MultiLock extends Lock<CallOptions, MultiLease> {
     this.#attempts = this.#queues.map((queue) => mutexAttempt(client, queue, options, this.onSuspended));
   }
 
-  override acquire(options: CallOptions = {}): Promise<MultiLease> {
-    return this.acquireWithDeadline(options, ({ signal }) =>
-      retryAcrossSessions(this.client, signal, (session) => this.#lockAll(session, signal, true)),
-    );
+  protected override take(_options: CallOptions, signal: AbortSignal | undefined): Promise<MultiLease> {
+    return retryAcrossSessions(this.client, signal, (session) => this.#lockAll(session, signal, true));
   }
 
-  override tryAcquire(options: CallOptions = {}): Promise<MultiLease | undefined> {
-    return this.tryWithDeadline(options, async ({ signal }) =>
-      this.#lockAll(await this.client.whenConnected({ signal }), signal, false),
-    );
+  protected override async tryTake(
+    _options: CallOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<MultiLease | undefined> {
+    return this.#lockAll(await this.client.whenConnected({ signal }), signal, false);
   }
 
-  protected override get holderQueues(): readonly WaitQueue[] {
+  protected override get lines(): readonly WaitQueue[] {
     return this.#queues;
   }
 

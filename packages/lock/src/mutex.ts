@@ -61,14 +61,6 @@ export class Mutex extends Lock<AcquireOptions> {
     this.#acquirer = this.#owners === undefined ? acquirer : new Reentrancy(acquirer, this.#owners);
   }
 
-  override acquire(options: AcquireOptions = {}): Promise<Lease> {
-    return this.acquireWithDeadline(options, ({ signal }) => this.#acquirer.acquire(options, signal));
-  }
-
-  override tryAcquire(options: AcquireOptions = {}): Promise<Lease | undefined> {
-    return this.tryWithDeadline(options, ({ signal }) => this.#acquirer.tryAcquire(options, signal));
-  }
-
   /**
    * Acquires the lock, runs `callback`, and releases the lock after the callback has settled. If the lock is lost,
    * `lease.signal` aborts. With `reentrant`, the callback owns this mutex until it settles.
@@ -108,7 +100,15 @@ export class Mutex extends Lock<AcquireOptions> {
     );
   }
 
-  protected override get holderQueues(): readonly WaitQueue[] {
+  protected override take(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
+    return this.#acquirer.acquire(options, signal);
+  }
+
+  protected override tryTake(options: AcquireOptions, signal: AbortSignal | undefined): Promise<Lease | undefined> {
+    return this.#acquirer.tryAcquire(options, signal);
+  }
+
+  protected override get lines(): readonly WaitQueue[] {
     return [this.#queue];
   }
 }

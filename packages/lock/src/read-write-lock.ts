@@ -132,22 +132,6 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     this.#data = contenderData(options.id);
   }
 
-  override acquire(options: ReadWriteAcquireOptions = {}): Promise<Held> {
-    return this.acquireWithDeadline(options, ({ signal }) => {
-      const owner = this.owners.ownerOf(options);
-      return retryAcrossSessions(this.client, signal, (session) =>
-        this.attempt(session, { owner, signal, waits: true }),
-      );
-    });
-  }
-
-  override tryAcquire(options: ReadWriteAcquireOptions = {}): Promise<Held | undefined> {
-    return this.tryWithDeadline(options, async ({ signal }) => {
-      const owner = this.owners.ownerOf(options);
-      return this.attempt(await this.client.whenConnected({ signal }), { owner, signal, waits: false });
-    });
-  }
-
   /** Like `Lock.run()`. The callback owns this read-write lock until it settles. */
   override run<T>(callback: (lease: Held) => Promise<T> | T, options: ReadWriteAcquireOptions = {}): Promise<T> {
     const owner = this.owners.ownerOf(options) ?? Symbol(`holder of ${this.path}`);
@@ -164,14 +148,32 @@ export abstract class ModeLock<Held extends Lease = Lease> extends Lock<ReadWrit
     return lease;
   }
 
-  protected override get holderQueues(): readonly WaitQueue[] {
+  protected override take(options: ReadWriteAcquireOptions, signal: AbortSignal | undefined): Promise<Held> {
+    const owner = this.owners.ownerOf(options);
+    return retryAcrossSessions(this.client, signal, (session) => this.hold(session, { owner, signal, waits: true }));
+  }
+
+  protected override async tryTake(
+    options: ReadWriteAcquireOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<Held | undefined> {
+    const owner = this.owners.ownerOf(options);
+    return this.hold(await this.client.whenConnected({ signal }), { owner, signal, waits: false });
+  }
+
+  protected override get lines(): readonly WaitQueue[] {
     return [writerQueue(this.path)];
   }
 
-  /** @returns undefined if the lock is taken and `waits` is false, or if another client deleted the znode */
-  protected abstract attempt(session: Session, options: ModeAttemptOptions): Promise<Held | undefined>;
+  /**
+   * Tries to acquire the lock in one session.
+   *
+   * @returns undefined if the lock is taken and `waits` is false, or if another client deleted the znode
+   */
+  protected abstract hold(session: Session, options: ModeAttemptOptions): Promise<Held | undefined>;
 
-  protected async enqueueAndWait(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
+  /** Enqueues a new contender, and waits for the contenders that block it. */
+  protected async holdInLine(session: Session, options: ModeAttemptOptions): Promise<NodeLease | undefined> {
     const { owner, signal, waits } = options;
     const { onSuspended } = this;
     let lease: NodeLease | undefined;
@@ -212,10 +214,10 @@ export class ReadLock extends ModeLock {
     this.#write = write;
   }
 
-  protected override async attempt(session: Session, options: ModeAttemptOptions): Promise<Lease | undefined> {
+  protected override async hold(session: Session, options: ModeAttemptOptions): Promise<Lease | undefined> {
     const { owner } = options;
     const own = this.#write.holds.of(owner) ?? this.holds.of(owner);
-    return own?.session === session ? this.holdBehind(own, owner) : this.enqueueAndWait(session, options);
+    return own?.session === session ? this.holdBehind(own, owner) : this.holdInLine(session, options);
   }
 }
 
@@ -244,7 +246,7 @@ export class WriteLock extends ModeLock<WriteLease> {
   }
 
   /** @throws UpgradeRefusedError */
-  protected override async attempt(session: Session, options: ModeAttemptOptions): Promise<WriteLease | undefined> {
+  protected override async hold(session: Session, options: ModeAttemptOptions): Promise<WriteLease | undefined> {
     const { owner } = options;
     const own = this.holds.of(owner);
     if (own?.session === session) return this.#writeLease(session, await this.holdBehind(own, owner), owner);
@@ -252,7 +254,7 @@ export class WriteLock extends ModeLock<WriteLease> {
       const message = `cannot acquire the write lock ${this.path} while the same owner holds the read lock: it would deadlock`;
       throw new UpgradeRefusedError(message, { op: "acquire", path: this.path });
     }
-    const lease = await this.enqueueAndWait(session, options);
+    const lease = await this.holdInLine(session, options);
     return lease && this.#writeLease(session, lease, owner);
   }
 

@@ -72,22 +72,6 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     this.#permits = new Permits(client, { directory: this.#permitQueue.directory, limit, data: this.#data });
   }
 
-  override acquire(options: SemaphoreAcquireOptions = {}): Promise<Lease> {
-    return this.acquireWithDeadline(options, async ({ signal }) => {
-      const permits = this.#checkPermits(options);
-      return retryAcrossSessions(this.client, signal, (session) =>
-        this.#attempt(session, permits, { signal, waits: true }),
-      );
-    });
-  }
-
-  override tryAcquire(options: SemaphoreAcquireOptions = {}): Promise<Lease | undefined> {
-    return this.tryWithDeadline(options, async ({ signal }) => {
-      const permits = this.#checkPermits(options);
-      return this.#attempt(await this.client.whenConnected({ signal }), permits, { signal, waits: false });
-    });
-  }
-
   /** Returns one entry for each permit in use, oldest first. */
   holders(options: CallOptions = {}): Promise<LockContender[]> {
     return readContenders(this.client, this.#permitQueue, options);
@@ -116,7 +100,22 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     await writeLimit(this.client, this.#limit.path, limit, options);
   }
 
-  protected override get holderQueues(): readonly WaitQueue[] {
+  protected override async take(options: SemaphoreAcquireOptions, signal: AbortSignal | undefined): Promise<Lease> {
+    const permits = this.#checkPermits(options);
+    return retryAcrossSessions(this.client, signal, (session) =>
+      this.#attempt(session, permits, { signal, waits: true }),
+    );
+  }
+
+  protected override async tryTake(
+    options: SemaphoreAcquireOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<Lease | undefined> {
+    const permits = this.#checkPermits(options);
+    return this.#attempt(await this.client.whenConnected({ signal }), permits, { signal, waits: false });
+  }
+
+  protected override get lines(): readonly WaitQueue[] {
     return [this.#permitQueue];
   }
 
@@ -161,7 +160,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
       for (;;) {
         if (!isFree && !waits) break;
         if (!isFree) await this.#permits.waitForCapacity(session, permits, [signal, gate.signal]);
-        const leases = await this.#take(session, permits, gate);
+        const leases = await this.#takePermits(session, permits, gate);
         if (leases !== undefined) {
           // The caller does not need to wait for this delete: it only unblocks the next contender.
           void gate[Symbol.asyncDispose]();
@@ -178,7 +177,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     return undefined;
   }
 
-  async #take(session: Session, permits: number, gate: NodeLease): Promise<Lease | undefined> {
+  async #takePermits(session: Session, permits: number, gate: NodeLease): Promise<Lease | undefined> {
     gate.assertHeld();
     const taken = await this.#permits.take(session, permits);
     const leases = taken?.map(
