@@ -50,7 +50,7 @@ export const signalOptionNames: OptionNames<{ readonly signal?: unknown }> = def
  */
 export function checkOptions(options: object, known: OptionNames<object>, context: CallTarget): void {
   checkObject(options, context);
-  if (!isPlain(options)) {
+  if (!isEnumerable(options)) {
     checkInstance(options, known, context);
     return;
   }
@@ -111,8 +111,11 @@ function unknownOption(name: string, known: OptionNames<object>, { op, path }: C
   return new InvalidArgumentError(`${op} has no option ${describeValue(name)}: ${help}`, { op, path });
 }
 
-/** Checks the prototype, not the constructor: plain objects may come from another realm. */
-function isPlain(options: object): boolean {
+/**
+ * Whether `for...in` finds all options. Unlike `isPlainObject()`, it also accepts an object that inherits from a
+ * dictionary without a prototype, as parsers create them, so that its misspelled options are rejected too.
+ */
+function isEnumerable(options: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(options);
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
@@ -204,7 +207,7 @@ export function validateSequentialPath(path: string, op?: string): void {
 }
 
 function violatedPathRule(path: string): string | undefined {
-  if (path === "/") return undefined;
+  if (typical.test(path) || path === "/") return undefined;
   if (!path.startsWith("/")) return "must start with /";
   if (path.endsWith("/")) return "must not end with /";
   if (path.includes("//")) return "must not have an empty component";
@@ -214,4 +217,6 @@ function violatedPathRule(path: string): string | undefined {
 }
 
 const forbidden = /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/;
+/** Matches only valid paths, and most of them, in one pass. */
+const typical = /^(?:\/[\w-][\w.-]{0,255}){1,32}$/;
 const relative = /\/\.{1,2}(?:\/|$)/;

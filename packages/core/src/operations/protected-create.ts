@@ -8,7 +8,8 @@ import type { BasicOperations, Created } from "./znode-types.ts";
 
 /** Returns `_c_<uuid>-name` in the same parent. This is Curator's convention, so its tools recognize such names. */
 export function protectedPath(path: string, uuid: string): string {
-  return joinPath(parentPath(path), `_c_${uuid}-${nodeName(path)}`);
+  const nameAt = path.lastIndexOf("/") + 1;
+  return `${path.slice(0, nameAt)}_c_${uuid}-${path.slice(nameAt)}`;
 }
 
 export interface ProtectedCreate {

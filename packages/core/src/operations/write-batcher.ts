@@ -86,8 +86,9 @@ export class WriteBatcher {
       else this.#sendEach(pending);
       return;
     }
-    for (const [index, { operation, resolve }] of pending.entries()) {
-      resolve(this.#replyTo(operation, reply.results[index] as MultiResult, reply.zxid));
+    let index = 0;
+    for (const { operation, resolve } of pending) {
+      resolve(this.#replyTo(operation, reply.results[index++] as MultiResult, reply.zxid));
     }
   }
 
@@ -111,7 +112,8 @@ function splitSiblings(pending: readonly PendingWrite[]): readonly (readonly Pen
   if (pending.length === 1) return [pending];
   const starts = [0];
   const parents = new Set<string>();
-  for (const [index, { operation }] of pending.entries()) {
+  for (let index = 0; index < pending.length; index++) {
+    const { operation } = pending[index] as PendingWrite;
     if (operation.op !== "create2") continue;
     const parent = parentPath(operation.path);
     if (parents.has(parent)) {

@@ -58,7 +58,8 @@ export function assertContendersFit(session: Session, queues: readonly WaitQueue
 const protectionBytes = "/_c_00000000-0000-0000-0000-000000000000-".length;
 
 function contenderBytes({ chroot }: Session, directory: string, name: string): number {
-  return ephemeralBytes(directory, true) + Buffer.byteLength(chroot.prefix) + protectionBytes + Buffer.byteLength(name);
+  const chrootBytes = chroot.prefix === "" ? 0 : Buffer.byteLength(chroot.prefix);
+  return ephemeralBytes(directory, true) + chrootBytes + protectionBytes + Buffer.byteLength(name);
 }
 
 /** The permission to create one contender's znode. */
@@ -168,7 +169,9 @@ class Admission {
 
   /** Frees one of a lane's slots. */
   release(lane: Lane): void {
-    if (--lane.slots > 0 || !this.#admit(lane, this.#bytesFor("reserve"))) this.#requeue(lane);
+    lane.slots--;
+    if (lane.waiters === undefined && lane.slots === 0) this.#lanes.delete(lane.key);
+    else if (lane.slots > 0 || !this.#admit(lane, this.#bytesFor("reserve"))) this.#requeue(lane);
   }
 
   #wait(lane: Lane, bytes: number, isShared: boolean, signal: AbortSignal | undefined): Promise<Slot> {
@@ -255,7 +258,7 @@ class Admission {
       if (this.#admitFrom(contender, this.#bytesFor("contender")) || isLower)
         this.#progressAt = timers.performance.now();
     }
-    this.#admitFrom(follower, this.#bytesFor("follower"));
+    if (follower.size > 0) this.#admitFrom(follower, this.#bytesFor("follower"));
   }
 
   /** @returns whether it admitted any waiter */

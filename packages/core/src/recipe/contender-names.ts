@@ -31,6 +31,12 @@ export function sortContenders(names: readonly string[], ...markers: readonly st
 
 /** The sequence number in a contender's name, or 0 if it has none. */
 export function sequenceOf(name: string, marker: string): number {
+  // Every acquire calls this, nearly always for a protected name with one sequence number.
+  const digitsAt = name.length - 10;
+  if (name[digitsAt - marker.length - 1] === "-" && name.endsWith(marker, digitsAt)) {
+    const digits = name.slice(digitsAt);
+    if (tenDigits.test(digits)) return Number(digits);
+  }
   return parseContender(name, [marker])?.sequence ?? 0;
 }
 
@@ -39,6 +45,8 @@ export function sequenceOf(name: string, marker: string): number {
  * the first one. Curator uses such names for a writer that also takes the read lock.
  */
 const sequenceSuffix = /^(\d{10}|-\d{9,10})(\d{10}|-\d{9,10})?$/;
+
+const tenDigits = /^\d{10}$/;
 
 /** Only lock clients create protected names, so an unpadded number is accepted in them. */
 const unpaddedSuffix = /^(\d{1,9})$/;

@@ -173,8 +173,8 @@ class DelayedWatches {
 const delayedWatches = new WeakMap<Session, DelayedWatches>();
 
 function delayedWatchesOf(session: Session): DelayedWatches {
-  const known = delayedWatches.get(session) ?? new DelayedWatches(session);
-  delayedWatches.set(session, known);
+  let known = delayedWatches.get(session);
+  if (known === undefined) delayedWatches.set(session, (known = new DelayedWatches(session)));
   return known;
 }
 

@@ -41,7 +41,12 @@ export function trackContender(
   const key = queueKey(queue);
   let contenders = queues.get(key);
   if (contenders === undefined) queues.set(key, (contenders = new Map()));
-  const own = new OwnContender(session, queue, name);
+  const own = new OwnContender(session, queue, name, () => {
+    // Sequence numbers restart in a recreated directory, so a newer contender may have this one.
+    if (contenders.get(own.sequence) !== own) return;
+    if (contenders.size > 1) contenders.delete(own.sequence);
+    else queues.delete(key);
+  });
   contenders.set(own.sequence, own);
   coreOf(session).ephemerals.track(session.chroot.toServer(path), () => {
     own.deleted();
@@ -99,6 +104,7 @@ export class OwnContender {
   readonly sequence: number;
   readonly #session: Session;
   readonly #queue: WaitQueue;
+  readonly #untrack: () => void;
   #predecessor: Predecessor = "unknown";
   /** The predecessor, or an earlier contender if those in between do not block this one. */
   #nearestBlocker: Predecessor = "unknown";
@@ -106,9 +112,11 @@ export class OwnContender {
   /** The number of other znodes that share this contender's position. */
   #sharers = 0;
 
-  constructor(session: Session, queue: WaitQueue, name: string) {
+  /** @param untrack called once, after this znode and all znodes that share its position are deleted */
+  constructor(session: Session, queue: WaitQueue, name: string, untrack: () => void) {
     this.#session = session;
     this.#queue = queue;
+    this.#untrack = untrack;
     this.name = name;
     this.sequence = sequenceOf(name, queue.marker);
   }
@@ -185,10 +193,6 @@ export class OwnContender {
     while (typeof this.#predecessor !== "string" && this.#predecessor.#isVacant) {
       this.#predecessor = this.#predecessor.#predecessor;
     }
-    const contenders = contendersIn(this.#session, this.#queue);
-    // Sequence numbers restart in a recreated directory, so a newer contender may have this one.
-    if (contenders?.get(this.sequence) !== this) return;
-    if (contenders.size > 1) contenders.delete(this.sequence);
-    else sessions.get(this.#session)?.delete(queueKey(this.#queue));
+    this.#untrack();
   }
 }

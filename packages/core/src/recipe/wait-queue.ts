@@ -49,7 +49,9 @@ const keys = new WeakMap<WaitQueue, string>();
 export function queueKey(queue: WaitQueue): string {
   let key = keys.get(queue);
   if (key === undefined) {
-    key = `${queue.directory}//${[queue.marker, ...(queue.others ?? [])].sort().join("/")}`;
+    const { directory, marker, others = [] } = queue;
+    // Unlike a template, join() returns a flat string, which is faster as a key.
+    key = [directory, "", ...(others.length === 0 ? [marker] : [marker, ...others].sort())].join("/");
     keys.set(queue, key);
   }
   return key;

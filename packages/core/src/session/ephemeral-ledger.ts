@@ -154,7 +154,11 @@ export class EphemeralLedger {
   }
 
   #add(path: string): void {
-    this.#put(this.#owned, path, { bytes: ephemeralBytes(path), onDeleted: this.#owned.get(path)?.onDeleted });
+    if (this.#isClosed) return;
+    const known = this.#owned.get(path);
+    const bytes = ephemeralBytes(path);
+    this.#owned.set(path, { bytes, onDeleted: known?.onDeleted });
+    this.#adjust(known === undefined ? bytes : 0);
   }
 
   #put(entries: Map<string, LedgerEntry>, path: string, entry: LedgerEntry | undefined): void {

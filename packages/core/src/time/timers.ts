@@ -36,7 +36,17 @@ export const realTimers: Timers = sharedState("real-timers", () => ({
   nextTick: original(process, "nextTick"),
 }));
 
-const realTimeHolders = sharedState("real-time-holders", () => new Set<symbol>());
+/** The number of unreleased holds on each kind of time. */
+const holds = sharedState("time-holds", () => ({ real: 0, fake: 0 }));
+
+function hold(kind: keyof typeof holds, isNeeded: boolean): () => void {
+  let isHeld = isNeeded;
+  if (isHeld) holds[kind]++;
+  return () => {
+    if (isHeld) holds[kind]--;
+    isHeld = false;
+  };
+}
 
 /**
  * Makes {@link timers} ignore fake timers. A server behind a socket runs in real time: under fake timers a client would
@@ -45,12 +55,8 @@ const realTimeHolders = sharedState("real-time-holders", () => new Set<symbol>()
  * @returns an idempotent function that releases this hold
  */
 export function holdRealTime(): () => void {
-  const holder = Symbol();
-  if (!isSimulated()) realTimeHolders.add(holder);
-  return () => void realTimeHolders.delete(holder);
+  return hold("real", !isSimulated());
 }
-
-const fakeTimeHolders = sharedState("fake-time-holders", () => new Set<symbol>());
 
 /**
  * If fake timers are installed now, lets them drive the clock and timeouts despite `holdRealTime()`. An embedded
@@ -60,9 +66,7 @@ const fakeTimeHolders = sharedState("fake-time-holders", () => new Set<symbol>()
  * @returns an idempotent function that releases this hold
  */
 export function followFakeTimers(): () => void {
-  const holder = Symbol();
-  if (hasFakeTimers()) fakeTimeHolders.add(holder);
-  return () => void fakeTimeHolders.delete(holder);
+  return hold("fake", hasFakeTimers());
 }
 
 function hasFakeTimers(): boolean {
@@ -73,11 +77,11 @@ function hasFakeTimers(): boolean {
  * The source of immediates. They stay real while sockets are in use, so that calls complete while fake time is paused.
  */
 function immediateSource(): Omit<Timers, "nextTick"> {
-  return realTimeHolders.size === 0 || isSimulated() ? globalThis : realTimers;
+  return holds.real === 0 || isSimulated() ? globalThis : realTimers;
 }
 
 function source(): Omit<Timers, "nextTick"> {
-  return fakeTimeHolders.size > 0 ? globalThis : immediateSource();
+  return holds.fake > 0 ? globalThis : immediateSource();
 }
 
 /** Whether a test has faked `setTimeout`, and {@link timers} ignores the fake. */
