@@ -1,5 +1,5 @@
 import { type Client, type Session, systemRandom, type Znode } from "@quorate/core";
-import { type Format, joinPath, pause } from "@quorate/core/internal";
+import { type Format, joinPath, type MaybePromise, pause } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
 import { isQuotaExceeded } from "./errors.ts";
@@ -25,6 +25,13 @@ export interface ConsumerParts<Value> {
   readonly settings: QueueSettings;
 }
 
+/**
+ * Called before each claim, which waits for it. The returned function is called once: when the claim has failed, or when
+ * this process no longer holds the item. An item is a suspect if an earlier delivery ended without moving it: its
+ * consumer died, or released it without a delay.
+ */
+type ClaimGate = (isSuspect: boolean, signal: AbortSignal) => MaybePromise<() => void>;
+
 /** The next item, which is read while the claim of the previous one is in flight. */
 interface ReadAhead {
   readonly session: Session;
@@ -38,6 +45,7 @@ const maxWindow = 32;
 /** Takes items, one at a time. */
 export class Consumer<Value> {
   readonly #parts: ConsumerParts<Value>;
+  readonly #gate: ClaimGate | undefined;
   #ahead: ReadAhead | undefined;
   /**
    * The number of items at the head of the queue to pick from. Without contention it is 1, which preserves the order.
@@ -45,8 +53,9 @@ export class Consumer<Value> {
    */
   #window = 1;
 
-  constructor(parts: ConsumerParts<Value>) {
+  constructor(parts: ConsumerParts<Value>, gate?: ClaimGate) {
     this.#parts = parts;
+    this.#gate = gate;
   }
 
   /**
@@ -58,15 +67,15 @@ export class Consumer<Value> {
     const { client, view } = this.#parts;
     return retryAcrossSessions(client, signal, async (session) => {
       const item = await view.reserve(this.#choose, signal);
-      const end = endOnce(view, item, session);
+      const reservation = new Reservation(view, item, session);
       let taken: LeasedItem<Value> | undefined;
       try {
         // Jitter spreads the claims of contending consumers over time.
         if (this.#window > 1) await pause(systemRandom.float() * this.#window, signal);
-        if (view.isUnclaimed(item.name)) taken = await this.#take(session, item, signal, end);
+        if (view.isUnclaimed(item.name)) taken = await this.#take(session, item, signal, reservation);
         return taken;
       } finally {
-        if (taken === undefined) end();
+        if (taken === undefined) reservation.end();
       }
     });
   }
@@ -81,12 +90,11 @@ export class Consumer<Value> {
     );
   };
 
-  /** @param end ends the item's reservation, after `skipMs` if given */
   async #take(
     session: Session,
     item: ItemName,
     signal: AbortSignal,
-    end: (skipMs?: number) => void,
+    reservation: Reservation,
   ): Promise<LeasedItem<Value> | undefined> {
     const { layout, renewals, settings } = this.#parts;
     const znode = await this.#read(session, item);
@@ -95,8 +103,13 @@ export class Consumer<Value> {
     const waitMs = await renewals.waitMs(read);
     signal.throwIfAborted();
     if (waitMs > 0 || attemptsSoFar(item, znode.stat) >= settings.maxAttempts) {
-      end(waitMs > 0 ? waitMs : await this.#deadLetter(read));
+      reservation.end(waitMs > 0 ? waitMs : await this.#deadLetter(read));
       return undefined;
+    }
+
+    if (this.#gate !== undefined) {
+      reservation.onEnd = await this.#gate(attemptsSoFar(item, znode.stat) > item.attempts, signal);
+      signal.throwIfAborted();
     }
 
     const claiming = this.#claim(read);
@@ -104,7 +117,7 @@ export class Consumer<Value> {
     const claim = await claiming;
     this.#window = claim === undefined ? Math.min(maxWindow, this.#window * 2) : Math.max(1, this.#window - 1);
     if (claim === undefined) return undefined;
-    const taken = await this.#lease(read, claim, end);
+    const taken = await this.#lease(read, claim, reservation.end);
     if (taken === undefined || !(signal.aborted || taken.signal.aborted)) return taken;
     await taken[Symbol.asyncDispose]();
     return undefined;
@@ -186,13 +199,20 @@ export class Consumer<Value> {
   }
 }
 
-/** Ends a reservation only once, because another loop of this process may have reserved the item by the second time. */
-function endOnce(view: ItemsView, { name }: ItemName, session: Session): (skipMs?: number) => void {
-  let hasEnded = false;
-  return (skipMs) => {
-    if (hasEnded) return;
-    hasEnded = true;
-    if (skipMs === undefined) view.unreserve(name);
-    else view.skip(name, skipMs, session);
-  };
+/** Keeps the other loops of this process away from an item. */
+class Reservation {
+  onEnd: (() => void) | undefined;
+  /** Ends the reservation, after `skipMs` if given. Only the first call counts: by the second, another loop may have reserved the item. */
+  readonly end: (skipMs?: number) => void;
+
+  constructor(view: ItemsView, { name }: ItemName, session: Session) {
+    let hasEnded = false;
+    this.end = (skipMs) => {
+      if (hasEnded) return;
+      hasEnded = true;
+      this.onEnd?.();
+      if (skipMs === undefined) view.unreserve(name);
+      else view.skip(name, skipMs, session);
+    };
+  }
 }
