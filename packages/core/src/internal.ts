@@ -77,7 +77,7 @@ export { ServerClock } from "./recipe/server-clock.ts";
 export { type InvalidValueDetails, type Present, type Write } from "./recipe/typed-value.ts";
 export { type Position } from "./recipe/wait-queue.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
-export { type BackoffOptions, backoffMs } from "./retry/backoff.ts";
+export { type Backoff, type BackoffOptions, backoffMs, resolveBackoff } from "./retry/backoff.ts";
 export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";
 export { isError, isPlainObject, messageOf } from "./runtime/realm.ts";
 export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./time/clock.ts";

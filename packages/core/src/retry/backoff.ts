@@ -1,3 +1,6 @@
+import { checkOptions, defineOptions, type OptionNames } from "../arguments/arguments.ts";
+import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
+import type { CallTarget } from "../errors/client-errors.ts";
 import { type RandomSource, systemRandom } from "../runtime/random.ts";
 
 export interface BackoffOptions {
@@ -14,4 +17,37 @@ export function backoffMs(retries: number, options: BackoffOptions, random: Rand
   // The exponent is capped, because 0 * Infinity is NaN.
   const delayMs = Math.min(initialMs * 2 ** Math.min(retries, 64), maxMs);
   return jitter === 0 ? delayMs : delayMs * (1 - jitter * random.float());
+}
+
+/**
+ * The delays before a failed callback runs again. The delay doubles after each failure, and jitter shortens it by up to
+ * half.
+ */
+export interface Backoff {
+  /** The delay after the first failure, in milliseconds. Default 1,000, or `maxMs` if that is lower. */
+  readonly initialMs?: number | undefined;
+  /** The longest delay, in milliseconds. At most 24 days. Default 60,000, or `initialMs` if that is higher. */
+  readonly maxMs?: number | undefined;
+}
+
+const backoffNames: OptionNames<Backoff> = defineOptions({ initialMs: true, maxMs: true });
+
+/** The longest delay of a timer. */
+const maxDelayMs = 2 ** 31 - 1;
+
+/**
+ * Validates a `backoff` option and applies its defaults.
+ *
+ * @throws InvalidArgumentError
+ */
+export function resolveBackoff(backoff: Backoff = {}, context: CallTarget): BackoffOptions {
+  if (typeof backoff !== "object" || backoff === null || Array.isArray(backoff)) {
+    throw invalidArgument("backoff", "an object with initialMs and maxMs", backoff, context);
+  }
+  checkOptions(backoff, backoffNames, { ...context, op: `${context.op}: backoff` });
+  const { initialMs, maxMs } = backoff;
+  if (initialMs !== undefined) checkNumber("backoff.initialMs", initialMs, { min: 0, max: maxDelayMs }, context);
+  if (maxMs !== undefined) checkNumber("backoff.maxMs", maxMs, { min: initialMs ?? 0, max: maxDelayMs }, context);
+  const firstMs = initialMs ?? Math.min(1_000, maxMs ?? 1_000);
+  return { initialMs: firstMs, maxMs: maxMs ?? Math.max(60_000, firstMs), jitter: 0.5 };
 }
