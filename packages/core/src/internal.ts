@@ -80,6 +80,7 @@ export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";
 export { type Backoff, type BackoffOptions, backoffMs, resolveBackoff } from "./retry/backoff.ts";
 export { defaultContenderId, defaultParticipantId } from "./runtime/default-id.ts";
 export { isError, isPlainObject, messageOf } from "./runtime/realm.ts";
+export { batched } from "./session/session.ts";
 export { type ClockMemory, elapsedSince, resetClock, swapClockMemory, wallClockMs } from "./time/clock.ts";
 export { durationUnitsMs, parseDurationMs } from "./time/duration.ts";
 export { isSimulated, isSimulationRunning, type SimulationScope, setSimulationScope } from "./time/simulation-scope.ts";

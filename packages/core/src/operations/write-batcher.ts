@@ -18,7 +18,7 @@ const maxBatchSize = 128;
 
 /**
  * Combines the creates and deletes that recipes issue in the same tick into one transaction, so that the ensemble
- * commits one write instead of hundreds. It can combine `getChildren` requests too. Each request settles as if it had
+ * commits one write instead of hundreds. It can combine reads too. Each request settles as if it had
  * been sent individually, and a lone request is.
  */
 export class WriteBatcher {
@@ -32,7 +32,7 @@ export class WriteBatcher {
     this.#reads = new ReadBatch((operation) => route.request(operation));
   }
 
-  /** Combines the `getChildren` requests that `issue` makes, and sends them before returning. */
+  /** Combines the `getChildren` and `getData` requests that `issue` makes, and sends them before returning. */
   gather<T>(issue: () => T): T {
     if (!this.#route.capabilities.has("multi-read")) return issue();
     this.#isGathering = true;
@@ -50,7 +50,7 @@ export class WriteBatcher {
     const isBatchable = operation.op === "create2" || operation.op === "delete";
     if (!isBatchable || !this.#route.capabilities.has("transactions")) {
       this.#send();
-      const isGathered = this.#isGathering && operation.op === "getChildren";
+      const isGathered = this.#isGathering && (operation.op === "getChildren" || operation.op === "getData");
       return isGathered ? this.#reads.add(operation) : this.#route.request(operation);
     }
     return new Promise((resolve, reject) => {

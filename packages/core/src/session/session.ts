@@ -91,7 +91,7 @@ class BatchedOperations extends ZnodeOperations {
   }
 
   /**
-   * Combines the `children()` calls that `issue` makes into one request. While connected, it is sent before this method
+   * Combines the `children()` and `get()` calls that `issue` makes into one request. While connected, it is sent before this method
    * returns.
    */
   gather<T>(issue: () => T): T {

@@ -5,21 +5,23 @@ import {
   type Session,
   type Stat,
   TooLargeError,
-  type Transaction,
   type Znode,
 } from "@quorate/core";
 import {
   beforeClose,
   errorFromServer,
+  isPromise,
   isStoredIn,
   joinPath,
   type NodeLeaseOptions,
   statAt,
 } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, retryOnConnectionLoss } from "@quorate/core/recipe";
+import type { ClaimBatcher, ClaimBatchers, Step } from "./claim-batcher.ts";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
-import type { Marker, MarkerPool } from "./marker.ts";
+import type { Committed, Marker } from "./marker.ts";
+import { RecordedWrites, type Writes } from "./recorded-writes.ts";
 
 /** An item in the state in which a consumer read it. */
 export interface ReadItem {
@@ -44,10 +46,9 @@ export interface Claim {
   /**
    * Deletes the item and ends the claim, in one transaction with the operations that `add` adds.
    *
-   * @param bytes the approximate size of those operations, if known
    * @throws the ServerError of an added operation, with its index among those; an error with `outcome: "unknown"`
    */
-  complete(add: (transaction: Transaction) => unknown, bytes?: number): Promise<Completion>;
+  complete(add: (writes: Writes) => unknown): Promise<Completion>;
   /** Ends the claim and leaves the item in the queue. Idempotent. */
   release(): Promise<void>;
 }
@@ -76,12 +77,13 @@ export function claimPath({ claims }: Layout, item: ItemName): string {
  *
  * - the claim, which excludes other consumers;
  * - the item, whose version changes if an operator deletes the claim and another consumer takes the item;
- * - the marker, which is gone if the queue was deleted or restored.
+ * - the marker, which it shares with the other claims of its batcher, and which is gone if the queue was deleted or restored.
  */
 export class EphemeralClaim implements Claim {
   readonly #read: ReadItem;
   readonly #layout: Layout;
-  readonly #markers: MarkerPool;
+  readonly #batchers: ClaimBatchers;
+  readonly #batcher: ClaimBatcher;
   readonly #marker: Marker;
   readonly #path: string;
   /** The data of the claim's znode, which is unique to this claim. */
@@ -94,11 +96,12 @@ export class EphemeralClaim implements Claim {
   #isEnded = false;
   #cancelRefundOnClose = (): void => {};
 
-  constructor(read: ReadItem, layout: Layout, markers: MarkerPool, data: string) {
+  constructor(read: ReadItem, layout: Layout, batchers: ClaimBatchers, data: string) {
     this.#read = read;
     this.#layout = layout;
-    this.#markers = markers;
-    this.#marker = markers.acquire(read.session);
+    this.#batchers = batchers;
+    this.#batcher = batchers.acquire(read.session);
+    this.#marker = this.#batcher.marker;
     this.#path = claimPath(layout, read.item);
     this.#data = Buffer.from(data);
     this.#stat = read.znode.stat;
@@ -128,13 +131,13 @@ export class EphemeralClaim implements Claim {
    * Claims the item in the state in which it was read. Unless this resolves with true, nothing is left behind.
    *
    * @param counts whether the claim counts as an attempt
+   * @param isWanted called before the claim is sent; false withdraws it
    * @returns false if another consumer has the item, or the item has changed or is gone
    */
-  async acquire(counts: boolean): Promise<boolean> {
+  async acquire(counts: boolean, isWanted?: () => boolean): Promise<boolean> {
     let isAcquired = false;
     try {
-      await this.#marker.open();
-      isAcquired = await this.#acquire(counts);
+      isAcquired = await this.#acquire(counts, isWanted);
     } catch (error) {
       if (!isConflict(error) && !(error instanceof ConnectionLossError)) throw error;
     } finally {
@@ -148,11 +151,15 @@ export class EphemeralClaim implements Claim {
     this.#cancelRefundOnClose();
   }
 
-  async complete(add: (transaction: Transaction) => unknown, bytes?: number): Promise<Completion> {
+  async complete(add: (writes: Writes) => unknown): Promise<Completion> {
     const { path } = this.#read;
     const { version } = this.#stat;
+    const writes = new RecordedWrites().delete(path, { version }).delete(this.#path);
+    const ownLength = writes.length;
+    const added = add(writes);
+    if (isPromise(added)) await added;
     try {
-      await this.#marker.commit((transaction) => add(transaction.delete(path, { version }).delete(this.#path)), bytes);
+      await this.#batcher.commit({ writes, isShared: writes.length > ownLength });
     } catch (error) {
       if (error instanceof ConnectionLossError && this.#marker.isBroken) return { kind: "unknown", cause: error };
       if (error instanceof ServerError && error.path === this.#marker.path) return { kind: "lost", cause: error };
@@ -174,33 +181,49 @@ export class EphemeralClaim implements Claim {
     }
   }
 
-  async #acquire(counts: boolean): Promise<boolean> {
+  async #acquire(counts: boolean, isWanted: Step["isWanted"]): Promise<boolean> {
     const { session, item, path, znode } = this.#read;
-    const create = (transaction: Transaction): Transaction =>
-      transaction.create(this.#path, this.#data, { mode: "ephemeral" });
+    const create = (writes: RecordedWrites): RecordedWrites =>
+      writes.create(this.#path, this.#data, { mode: "ephemeral" });
     // Counting writes the item's data back. That is safe in one step only if no other item can have this name.
-    if (counts && item.token !== undefined && (await this.#count(create))) return true;
+    if (counts && item.token !== undefined && (await this.#count(create, isWanted))) return true;
 
-    this.#czxid = (await this.#commit((transaction) => create(transaction.check(path, znode.stat.version)))).zxid;
+    const created = await this.#commit({
+      writes: create(new RecordedWrites().check(path, znode.stat.version)),
+      isWanted,
+    });
+    if (created === undefined) return false;
+    this.#czxid = created.zxid;
     const stat = await retryOnConnectionLoss(() => session.exists(path));
     if (stat?.czxid !== znode.stat.czxid || stat.cversion !== znode.stat.cversion) return false;
-    if (counts && item.token === undefined) await this.#count((transaction) => transaction.check(this.#path));
+    if (counts && item.token === undefined) await this.#count((writes) => writes.check(this.#path));
     return true;
   }
 
-  /** Increments the item's version, together with the operation that `add` adds. Returns false if the request is too large. */
-  async #count(add: (transaction: Transaction) => unknown): Promise<boolean> {
+  /**
+   * Increments the item's version, together with the operation that `add` adds.
+   *
+   * @returns false if the request is too large or was withdrawn
+   */
+  async #count(add: (writes: RecordedWrites) => RecordedWrites, isWanted?: Step["isWanted"]): Promise<boolean> {
     const { session, path, znode } = this.#read;
     const { version } = znode.stat;
-    const markerVersion = this.#marker.version + 1;
+    const step: Step = { writes: add(new RecordedWrites().set(path, znode.data, { version })), isWanted };
     this.#cancelRefundOnClose = beforeClose(session, () => {
+      if (step.markerVersion === undefined) return;
+      // Later batches change the marker's version, but none is sent before this one's outcome is known.
+      const markerVersion = this.#marker.version >= step.markerVersion ? undefined : step.markerVersion;
       const refund = this.#refund(session.transaction(), version + 1).check(this.#marker.path, markerVersion);
       // It fails if the claim was not applied, and then there is nothing to refund.
       refund.commit().catch(() => {});
     });
     try {
-      const set = (transaction: Transaction): unknown => add(transaction.set(path, znode.data, { version }));
-      const { zxid, results } = await this.#commit(set, znode.stat.dataLength);
+      const committed = await this.#commit(step);
+      if (committed === undefined) {
+        this.#cancelRefundOnClose();
+        return false;
+      }
+      const { zxid, results } = committed;
       this.#czxid ??= zxid;
       this.#isCounted = true;
       // The cversion may have changed since the item was read.
@@ -215,10 +238,10 @@ export class EphemeralClaim implements Claim {
   }
 
   /** Commits, and creates the directory of the claims if it is missing. */
-  async #commit(add: (transaction: Transaction) => unknown, bytes?: number): ReturnType<Marker["commit"]> {
+  async #commit(step: Step): Promise<Committed | undefined> {
     for (;;) {
       try {
-        return await this.#marker.commit(add, bytes);
+        return await this.#batcher.commit(step);
       } catch (error) {
         if (!(error instanceof NoNodeError && error.path === this.#path && this.#czxid === undefined)) throw error;
         await this.#layout.ensure(this.#read.session, this.#layout.claims);
@@ -231,7 +254,7 @@ export class EphemeralClaim implements Claim {
     const { version } = this.#stat;
     if (this.#isCounted && !this.#isDelivered) {
       try {
-        await this.#marker.commit((transaction) => this.#refund(transaction, version));
+        await this.#batcher.commit({ writes: this.#refund(new RecordedWrites(), version) });
         return true;
       } catch (error) {
         // A quota or the item's ACL may forbid the refund. The attempt then counts.
@@ -239,7 +262,7 @@ export class EphemeralClaim implements Claim {
       }
     }
     try {
-      await this.#marker.commit((transaction) => transaction.check(this.#read.path, version).delete(this.#path));
+      await this.#batcher.commit({ writes: new RecordedWrites().check(this.#read.path, version).delete(this.#path) });
       return true;
     } catch (error) {
       if (isConflict(error) || error instanceof ConnectionLossError) return false;
@@ -248,10 +271,10 @@ export class EphemeralClaim implements Claim {
   }
 
   /** Ends the claim without counting it: see `attemptsSoFar()`. */
-  #refund(transaction: Transaction, version: number): Transaction {
+  #refund<Target extends Writes>(writes: Target, version: number): Target {
     const { path } = this.#read;
     const child = joinPath(path, "refund");
-    return transaction.check(path, version).delete(this.#path).create(child).delete(child);
+    return writes.check(path, version).delete(this.#path).create(child).delete(child);
   }
 
   /** Removes a claim that has outlived its item or its marker. The version check keeps it from deleting a later claim on the item. */
@@ -272,6 +295,6 @@ export class EphemeralClaim implements Claim {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#cancelRefundOnClose();
-    this.#markers.release(this.#marker);
+    this.#batchers.release(this.#batcher);
   }
 }

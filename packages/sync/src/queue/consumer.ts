@@ -1,13 +1,14 @@
-import { type Client, type Session, systemRandom, type Znode } from "@quorate/core";
-import { type Format, joinPath, type MaybePromise, pause } from "@quorate/core/internal";
-import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
+import { type Client, type Session, systemRandom } from "@quorate/core";
+import { type Format, type MaybePromise } from "@quorate/core/internal";
+import { retryAcrossSessions } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
+import type { ClaimBatchers } from "./claim-batcher.ts";
 import { isQuotaExceeded } from "./errors.ts";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
-import type { Chooser, ItemsView } from "./items-view.ts";
+import type { ItemPicker, PickedItem } from "./item-picker.ts";
+import type { ItemsView } from "./items-view.ts";
 import type { Layout } from "./layout.ts";
 import { encodeClaim } from "./listed-item.ts";
-import type { MarkerPool } from "./marker.ts";
 import type { QueueSettings } from "./options.ts";
 import { LeasedItem } from "./queue-item.ts";
 import { type RenewalObserver, RenewedClaim } from "./renewed-claim.ts";
@@ -18,7 +19,8 @@ export interface ConsumerParts<Value> {
   readonly client: Client;
   readonly layout: Layout;
   readonly view: ItemsView;
-  readonly markers: MarkerPool;
+  readonly picker: ItemPicker;
+  readonly batchers: ClaimBatchers;
   readonly renewals: RenewalObserver;
   readonly requeuer: Requeuer;
   readonly format: Format<Value>;
@@ -32,26 +34,10 @@ export interface ConsumerParts<Value> {
  */
 type ClaimGate = (isSuspect: boolean, signal: AbortSignal) => MaybePromise<() => void>;
 
-/** The next item, which is read while the claim of the previous one is in flight. */
-interface ReadAhead {
-  readonly session: Session;
-  readonly item: ItemName;
-  readonly znode: Promise<Znode | undefined>;
-}
-
-/** The maximum number of items at the head of the queue from which a consumer picks one at random. */
-const maxWindow = 32;
-
-/** Takes items, one at a time. */
+/** Takes items, one at a time. The reads and writes of all consumers with the same parts are batched. */
 export class Consumer<Value> {
   readonly #parts: ConsumerParts<Value>;
   readonly #gate: ClaimGate | undefined;
-  #ahead: ReadAhead | undefined;
-  /**
-   * The number of items at the head of the queue to pick from. Without contention it is 1, which preserves the order.
-   * It doubles after each claim that another consumer won, and decreases by one after each success.
-   */
-  #window = 1;
 
   constructor(parts: ConsumerParts<Value>, gate?: ClaimGate) {
     this.#parts = parts;
@@ -66,13 +52,11 @@ export class Consumer<Value> {
   next(signal: AbortSignal): Promise<LeasedItem<Value>> {
     const { client, view } = this.#parts;
     return retryAcrossSessions(client, signal, async (session) => {
-      const item = await view.reserve(this.#choose, signal);
-      const reservation = new Reservation(view, item, session);
+      const picked = await view.reserve(signal);
+      const reservation = new Reservation(view, picked.item, session);
       let taken: LeasedItem<Value> | undefined;
       try {
-        // Jitter spreads the claims of contending consumers over time.
-        if (this.#window > 1) await pause(systemRandom.float() * this.#window, signal);
-        if (view.isUnclaimed(item.name)) taken = await this.#take(session, item, signal, reservation);
+        if (picked.session === session) taken = await this.#take(picked, signal, reservation);
         return taken;
       } finally {
         if (taken === undefined) reservation.end();
@@ -80,26 +64,16 @@ export class Consumer<Value> {
     });
   }
 
-  /** Prefers the item that was read ahead, if it is among the candidates. */
-  readonly #choose: Chooser = (first) => {
-    const candidates = first(this.#window);
-    if (candidates.length <= 1) return candidates[0];
-    return (
-      candidates.find((item) => item === this.#ahead?.item) ??
-      candidates[Math.floor(systemRandom.float() * candidates.length)]
-    );
-  };
-
   async #take(
-    session: Session,
-    item: ItemName,
+    picked: PickedItem,
     signal: AbortSignal,
     reservation: Reservation,
   ): Promise<LeasedItem<Value> | undefined> {
-    const { layout, renewals, settings } = this.#parts;
-    const znode = await this.#read(session, item);
-    if (znode === undefined) return undefined;
-    const read = { session, item, path: joinPath(layout.items, item.name), znode };
+    const { view, picker, renewals, settings } = this.#parts;
+    const { session, item, path } = picked;
+    const znode = await picked.znode;
+    if (znode === undefined || !view.isUnclaimed(item.name)) return undefined;
+    const read = { session, item, path, znode };
     const waitMs = await renewals.waitMs(read);
     signal.throwIfAborted();
     if (waitMs > 0 || attemptsSoFar(item, znode.stat) >= settings.maxAttempts) {
@@ -112,10 +86,9 @@ export class Consumer<Value> {
       signal.throwIfAborted();
     }
 
-    const claiming = this.#claim(read);
-    this.#readAhead(session);
-    const claim = await claiming;
-    this.#window = claim === undefined ? Math.min(maxWindow, this.#window * 2) : Math.max(1, this.#window - 1);
+    // The servers report a winning claim before the failure of ours, so one retry drops all the losers of a batch.
+    const claim = await this.#claim(read, () => !signal.aborted && view.isUnclaimed(item.name));
+    if (!signal.aborted) picker.recordClaim(claim !== undefined);
     if (claim === undefined) return undefined;
     const taken = await this.#lease(read, claim, reservation.end);
     if (taken === undefined || !(signal.aborted || taken.signal.aborted)) return taken;
@@ -123,30 +96,12 @@ export class Consumer<Value> {
     return undefined;
   }
 
-  #read(session: Session, item: ItemName): Promise<Znode | undefined> {
-    const ahead = this.#ahead;
-    this.#ahead = undefined;
-    return ahead?.session === session && ahead.item === item ? ahead.znode : this.#get(session, item);
-  }
-
-  #readAhead(session: Session): void {
-    const item = this.#parts.view.peek();
-    if (item === undefined) return;
-    const znode = this.#get(session, item);
-    znode.catch(() => {});
-    this.#ahead = { session, item, znode };
-  }
-
-  #get(session: Session, { name }: ItemName): Promise<Znode | undefined> {
-    return ignoreNoNode(retryOnConnectionLoss(() => session.get(joinPath(this.#parts.layout.items, name))));
-  }
-
   /** @returns undefined if another consumer has the item, or the item has changed or is gone */
-  async #claim(read: ReadItem): Promise<Claim | undefined> {
+  async #claim(read: ReadItem, isWanted: () => boolean): Promise<Claim | undefined> {
     const claim = this.#ephemeralClaim(read);
     try {
-      if (await claim.acquire(true)) return claim;
-      return claim.hasBrokenMarker ? await this.#claim(read) : undefined;
+      if (await claim.acquire(true, isWanted)) return claim;
+      return claim.hasBrokenMarker ? await this.#claim(read, isWanted) : undefined;
     } catch (error) {
       if (!isQuotaExceeded(error)) throw error;
       return await RenewedClaim.acquire(read, this.#parts.layout, this.#parts.renewals);
@@ -154,8 +109,8 @@ export class Consumer<Value> {
   }
 
   #ephemeralClaim(read: ReadItem): EphemeralClaim {
-    const { layout, markers, settings } = this.#parts;
-    return new EphemeralClaim(read, layout, markers, encodeClaim(systemRandom.uuid(), settings.consumerId));
+    const { layout, batchers, settings } = this.#parts;
+    return new EphemeralClaim(read, layout, batchers, encodeClaim(systemRandom.uuid(), settings.consumerId));
   }
 
   /** Dead-letters the item, and returns undefined, if it cannot be decoded or fails validation. */

@@ -3,15 +3,11 @@ import { LinkedQueue, nodeName, onAbort, parentPath, pause, timers } from "@quor
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
 import { ItemIndex } from "./item-index.ts";
-import type { ItemName } from "./item-name.ts";
+import type { ItemPicker, PickedItem } from "./item-picker.ts";
 import type { Layout } from "./layout.ts";
 
-/** Picks one of the first available items. `first(limit)` returns up to `limit` of them. */
-export type Chooser = (first: (limit: number) => ItemName[]) => ItemName | undefined;
-
 interface Waiter {
-  readonly choose: Chooser;
-  resolve(item: ItemName): void;
+  resolve(item: PickedItem): void;
   reject(error: unknown): void;
 }
 
@@ -30,6 +26,7 @@ export class ItemsView {
   readonly #client: Client;
   readonly #layout: Layout;
   readonly #clock: QueueClock;
+  readonly #picker: ItemPicker;
   readonly #index = new ItemIndex();
   /** In order of arrival. An item wakes only the waiter that gets it. */
   readonly #waiters = new LinkedQueue<Waiter>();
@@ -39,13 +36,15 @@ export class ItemsView {
   #afterListing: (() => void)[] | undefined;
   #isListed = false;
   #isReadingClock = false;
+  #isDispatchScheduled = false;
   #failure: Error | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(client: Client, layout: Layout, clock: QueueClock) {
+  constructor(client: Client, layout: Layout, clock: QueueClock, picker: ItemPicker) {
     this.#client = client;
     this.#layout = layout;
     this.#clock = clock;
+    this.#picker = picker;
   }
 
   /** @returns a function that leaves the view; the last user to leave removes the watches from the server */
@@ -62,6 +61,7 @@ export class ItemsView {
       if (--this.#users > 0) return;
       this.#running?.abort();
       this.#running = undefined;
+      this.#picker.reset();
     };
   }
 
@@ -70,7 +70,7 @@ export class ItemsView {
    *
    * @throws the signal's reason; the error that ended the view, such as NoAuthError or ClosedError
    */
-  reserve(choose: Chooser, signal: AbortSignal): Promise<ItemName> {
+  reserve(signal: AbortSignal): Promise<PickedItem> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const leave = (): void => {
@@ -79,7 +79,6 @@ export class ItemsView {
         if (this.#waiters.size === 0) timers.clearTimeout(this.#timer);
       };
       const waiter: Waiter = {
-        choose,
         resolve: (item) => {
           leave();
           resolve(item);
@@ -91,13 +90,13 @@ export class ItemsView {
       };
       const unsubscribe = onAbort(signal, () => waiter.reject(signal.reason));
       this.#waiters.add(waiter);
-      this.#dispatch();
+      this.#scheduleDispatch();
     });
   }
 
   unreserve(name: string): void {
     this.#index.unreserve(name);
-    this.#dispatch();
+    this.#scheduleDispatch();
   }
 
   /** Ends a reservation after a delay, or with the session. */
@@ -105,16 +104,21 @@ export class ItemsView {
     void pause(delayMs, session.signal).then(() => this.unreserve(name));
   }
 
-  /** The item that would be reserved next. */
-  peek(): ItemName | undefined {
-    return this.#index.first(1)[0];
-  }
-
   isUnclaimed(name: string): boolean {
     return this.#index.isUnclaimed(name);
   }
 
+  /** Dispatches at the end of the tick at the earliest, so that the waiters and the events of one tick make one batch. */
+  #scheduleDispatch(): void {
+    if (this.#isDispatchScheduled || this.#waiters.size === 0) return;
+    this.#isDispatchScheduled = true;
+    const delayMs = this.#picker.nextDelayMs();
+    if (delayMs === 0) timers.nextTick(() => this.#dispatch());
+    else timers.setTimeout(() => this.#dispatch(), delayMs);
+  }
+
   #dispatch(): void {
+    this.#isDispatchScheduled = false;
     timers.clearTimeout(this.#timer);
     if (this.#failure !== undefined) for (const waiter of this.#waiters) waiter.reject(this.#failure);
     if (!this.#isListed || this.#waiters.size === 0) return;
@@ -123,19 +127,15 @@ export class ItemsView {
       if (!this.#clock.isFresh) return void this.#readClock();
       this.#index.advanceTo(this.#clock.earliestMs);
     }
-    for (let waiter = this.#waiters.first; waiter !== undefined; waiter = this.#waiters.first) {
-      const item = waiter.choose((limit) => this.#index.first(limit));
-      if (item === undefined) return this.#dispatchWhenDue();
-      this.#index.reserve(item.name);
-      waiter.resolve(item);
-    }
+    for (const item of this.#picker.pick(this.#index, this.#waiters.size)) this.#waiters.first?.resolve(item);
+    if (this.#waiters.size > 0) this.#dispatchWhenDue();
   }
 
   #dispatchWhenDue(): void {
     const { nextDueMs } = this.#index;
     if (nextDueMs === undefined) return;
     const delayMs = Math.max(0, nextDueMs - this.#clock.earliestMs) + 1;
-    this.#timer = timers.setTimeout(() => this.#dispatch(), Math.min(delayMs, maxSleepMs));
+    this.#timer = timers.setTimeout(() => this.#scheduleDispatch(), Math.min(delayMs, maxSleepMs));
   }
 
   async #readClock(): Promise<void> {
@@ -146,13 +146,13 @@ export class ItemsView {
       (error: unknown) => this.#fail(error, signal),
     );
     this.#isReadingClock = false;
-    this.#dispatch();
+    this.#scheduleDispatch();
   }
 
   #fail(error: unknown, running: AbortSignal): void {
     if (running.aborted) return;
     this.#failure = error as Error;
-    this.#dispatch();
+    this.#scheduleDispatch();
   }
 
   async #watch(signal: AbortSignal): Promise<void> {
@@ -187,7 +187,7 @@ export class ItemsView {
         if (this.#afterListing !== undefined) this.#afterListing.push(change);
         else {
           change();
-          this.#dispatch();
+          this.#scheduleDispatch();
         }
       }
     }
@@ -208,7 +208,7 @@ export class ItemsView {
     this.#index.reset(items, claims);
     for (const change of changes) change();
     this.#isListed = true;
-    this.#dispatch();
+    this.#scheduleDispatch();
   }
 
   async #names(directory: string): Promise<readonly string[]> {

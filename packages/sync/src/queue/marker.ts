@@ -39,7 +39,7 @@ const maxLosses = 3;
 export const smallRequestBytes = 1_024;
 
 /**
- * An ephemeral znode with a unique name, which every transaction of one producer or one claim writes. It serves two purposes:
+ * An ephemeral znode with a unique name, which every transaction of one producer, or of the claims of one Queue, writes. It serves two purposes:
  *
  * - After a lost response, its data shows whether the transaction was applied. Items cannot show that: other consumers may have acked them.
  * - Its ancestors cannot be deleted while it exists. A transaction that writes it therefore never applies to a recreated queue.
@@ -62,6 +62,11 @@ export class Marker {
   /** The number of applied transactions. */
   get version(): number {
     return this.#version;
+  }
+
+  /** Whether `open()` has not succeeded yet. */
+  get isNew(): boolean {
+    return this.#state === "new";
   }
 
   /** Whether the znode was deleted, or changed by another client, so that every further transaction fails. */

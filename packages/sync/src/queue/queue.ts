@@ -17,10 +17,12 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { Capacity } from "./capacity.ts";
+import { ClaimBatchers } from "./claim-batcher.ts";
 import { QueueClock } from "./clock.ts";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
 import { FailedItems } from "./failed-items.ts";
 import { ItemNamer } from "./item-name.ts";
+import { ItemPicker } from "./item-picker.ts";
 import { ItemsView } from "./items-view.ts";
 import { Layout } from "./layout.ts";
 import { type ListedItem, listItems, readStats } from "./listed-item.ts";
@@ -101,11 +103,13 @@ export class Queue<Value = unknown, Input = Value> {
     const namer = new ItemNamer();
     this.#layout = layout;
     this.#producer = new Producer({ client, layout, clock, namer, capacity: new Capacity(client, layout, maxItems) });
+    const picker = new ItemPicker(client, layout);
     this.#consuming = {
       client,
       layout,
-      view: new ItemsView(client, layout, clock),
-      markers: new MarkerPool(client, layout, layout.root, "take"),
+      picker,
+      view: new ItemsView(client, layout, clock, picker),
+      batchers: new ClaimBatchers(new MarkerPool(client, layout, layout.root, "take")),
       renewals: new RenewalObserver(),
       requeuer: new Requeuer(layout, clock, namer),
       format: this.#format,

@@ -1,10 +1,11 @@
-import { ConnectionLossError, type Session, type Stat, type Transaction } from "@quorate/core";
+import { ConnectionLossError, type Session, type Stat } from "@quorate/core";
 import { elapsedSince, isPromise, pause, statAt, timers } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, readNewest, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, type Completion, claimPath, completionOf, type ReadItem } from "./claim.ts";
 import { determineOutcome } from "./errors.ts";
 import { attemptsSoFar } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
+import type { Writes } from "./recorded-writes.ts";
 
 /** A renewed claim lasts this long after its last renewal was sent, milliseconds. Other consumers wait a second longer, for clock drift. */
 const leaseMs = 20_000;
@@ -60,7 +61,7 @@ export class RenewedClaim implements Claim {
   /** A refund needs a new znode, so every renewed claim counts. */
   deliver(): void {}
 
-  async complete(add: (transaction: Transaction) => unknown): Promise<Completion> {
+  async complete(add: (writes: Writes) => unknown): Promise<Completion> {
     const { session, path } = this.#read;
     for (;;) {
       const transaction = session.transaction().delete(path, { version: this.#stat.version });

@@ -50,10 +50,7 @@ export class Requeuer {
       const dueMs = delayMs === undefined ? undefined : this.#clock.latestMs + Math.ceil(delayMs);
       const path = joinPath(directory, this.#namer.prefix({ priority: item.priority, attempts, dueMs }, stat));
       try {
-        return await claim.complete(
-          (transaction) => transaction.create(path, znode.data, options),
-          znode.stat.dataLength,
-        );
+        return await claim.complete((transaction) => transaction.create(path, znode.data, options));
       } catch (error) {
         // The servers removed the empty directory.
         if (!(error instanceof NoNodeError)) throw error;

@@ -1,0 +1,195 @@
+import { ServerError, type Session, SessionExpiredError, TooLargeError } from "@quorate/core";
+import { elapsedSince, errorFromServer, timers } from "@quorate/core/internal";
+import type { Committed, Marker, MarkerPool } from "./marker.ts";
+import type { RecordedWrites } from "./recorded-writes.ts";
+
+/** The operations of one claim, ack or release, which are applied atomically. */
+export interface Step {
+  readonly writes: RecordedWrites;
+  /** Whether it touches znodes that other steps may touch too, as the writes of `ack({ with })` do. */
+  readonly isShared?: boolean;
+  /** Called before each send. If it returns false, the step is withdrawn. */
+  readonly isWanted?: (() => boolean) | undefined;
+  /** The marker's version after the transaction with this step. Undefined unless the step is in flight or applied. */
+  markerVersion?: number | undefined;
+}
+
+interface Pending {
+  readonly step: Step;
+  resolve(committed: Committed | undefined): void;
+  reject(error: unknown): void;
+}
+
+const maxBatchSteps = 128;
+/** By default, servers accept up to 1 MB in one request. */
+const maxBatchBytes = 256 * 1024;
+/** How long a smaller batch size is kept after a request was too large, milliseconds: lost connections may have had another cause. */
+const batchLimitMs = 600_000;
+
+/** The size limit of a batch, which outlives markers and sessions. */
+class BatchLimit {
+  #lowered: { readonly bytes: number; readonly since: number } | undefined;
+
+  get bytes(): number {
+    const lowered = this.#lowered;
+    return lowered !== undefined && elapsedSince(lowered.since) < batchLimitMs ? lowered.bytes : maxBatchBytes;
+  }
+
+  exceededBy(bytes: number): void {
+    this.#lowered = { bytes: bytes / 4, since: timers.performance.now() };
+  }
+}
+
+/**
+ * Commits the steps of all claims that share a marker, one transaction at a time. The steps of one tick, and those that
+ * arrive while a transaction is in flight, share the next one. Each step settles as if it had been sent alone.
+ */
+export class ClaimBatcher {
+  readonly marker: Marker;
+  readonly #limit: BatchLimit;
+  readonly #waiting: Pending[] = [];
+  /** What is left of a failed batch. It is sent first and takes no new steps, so that their failures cannot starve it. */
+  readonly #retries: Pending[][] = [];
+  #isRunning = false;
+
+  constructor(marker: Marker, limit: BatchLimit) {
+    this.marker = marker;
+    this.#limit = limit;
+  }
+
+  /**
+   * @returns the step's own results; undefined if it was withdrawn
+   * @throws the errors of `Marker.open()` and `Marker.commit()`; a ServerError has its index within the step
+   */
+  commit(step: Step): Promise<Committed | undefined> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ step, resolve, reject });
+      if (!this.#isRunning) this.#continue();
+    });
+  }
+
+  /** Waits for the end of the tick, by which the callers of the previous batch have added their next steps. */
+  #continue(): void {
+    this.#isRunning = this.#retries.length + this.#waiting.length > 0;
+    if (this.#isRunning) timers.nextTick(() => void this.#sendNext());
+  }
+
+  async #sendNext(): Promise<void> {
+    try {
+      if (this.marker.isNew) await this.marker.open();
+      const batch = this.#nextBatch();
+      if (batch.length > 0) await this.#send(batch);
+    } catch (error) {
+      for (const { reject } of this.#waiting.splice(0)) reject(error);
+    }
+    this.#continue();
+  }
+
+  /** The first step is included whatever its size. */
+  #nextBatch(): Pending[] {
+    const source = this.#retries[0] ?? this.#waiting;
+    let [count, freeBytes] = [0, this.#limit.bytes];
+    for (const { step } of source) {
+      freeBytes -= step.writes.bytes;
+      if (count === maxBatchSteps || (count > 0 && freeBytes < 0)) break;
+      count++;
+    }
+    const batch = source.splice(0, count);
+    if (this.#retries[0]?.length === 0) this.#retries.shift();
+    return batch.filter(({ step, resolve }) => {
+      const isWanted = step.isWanted?.() ?? true;
+      if (!isWanted) resolve(undefined);
+      return isWanted;
+    });
+  }
+
+  async #send(batch: Pending[]): Promise<void> {
+    let bytes = 0;
+    for (const { step } of batch) {
+      step.markerVersion = this.marker.version + 1;
+      bytes += batch.length === 1 ? step.writes.dataBytes : step.writes.bytes;
+    }
+    try {
+      const { zxid, results } = await this.marker.commit((transaction) => {
+        for (const { step } of batch) step.writes.addTo(transaction);
+      }, bytes);
+      let end = 0;
+      for (const { step, resolve } of batch)
+        resolve({ zxid, results: results?.slice(end, (end += step.writes.length)) });
+    } catch (error) {
+      for (const { step } of batch) step.markerVersion = undefined;
+      this.#recover(batch, error, bytes);
+    }
+  }
+
+  /** Rejects the steps that caused the error, and retries the others. */
+  #recover(batch: Pending[], error: unknown, bytes: number): void {
+    if (batch.length === 1 || this.#concernsAll(error)) {
+      for (const { reject } of batch) reject(error);
+    } else if (error instanceof TooLargeError) {
+      this.#limit.exceededBy(bytes);
+      this.#retry(batch);
+    } else if (!(error instanceof ServerError && this.#rejectFailedStep(batch, error))) {
+      this.#retry(...batch.map((pending) => [pending]));
+    }
+  }
+
+  #concernsAll(error: unknown): boolean {
+    const { path, session } = this.marker;
+    if (error instanceof SessionExpiredError || session.signal.aborted) return true;
+    if (error instanceof ServerError && error.path === path) return true;
+    return (error as { readonly outcome?: unknown }).outcome === "unknown";
+  }
+
+  /** @returns false if the error names no step's operation */
+  #rejectFailedStep(batch: Pending[], error: ServerError): boolean {
+    const { serverCode, op, path, cause } = error;
+    let index = error.index ?? Number.POSITIVE_INFINITY;
+    for (const [at, { step, reject }] of batch.entries()) {
+      if (index >= step.writes.length) {
+        index -= step.writes.length;
+      } else if (at > 0 && step.isShared === true) {
+        // An earlier step may be the cause, and that step has not been applied yet.
+        this.#retry(batch.slice(0, at), batch.slice(at));
+        return true;
+      } else {
+        reject(errorFromServer(serverCode, { op, path, cause, index }));
+        this.#retry(batch.toSpliced(at, 1));
+        return true;
+      }
+    }
+    return false;
+  }
+
+  #retry(...batches: Pending[][]): void {
+    this.#retries.unshift(...batches);
+  }
+}
+
+/** Gives all claims of a session the same batcher, until its marker breaks. The marker returns to its pool with the last claim. */
+export class ClaimBatchers {
+  readonly #markers: MarkerPool;
+  readonly #limit = new BatchLimit();
+  readonly #users = new Map<ClaimBatcher, number>();
+  #current: ClaimBatcher | undefined;
+
+  constructor(markers: MarkerPool) {
+    this.#markers = markers;
+  }
+
+  acquire(session: Session): ClaimBatcher {
+    if (this.#current?.marker.session !== session || this.#current.marker.isBroken) {
+      this.#current = new ClaimBatcher(this.#markers.acquire(session), this.#limit);
+    }
+    this.#users.set(this.#current, (this.#users.get(this.#current) ?? 0) + 1);
+    return this.#current;
+  }
+
+  release(batcher: ClaimBatcher): void {
+    const users = (this.#users.get(batcher) ?? 0) - 1;
+    if (users > 0) return void this.#users.set(batcher, users);
+    this.#users.delete(batcher);
+    if (this.#current === batcher) this.#current = undefined;
+    this.#markers.release(batcher.marker);
+  }
+}
