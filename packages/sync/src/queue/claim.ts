@@ -252,13 +252,17 @@ export class EphemeralClaim implements Claim {
   /** @returns false if the item or the marker is no longer as the claim left it */
   async #tryRelease(): Promise<boolean> {
     const { version } = this.#stat;
-    if (this.#isCounted && !this.#isDelivered) {
+    if (this.#isCounted) {
+      const writes = new RecordedWrites();
       try {
-        await this.#batcher.commit({ writes: this.#refund(new RecordedWrites(), version) });
+        await this.#batcher.commit({
+          writes: this.#isDelivered ? this.#recordRelease(writes, version) : this.#refund(writes, version),
+        });
         return true;
       } catch (error) {
-        // A quota or the item's ACL may forbid the refund. The attempt then counts.
-        if (!(error instanceof ServerError || error instanceof ConnectionLossError)) throw error;
+        // A quota, a size limit or the item's ACL may forbid these writes. The attempt then counts, as after a crash.
+        if (!(error instanceof ServerError || error instanceof ConnectionLossError || error instanceof TooLargeError))
+          throw error;
       }
     }
     try {
@@ -275,6 +279,15 @@ export class EphemeralClaim implements Claim {
     const { path } = this.#read;
     const child = joinPath(path, "refund");
     return writes.check(path, version).delete(this.#path).create(child).delete(child);
+  }
+
+  /**
+   * Ends the claim so that other consumers can distinguish the release from a crash: the item's pzxid equals its mzxid
+   * afterwards. The write and its refund cancel out in `attemptsSoFar()`.
+   */
+  #recordRelease(writes: RecordedWrites, version: number): RecordedWrites {
+    const { path, znode } = this.#read;
+    return this.#refund(writes.set(path, znode.data, { version }), version + 1);
   }
 
   /** Removes a claim that has outlived its item or its marker. The version check keeps it from deleting a later claim on the item. */

@@ -1,4 +1,4 @@
-import { type Client, type Session, systemRandom } from "@quorate/core";
+import { type Client, SessionExpiredError, systemRandom } from "@quorate/core";
 import { type Format, type MaybePromise } from "@quorate/core/internal";
 import { retryAcrossSessions } from "@quorate/core/recipe";
 import { type Claim, EphemeralClaim, type ReadItem } from "./claim.ts";
@@ -28,11 +28,11 @@ export interface ConsumerParts<Value> {
 }
 
 /**
- * Called before each claim, which waits for it. The returned function is called once: when the claim has failed, or when
- * this process no longer holds the item. An item is a suspect if an earlier delivery ended without moving it: its
- * consumer died, or released it without a delay.
+ * Called between the read and the claim of an item, which waits for it. The returned function is called once: when the
+ * claim has failed, or when this process no longer holds the item. If the gate returns undefined instead, it takes over
+ * the item's reservation, and the consumer continues with the next item.
  */
-type ClaimGate = (isSuspect: boolean, signal: AbortSignal) => MaybePromise<() => void>;
+export type ClaimGate = (read: ReadItem, signal: AbortSignal) => MaybePromise<(() => void) | undefined>;
 
 /** Takes items, one at a time. The reads and writes of all consumers with the same parts are batched. */
 export class Consumer<Value> {
@@ -50,41 +50,69 @@ export class Consumer<Value> {
    * @throws the signal's reason; a permanent server error; ClosedError
    */
   next(signal: AbortSignal): Promise<LeasedItem<Value>> {
-    const { client, view } = this.#parts;
+    const { client, view, settings } = this.#parts;
     return retryAcrossSessions(client, signal, async (session) => {
       const picked = await view.reserve(signal);
-      const reservation = new Reservation(view, picked.item, session);
-      let taken: LeasedItem<Value> | undefined;
-      try {
-        if (picked.session === session) taken = await this.#take(picked, signal, reservation);
-        return taken;
-      } finally {
-        if (taken === undefined) reservation.end();
-      }
+      if (picked.session === session) return await this.#attempt(picked, signal, settings.maxAttempts);
+      view.unreserve(picked.item.name);
+      return undefined;
     });
+  }
+
+  /**
+   * Reads and claims an item whose reservation a gate has taken over, in one attempt. The reservation ends as usual.
+   *
+   * @param maxAttempts the number of earlier attempts at which the item is dead-lettered instead
+   * @returns undefined if the item was not claimed, or the session was lost
+   * @throws the errors of `next()`
+   */
+  async claimReserved(
+    item: ItemName,
+    signal: AbortSignal,
+    maxAttempts: number,
+  ): Promise<LeasedItem<Value> | undefined> {
+    const { client, picker } = this.#parts;
+    const { session } = client;
+    try {
+      return await this.#attempt(picker.read(session, item), signal, maxAttempts);
+    } catch (error) {
+      const isSessionLost = session.signal.aborted || error instanceof SessionExpiredError;
+      if (!isSessionLost || signal.aborted || client.state === "closed") throw error;
+      return undefined;
+    }
+  }
+
+  async #attempt(picked: PickedItem, signal: AbortSignal, maxAttempts: number): Promise<LeasedItem<Value> | undefined> {
+    const reservation = new Reservation(this.#parts.view, picked);
+    let taken: LeasedItem<Value> | undefined;
+    try {
+      taken = await this.#take(picked, signal, maxAttempts, reservation);
+      return taken;
+    } finally {
+      if (taken === undefined) reservation.end();
+    }
   }
 
   async #take(
     picked: PickedItem,
     signal: AbortSignal,
+    maxAttempts: number,
     reservation: Reservation,
   ): Promise<LeasedItem<Value> | undefined> {
-    const { view, picker, renewals, settings } = this.#parts;
+    const { view, picker, renewals } = this.#parts;
     const { session, item, path } = picked;
     const znode = await picked.znode;
     if (znode === undefined || !view.isUnclaimed(item.name)) return undefined;
     const read = { session, item, path, znode };
     const waitMs = await renewals.waitMs(read);
     signal.throwIfAborted();
-    if (waitMs > 0 || attemptsSoFar(item, znode.stat) >= settings.maxAttempts) {
-      reservation.end(waitMs > 0 ? waitMs : await this.#deadLetter(read));
-      return undefined;
-    }
-
+    if (waitMs > 0) return void reservation.end(waitMs);
     if (this.#gate !== undefined) {
-      reservation.onEnd = await this.#gate(attemptsSoFar(item, znode.stat) > item.attempts, signal);
+      reservation.onEnd = await this.#gate(read, signal);
+      if (reservation.onEnd === undefined) return void reservation.handOver();
       signal.throwIfAborted();
     }
+    if (attemptsSoFar(item, znode.stat) >= maxAttempts) return void reservation.end(await this.#deadLetter(read));
 
     // The servers report a winning claim before the failure of ours, so one retry drops all the losers of a batch.
     const claim = await this.#claim(read, () => !signal.aborted && view.isUnclaimed(item.name));
@@ -157,17 +185,27 @@ export class Consumer<Value> {
 /** Keeps the other loops of this process away from an item. */
 class Reservation {
   onEnd: (() => void) | undefined;
-  /** Ends the reservation, after `skipMs` if given. Only the first call counts: by the second, another loop may have reserved the item. */
-  readonly end: (skipMs?: number) => void;
+  readonly #view: ItemsView;
+  readonly #picked: PickedItem;
+  #hasEnded = false;
 
-  constructor(view: ItemsView, { name }: ItemName, session: Session) {
-    let hasEnded = false;
-    this.end = (skipMs) => {
-      if (hasEnded) return;
-      hasEnded = true;
-      this.onEnd?.();
-      if (skipMs === undefined) view.unreserve(name);
-      else view.skip(name, skipMs, session);
-    };
+  constructor(view: ItemsView, picked: PickedItem) {
+    this.#view = view;
+    this.#picked = picked;
+  }
+
+  /** Ends the reservation, after `skipMs` if given. Only the first call counts: by the second, another loop may have reserved the item. */
+  readonly end = (skipMs?: number): void => {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.onEnd?.();
+    const { item, session } = this.#picked;
+    if (skipMs === undefined) this.#view.unreserve(item.name);
+    else this.#view.skip(item.name, skipMs, session);
+  };
+
+  /** Leaves the item reserved for the gate. */
+  handOver(): void {
+    this.#hasEnded = true;
   }
 }

@@ -71,8 +71,8 @@ export class ItemPicker {
     const { session } = this.#client;
     const next = this.#chooseRun(index, items.length);
     return batched(session).gather(() => {
-      const picked = items.map((item) => this.#read(session, item));
-      this.#ahead = new Map(next.map((item) => [item, this.#read(session, item)]));
+      const picked = items.map((item) => this.#readOnce(session, item));
+      this.#ahead = new Map(next.map((item) => [item, this.#readOnce(session, item)]));
       return picked;
     });
   }
@@ -88,9 +88,12 @@ export class ItemPicker {
     return candidates.slice(start, start + length);
   }
 
-  #read(session: Session, item: ItemName): PickedItem {
+  #readOnce(session: Session, item: ItemName): PickedItem {
     const ahead = this.#ahead.get(item);
-    if (ahead?.session === session) return ahead;
+    return ahead?.session === session ? ahead : this.read(session, item);
+  }
+
+  read(session: Session, item: ItemName): PickedItem {
     const path = joinPath(this.#layout.items, item.name);
     const znode = ignoreNoNode(retryOnConnectionLoss(() => batched(session).get(path)));
     znode.catch(() => {});
