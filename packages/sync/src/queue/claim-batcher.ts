@@ -10,6 +10,8 @@ export interface Step {
   readonly isShared?: boolean;
   /** Called before each send. If it returns false, the step is withdrawn. */
   readonly isWanted?: (() => boolean) | undefined;
+  /** Called if one of its operations fails. If it returns a promise, the batch is sent again afterwards, in the same order. */
+  readonly repair?: ((error: ServerError) => Promise<void> | undefined) | undefined;
   /** The marker's version after the transaction with this step. Undefined unless the step is in flight or applied. */
   markerVersion?: number | undefined;
 }
@@ -118,18 +120,20 @@ export class ClaimBatcher {
         resolve({ zxid, results: results?.slice(end, (end += step.writes.length)) });
     } catch (error) {
       for (const { step } of batch) step.markerVersion = undefined;
-      this.#recover(batch, error, bytes);
+      await this.#recover(batch, error, bytes);
     }
   }
 
   /** Rejects the steps that caused the error, and retries the others. */
-  #recover(batch: Pending[], error: unknown, bytes: number): void {
-    if (batch.length === 1 || this.#concernsAll(error)) {
+  async #recover(batch: Pending[], error: unknown, bytes: number): Promise<void> {
+    const concernsAll = this.#concernsAll(error);
+    if (!concernsAll && error instanceof ServerError && (await this.#isolate(batch, error))) return;
+    if (concernsAll || batch.length === 1) {
       for (const { reject } of batch) reject(error);
     } else if (error instanceof TooLargeError) {
       this.#limit.exceededBy(bytes);
       this.#retry(batch);
-    } else if (!(error instanceof ServerError && this.#rejectFailedStep(batch, error))) {
+    } else {
       this.#retry(...batch.map((pending) => [pending]));
     }
   }
@@ -142,27 +146,33 @@ export class ClaimBatcher {
   }
 
   /** @returns false if the error names no step's operation */
-  #rejectFailedStep(batch: Pending[], error: ServerError): boolean {
+  async #isolate(batch: Pending[], error: ServerError): Promise<boolean> {
     const { serverCode, op, path, cause } = error;
     let index = error.index ?? Number.POSITIVE_INFINITY;
     for (const [at, { step, reject }] of batch.entries()) {
       if (index >= step.writes.length) {
         index -= step.writes.length;
-      } else if (at > 0 && step.isShared === true) {
+        continue;
+      }
+      if (at > 0 && step.isShared === true) {
         // An earlier step may be the cause, and that step has not been applied yet.
         this.#retry(batch.slice(0, at), batch.slice(at));
         return true;
-      } else {
-        reject(errorFromServer(serverCode, { op, path, cause, index }));
-        this.#retry(batch.toSpliced(at, 1));
-        return true;
       }
+      try {
+        await (step.repair?.(error) ?? Promise.reject(errorFromServer(serverCode, { op, path, cause, index })));
+        this.#retry(batch);
+      } catch (failure) {
+        reject(failure);
+        this.#retry(batch.toSpliced(at, 1));
+      }
+      return true;
     }
     return false;
   }
 
   #retry(...batches: Pending[][]): void {
-    this.#retries.unshift(...batches);
+    this.#retries.unshift(...batches.filter(({ length }) => length > 0));
   }
 }
 

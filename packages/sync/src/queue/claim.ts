@@ -20,7 +20,7 @@ import { ignoreNoNode, isConflict, retryOnConnectionLoss } from "@quorate/core/r
 import type { ClaimBatcher, ClaimBatchers, Step } from "./claim-batcher.ts";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
-import type { Committed, Marker } from "./marker.ts";
+import type { Marker } from "./marker.ts";
 import { RecordedWrites, type Writes } from "./recorded-writes.ts";
 
 /** An item in the state in which a consumer read it. */
@@ -188,15 +188,13 @@ export class EphemeralClaim implements Claim {
     // Counting writes the item's data back. That is safe in one step only if no other item can have this name.
     if (counts && item.token !== undefined && (await this.#count(create, isWanted))) return true;
 
-    const created = await this.#commit({
-      writes: create(new RecordedWrites().check(path, znode.stat.version)),
-      isWanted,
-    });
+    const writes = create(new RecordedWrites().check(path, znode.stat.version));
+    const created = await this.#batcher.commit({ writes, isWanted, repair: this.#repair });
     if (created === undefined) return false;
     this.#czxid = created.zxid;
     const stat = await retryOnConnectionLoss(() => session.exists(path));
     if (stat?.czxid !== znode.stat.czxid || stat.cversion !== znode.stat.cversion) return false;
-    if (counts && item.token === undefined) await this.#count((writes) => writes.check(this.#path));
+    if (counts && item.token === undefined) await this.#count((counting) => counting.check(this.#path));
     return true;
   }
 
@@ -208,7 +206,11 @@ export class EphemeralClaim implements Claim {
   async #count(add: (writes: RecordedWrites) => RecordedWrites, isWanted?: Step["isWanted"]): Promise<boolean> {
     const { session, path, znode } = this.#read;
     const { version } = znode.stat;
-    const step: Step = { writes: add(new RecordedWrites().set(path, znode.data, { version })), isWanted };
+    const step: Step = {
+      writes: add(new RecordedWrites().set(path, znode.data, { version })),
+      isWanted,
+      repair: this.#repair,
+    };
     this.#cancelRefundOnClose = beforeClose(session, () => {
       if (step.markerVersion === undefined) return;
       // Later batches change the marker's version, but none is sent before this one's outcome is known.
@@ -218,7 +220,7 @@ export class EphemeralClaim implements Claim {
       refund.commit().catch(() => {});
     });
     try {
-      const committed = await this.#commit(step);
+      const committed = await this.#batcher.commit(step);
       if (committed === undefined) {
         this.#cancelRefundOnClose();
         return false;
@@ -237,17 +239,11 @@ export class EphemeralClaim implements Claim {
     }
   }
 
-  /** Commits, and creates the directory of the claims if it is missing. */
-  async #commit(step: Step): Promise<Committed | undefined> {
-    for (;;) {
-      try {
-        return await this.#batcher.commit(step);
-      } catch (error) {
-        if (!(error instanceof NoNodeError && error.path === this.#path && this.#czxid === undefined)) throw error;
-        await this.#layout.ensure(this.#read.session, this.#layout.claims);
-      }
-    }
-  }
+  /** Creates the directory of the claims if it is missing. */
+  readonly #repair = (error: ServerError): Promise<void> | undefined => {
+    if (!(error instanceof NoNodeError && error.path === this.#path && this.#czxid === undefined)) return undefined;
+    return this.#layout.ensure(this.#read.session, this.#layout.claims);
+  };
 
   /** @returns false if the item or the marker is no longer as the claim left it */
   async #tryRelease(): Promise<boolean> {

@@ -119,7 +119,8 @@ export class Consumer<Value> {
     if (!signal.aborted) picker.recordClaim(claim !== undefined);
     if (claim === undefined) return undefined;
     const taken = await this.#lease(read, claim, reservation.end);
-    if (taken === undefined || !(signal.aborted || taken.signal.aborted)) return taken;
+    // A lost lease ends the reservation. Its signal would tell too, but is expensive to create.
+    if (taken === undefined || !(signal.aborted || reservation.hasEnded)) return taken;
     await taken[Symbol.asyncDispose]();
     return undefined;
   }
@@ -147,7 +148,18 @@ export class Consumer<Value> {
     const decoded = await format.read(read.znode.data);
     const value = (decoded.kind === "value" ? decoded.value : undefined) as Value;
     const { logger } = client;
-    const item = new LeasedItem({ ...settings, read, claim, value, queue: layout.root, logger, requeuer, onEnd });
+    const { maxAttempts, onSuspended } = settings;
+    const item = new LeasedItem({
+      maxAttempts,
+      onSuspended,
+      read,
+      claim,
+      value,
+      queue: layout.root,
+      logger,
+      requeuer,
+      onEnd,
+    });
     if (decoded.kind === "value") return item;
     const issues = decoded.kind === "invalid" ? decoded.issues : [{ message: "is empty", path: [] }];
     logger.warn(`queue ${layout.root}: dead-lettering item ${item.id}, which is invalid`, { issues });
@@ -192,6 +204,10 @@ class Reservation {
   constructor(view: ItemsView, picked: PickedItem) {
     this.#view = view;
     this.#picked = picked;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   /** Ends the reservation, after `skipMs` if given. Only the first call counts: by the second, another loop may have reserved the item. */
