@@ -176,7 +176,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       ...together,
       name: "embedded",
       include: [
-        "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,sync-queue}.test.ts",
+        "test/integration/{config,leader,liveness,lock,registry-availability,registry-discover,registry-register,sync-queue}.test.ts",
         "test/{embedded,permissions,released}/**/*.test.ts",
       ],
       globalSetup: ["test/support/shared-embedded.ts"],

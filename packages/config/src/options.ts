@@ -2,11 +2,10 @@ import { type Acl, InvalidArgumentError } from "@quorate/core";
 import {
   type Codec,
   checkInteger,
-  checkNumber,
   checkOptions,
+  checkSnapshotOptions,
   defineCallOptions,
   defineOptions,
-  invalidArgument,
   type OptionNames,
   validatePath,
 } from "@quorate/core/internal";
@@ -89,25 +88,15 @@ export const treeOptions: OptionNames<OpenOptions<CodecName | Codec> & ValueOpti
   ...valueNames,
 });
 
-const defaultSnapshotAfterMs = 2_000;
-
 const maxKept = 1_000;
-
-/** Node.js timers fire immediately if their delay is longer than this. */
-const maxDelayMs = 2 ** 31 - 1;
 
 /** @throws InvalidArgumentError */
 export function checkOpenOptions(
   path: string,
-  { snapshotFile, snapshotAfterMs = defaultSnapshotAfterMs }: OpenOptions<CodecName | Codec>,
+  options: OpenOptions<CodecName | Codec>,
 ): { readonly snapshotFile: string | undefined; readonly snapshotAfterMs: number } {
   validatePath(path, "open");
-  const context = { op: "open", path };
-  if (snapshotFile !== undefined && (typeof snapshotFile !== "string" || snapshotFile === "")) {
-    throw invalidArgument("snapshotFile", "a non-empty string", snapshotFile, context);
-  }
-  checkNumber("snapshotAfterMs", snapshotAfterMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
-  return { snapshotFile, snapshotAfterMs: Math.min(snapshotAfterMs, maxDelayMs) };
+  return checkSnapshotOptions(options, { op: "open", path });
 }
 
 /** @throws InvalidArgumentError */

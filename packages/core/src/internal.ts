@@ -23,7 +23,8 @@ export { LatestValue, stoppable } from "./async/latest-value.ts";
 export { LinkedQueue } from "./async/linked-queue.ts";
 export { Notifier } from "./async/notifier.ts";
 export { isPromise, type MaybePromise } from "./async/promises.ts";
-export { unknownStat } from "./cache/cached-node.ts";
+export { NodeStore, overwrittenNodes, unknownStat } from "./cache/cached-node.ts";
+export { ChangeStreams, eagerDeletesAbove } from "./cache/znode-cache.ts";
 export { guarded, guardedRandom } from "./diagnostics/logger.ts";
 export { hex, type LeasedResource, traced, type WaitTrace, waitChannel } from "./diagnostics/tracing.ts";
 export { errorFromServer } from "./errors/server-errors.ts";
@@ -74,6 +75,13 @@ export { sharePosition } from "./recipe/own-contenders.ts";
 export { transientRetryDelayMs } from "./recipe/retry.ts";
 export { checkSequence, nextSequence, sequenceLimits } from "./recipe/sequence-counter.ts";
 export { ServerClock } from "./recipe/server-clock.ts";
+export {
+  checkSnapshotOptions,
+  type Snapshot,
+  type SnapshotBinding,
+  type SnapshotNode,
+  SnapshotStore,
+} from "./recipe/snapshot-store.ts";
 export { type InvalidValueDetails, type Present, type Write } from "./recipe/typed-value.ts";
 export { type Position } from "./recipe/wait-queue.ts";
 export { isFresh, isSameWrite, readBase } from "./recipe/write-base.ts";

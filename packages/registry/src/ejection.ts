@@ -58,6 +58,11 @@ export class InstanceStats {
     record.outstanding++;
   }
 
+  /** Records that an instance has passed its turn, without a call. */
+  skipped(path: string): void {
+    this.#of(path).lastPick = ++this.#picks;
+  }
+
   /**
    * Records the end of a call.
    *

@@ -41,12 +41,12 @@ export function changesOf<Payload>(
   return [{ type: "updated", instance: after, before }];
 }
 
-function nodeBeforeOf(change: CacheChange): CachedNode | undefined {
+export function nodeBeforeOf(change: CacheChange): CachedNode | undefined {
   if (change.type === "added") return undefined;
   return change.type === "updated" ? change.before : change.node;
 }
 
-function instanceIn<Payload>(entry: DecodedEntry<Payload>): ServiceInstance<Payload> | undefined {
+export function instanceIn<Payload>(entry: DecodedEntry<Payload>): ServiceInstance<Payload> | undefined {
   return entry.kind === "instance" ? entry.instance : undefined;
 }
 

@@ -24,3 +24,16 @@ export class AmbiguousNameError extends QuorateError {
   static override readonly name: string = "AmbiguousNameError";
   readonly code = "AMBIGUOUS_NAME";
 }
+
+/** The snapshot file could not be read, used or written. This is never fatal: discovery continues without it. */
+export class RegistrySnapshotError extends QuorateError {
+  static override readonly name: string = "RegistrySnapshotError";
+  readonly code = "REGISTRY_SNAPSHOT";
+  /** The file's path, as it was given. */
+  readonly file: string;
+
+  constructor(message: string, details: QuorateErrorDetails & { readonly file: string }) {
+    super(message, details);
+    this.file = details.file;
+  }
+}

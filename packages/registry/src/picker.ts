@@ -4,7 +4,8 @@ import { InstanceStats } from "./ejection.ts";
 import type { InstanceFilter } from "./filter.ts";
 import { cacheKeyOf, matchesFilter } from "./filter.ts";
 import type { ServiceInstance } from "./service-instance.ts";
-import { narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
+import { isSticky, narrowingOf, type PickContext, type Strategy } from "./strategies.ts";
+import type { WarmUp } from "./warm-up.ts";
 
 export interface PickOptions<Payload = unknown> {
   /** A routing key, such as a customer id. The `sticky()` strategy returns the same instance for the same key. */
@@ -24,6 +25,7 @@ export interface Enabled<Payload> {
 export interface PickerOptions<Payload> {
   readonly strategy: Strategy<Payload>;
   readonly records: InstanceStats;
+  readonly warmUp?: WarmUp | undefined;
   readonly random: RandomSource;
   readonly logger: Logger;
 }
@@ -32,6 +34,10 @@ type Instances<Payload> = readonly ServiceInstance<Payload>[];
 
 /** The maximum number of filters whose results are cached. */
 const maxFilters = 100;
+/** The maximum number of choices that one pick rejects because they are warming up. */
+const maxRejections = 200;
+/** A strategy that makes the same choice this many times in a row has no other, as with a hash of the key. */
+const maxRepeats = 32;
 
 /**
  * Picks instances. The strategy gets the same candidate array until something changes, so a pick allocates no array and
@@ -40,6 +46,7 @@ const maxFilters = 100;
 export class Picker<Payload> {
   readonly #options: PickerOptions<Payload>;
   readonly #ownKey: string;
+  readonly #warmUp: WarmUp | undefined;
   /** The last candidate list, with the ejected instances removed. */
   #healthy: {
     readonly of: Instances<Payload>;
@@ -51,11 +58,44 @@ export class Picker<Payload> {
 
   constructor(options: PickerOptions<Payload>) {
     this.#options = options;
+    // Each process has its own warm-up times, so they would disagree on the instance of a key.
+    this.#warmUp = isSticky(options.strategy) ? undefined : options.warmUp;
     this.#ownKey = options.random.uuid();
     this.#healthy = { of: [], without: new Set(), rest: [] };
   }
 
-  pick(enabled: Enabled<Payload>, { key, filter }: PickOptions<Payload>): ServiceInstance<Payload> | undefined {
+  pick(enabled: Enabled<Payload>, options: PickOptions<Payload>): ServiceInstance<Payload> | undefined {
+    const picked =
+      this.#warmUp === undefined ? this.#choose(enabled, options) : this.#chooseWarm(enabled, options, this.#warmUp);
+    if (picked !== undefined) this.#options.records.picked(picked.path);
+    return picked;
+  }
+
+  /** Rejection sampling: accepts a choice with the probability of its share, which scales any strategy's distribution. */
+  #chooseWarm(
+    enabled: Enabled<Payload>,
+    options: PickOptions<Payload>,
+    warmUp: WarmUp,
+  ): ServiceInstance<Payload> | undefined {
+    const { records, random } = this.#options;
+    const now = timers.performance.now();
+    let choice = this.#choose(enabled, options);
+    for (
+      let rejections = 0, repeats = 0;
+      choice !== undefined && rejections < maxRejections && repeats < maxRepeats;
+      rejections++
+    ) {
+      const share = warmUp.share(choice.path, enabled.paths.length, now);
+      if (share === 1 || random.float() < share) break;
+      records.skipped(choice.path);
+      const next = this.#choose(enabled, options) ?? choice;
+      repeats = next === choice ? repeats + 1 : 0;
+      choice = next;
+    }
+    return choice;
+  }
+
+  #choose(enabled: Enabled<Payload>, { key, filter }: PickOptions<Payload>): ServiceInstance<Payload> | undefined {
     const { strategy, records, logger, random } = this.#options;
     const context = this.#context(key);
     const ejected = records.ejected(enabled.paths, timers.performance.now());
@@ -64,9 +104,7 @@ export class Picker<Payload> {
     if (candidates.length === 0 && ejected.size > 0) candidates = this.#matching(enabled.instances, filter, context);
     if (candidates.length === 0) return undefined;
     const any = (): number => Math.floor(random.float() * candidates.length);
-    const picked = candidates[guarded(logger, "the strategy", () => strategy(candidates, context), any)];
-    if (picked !== undefined) records.picked(picked.path);
-    return picked;
+    return candidates[guarded(logger, "the strategy", () => strategy(candidates, context), any)];
   }
 
   #without(instances: Instances<Payload>, ejected: ReadonlySet<string>): Instances<Payload> {

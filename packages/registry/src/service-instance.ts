@@ -52,3 +52,11 @@ export interface ServiceInstance<Payload = unknown> {
   /** The path of its znode. */
   readonly path: string;
 }
+
+/**
+ * Identifies one `register()` call, across the znodes that its sessions create. The time is only compared for equality,
+ * so its clock may be wrong. Undefined if the entry has no registration time.
+ */
+export function registrationKey(instance: ServiceInstance | undefined): string | undefined {
+  return instance?.registrationTimeUTC ? `${instance.registrationTimeUTC} ${instance.id}` : undefined;
+}

@@ -1,6 +1,6 @@
-import type { CacheChange, ChildrenCache } from "@quorate/core";
+import type { CacheChange } from "@quorate/core";
 import { nodeName, onAbort, stoppable } from "@quorate/core/internal";
-import type { SharedCache } from "./shared-caches.ts";
+import type { Children, SharedView } from "./shared-caches.ts";
 
 /** The first event is a `snapshot` of the current names. */
 export type ServiceNamesChange =
@@ -10,12 +10,12 @@ export type ServiceNamesChange =
 
 /** A live list of all service names, returned by `ServiceRegistry.services()`. */
 export class ServiceNames implements AsyncDisposable {
-  readonly #shared: SharedCache;
+  readonly #shared: SharedView;
   readonly #onClose: (names: AsyncDisposable) => void;
   readonly #stop = new AbortController();
 
   /** Use `ServiceRegistry.services()`. */
-  constructor(shared: SharedCache, onClose: (names: AsyncDisposable) => void) {
+  constructor(shared: SharedView, onClose: (names: AsyncDisposable) => void) {
     this.#shared = shared;
     this.#onClose = onClose;
   }
@@ -51,7 +51,7 @@ export class ServiceNames implements AsyncDisposable {
     return this.close();
   }
 
-  get #cache(): ChildrenCache {
+  get #cache(): Children {
     return this.#shared.cache;
   }
 

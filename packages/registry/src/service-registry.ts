@@ -13,10 +13,13 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
+import { type AvailabilityOptions, checkAvailabilityOptions } from "./availability-options.ts";
 import { type EjectionPolicy, resolvedPolicy } from "./ejection.ts";
 import type { PayloadSchema } from "./entry.ts";
-import { EntryDecoder, type InvalidEntry } from "./entry-decoder.ts";
+import { EntryDecoder, type InvalidEntry, instanceIn } from "./entry-decoder.ts";
 import { checkFilter, type InstanceFilter } from "./filter.ts";
+import { LastInstances } from "./last-instances.ts";
+import { openView } from "./open-view.ts";
 import {
   localAddress,
   newInstance,
@@ -29,6 +32,8 @@ import { Service } from "./service.ts";
 import { ServiceNames } from "./service-names.ts";
 import { SharedCaches } from "./shared-caches.ts";
 import { roundRobin, type Strategy } from "./strategies.ts";
+import { namesSnapshot, type SnapshotSettings, ViewSnapshot } from "./view-snapshot.ts";
+import { WarmUp } from "./warm-up.ts";
 
 export interface RegistryOptions<Payload = unknown> {
   /** The parent znode of all services. Default `/services`, as in Spring Cloud. */
@@ -59,7 +64,7 @@ const registryOptions: OptionNames<RegistryOptions> = defineOptions({
 });
 
 /** The options of `discover()`. `signal` and `timeoutMs` apply only to the initial load. */
-export interface DiscoverOptions<Payload = unknown> extends CallOptions {
+export interface DiscoverOptions<Payload = unknown> extends CallOptions, AvailabilityOptions {
   /** The strategy of `pick()`. Default `roundRobin()`. */
   readonly strategy?: Strategy<NoInfer<Payload>> | undefined;
   /** Ignores instances that do not pass this filter. Default: no filter. */
@@ -75,6 +80,10 @@ const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
   filter: true,
   schema: true,
   ejection: true,
+  keepLastMs: true,
+  snapshotFile: true,
+  snapshotAfterMs: true,
+  warmUpMs: true,
   signal: true,
   timeoutMs: true,
 });
@@ -159,7 +168,8 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Discovers a service, and resolves when all its instances have loaded. A service that does not exist yet starts
-   * empty and fills as instances register. While no server is reachable, the call waits.
+   * empty and fills as instances register. While no server is reachable, the call waits, unless it has a usable
+   * `snapshotFile`.
    *
    * @throws InvalidArgumentError; NoAuthError without read permission for the service; TimeoutError; AbortedError;
    *   ClosedError
@@ -180,6 +190,8 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     }
     checkFilter(filter, "discover");
     const policy = ejection === false ? undefined : resolvedPolicy(ejection);
+    const context = { op: "discover", path };
+    const { keepLastMs, warmUpMs, snapshot: settings } = checkAvailabilityOptions(options, context);
     const { logger } = this.#client;
     const entries = new EntryDecoder<Own>({
       schema: this.#schemaOr(options.schema),
@@ -195,7 +207,10 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
         );
       },
     });
-    const shared = await this.#caches.open(path, true, { signal, timeoutMs }, { op: "discover", path });
+    const last = keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)));
+    const snapshot = settings && new ViewSnapshot(settings, "service", path, logger);
+    const open = (inner: CallOptions) => this.#caches.open(path, true, inner, context);
+    const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, context);
     const service = new Service<Own>({
       name,
       path,
@@ -203,6 +218,8 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
       entries,
       strategy,
       ejection: policy,
+      warmUp: warmUpMs === 0 ? undefined : new WarmUp(warmUpMs),
+      snapshot,
       random: this.#random,
       logger,
       onClose: (closed) => this.#open.delete(closed),
@@ -217,12 +234,14 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
    * @throws NoAuthError without read permission for the base path; TimeoutError; AbortedError; ClosedError
    */
   async services(options: CallOptions = {}): Promise<ServiceNames> {
-    const { basePath: path } = this;
-    const shared = await this.#caches.open(path, false, options, {
-      op: "services",
-      path,
-      options: callOptionNames,
-    });
+    const { basePath: path, logger } = this;
+    const context = { op: "services", path };
+    checkOptions(options, callOptionNames, context);
+    const { signal, timeoutMs } = options;
+    const settings = (options as { readonly [namesSnapshot]?: SnapshotSettings })[namesSnapshot];
+    const snapshot = settings && new ViewSnapshot(settings, "names", path, logger);
+    const open = (inner: CallOptions) => this.#caches.open(path, false, inner, context);
+    const shared = await openView({ open, last: undefined, snapshot, logger, signal, timeoutMs }, context);
     const names = new ServiceNames(shared, (closed) => this.#open.delete(closed));
     this.#open.add(names);
     return names;

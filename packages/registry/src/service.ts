@@ -1,4 +1,4 @@
-import { type ChildrenCache, ClosedError, type Logger, type RandomSource } from "@quorate/core";
+import { type CacheChange, type CachedNode, ClosedError, type Logger, type RandomSource } from "@quorate/core";
 import {
   checkInteger,
   checkOptions,
@@ -13,13 +13,15 @@ import {
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import { type CallOutcome, InstanceStats, type ResolvedEjectionPolicy } from "./ejection.ts";
 import type { InvalidEntry, ServiceChange } from "./entry-decoder.ts";
-import { changesOf, EntryDecoder } from "./entry-decoder.ts";
-import { NoInstanceError } from "./errors.ts";
+import { changesOf, EntryDecoder, instanceIn, nodeBeforeOf } from "./entry-decoder.ts";
+import { NoInstanceError, type RegistrySnapshotError } from "./errors.ts";
 import { type Enabled, Picker, type PickOptions, pickOptions } from "./picker.ts";
 import type { ServiceInstance } from "./service-instance.ts";
-import type { SharedCache } from "./shared-caches.ts";
+import type { Children, InstanceSource, SharedView } from "./shared-caches.ts";
 import type { Strategy } from "./strategies.ts";
 import { type ResolveOptions, resolve } from "./uri.ts";
+import type { ViewSnapshot } from "./view-snapshot.ts";
+import type { WarmUp } from "./warm-up.ts";
 
 const waitOptions: OptionNames<CallOptions & { readonly atLeast?: number }> = defineCallOptions({
   atLeast: true,
@@ -30,10 +32,12 @@ const waitOptions: OptionNames<CallOptions & { readonly atLeast?: number }> = de
 export interface ServiceOptions<Payload> {
   readonly name: string;
   readonly path: string;
-  readonly shared: SharedCache;
+  readonly shared: SharedView;
   readonly entries: EntryDecoder<Payload>;
   readonly strategy: Strategy<Payload>;
   readonly ejection: ResolvedEjectionPolicy | undefined;
+  readonly warmUp: WarmUp | undefined;
+  readonly snapshot: ViewSnapshot | undefined;
   readonly random: RandomSource;
   readonly logger: Logger;
   onClose(service: AsyncDisposable): void;
@@ -54,7 +58,7 @@ interface View<Payload> {
 export class Service<Payload = unknown> implements AsyncDisposable {
   readonly name: string;
   readonly #options: ServiceOptions<Payload>;
-  readonly #cache: ChildrenCache;
+  readonly #cache: Children;
   readonly #records: InstanceStats;
   readonly #picker: Picker<Payload>;
   readonly #stop = new AbortController();
@@ -86,10 +90,20 @@ export class Service<Payload = unknown> implements AsyncDisposable {
 
   /**
    * Whether the view may be out of date by more than the changes in flight. True from a disconnect until the view has
-   * been resynchronized, and always after `close()`.
+   * been resynchronized, while `source` is not `"server"`, and always after `close()`.
    */
   get stale(): boolean {
     return this.#stop.signal.aborted || this.#cache.stale;
+  }
+
+  /** Where the instances come from. It is always `"server"` without `keepLastMs` and `snapshotFile`. */
+  get source(): InstanceSource {
+    return this.#cache.source ?? "server";
+  }
+
+  /** The most recent failure to read or write the `snapshotFile`, if there was one. It is also logged. */
+  get snapshotError(): RegistrySnapshotError | undefined {
+    return this.#options.snapshot?.error;
   }
 
   /**
@@ -205,7 +219,8 @@ export class Service<Payload = unknown> implements AsyncDisposable {
   ): Promise<readonly ServiceInstance<Payload>[] | undefined> {
     return new Promise((settle) => {
       const check = (): void => {
-        const { instances } = this.#current.enabled;
+        // Listing the instances on every change would make a wait for thousands of them quadratic.
+        const instances = this.#cache.size < atLeast ? [] : this.#current.enabled.instances;
         const isEnough = instances.length >= atLeast;
         if (!isEnough && this.#end === undefined && signal?.aborted !== true) return;
         this.#waiters.delete(check);
@@ -225,7 +240,9 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     try {
       yield { type: "snapshot", instances: this.instances };
       if (this.#stop.signal.aborted) return;
-      for await (const change of changes) yield* changesOf(change, (node) => entries.of(node));
+      for await (const change of changes) {
+        for (const each of changesOf(change, (node) => entries.of(node))) yield each;
+      }
     } finally {
       removeListener();
     }
@@ -240,6 +257,7 @@ export class Service<Payload = unknown> implements AsyncDisposable {
         entries.of(change.node);
         const isGone = change.type === "updated" && change.before.stat.czxid !== change.node.stat.czxid;
         if (isGone || change.type === "removed") this.#records.forget(change.path);
+        this.#trackWarmUp(change);
         for (const check of this.#waiters) check();
       }
       this.#end = {};
@@ -248,6 +266,15 @@ export class Service<Payload = unknown> implements AsyncDisposable {
       logger.error(`stopped watching ${path}; its cached instances may be out of date`, { error });
     }
     for (const check of this.#waiters) check();
+  }
+
+  #trackWarmUp(change: CacheChange): void {
+    const { warmUp, entries } = this.#options;
+    if (warmUp === undefined) return;
+    const [before, after] = [nodeBeforeOf(change), change.type === "removed" ? undefined : change.node];
+    const isRecreated = before?.stat.czxid !== after?.stat.czxid;
+    const instanceOf = (node: CachedNode | undefined) => node && instanceIn(entries.of(node));
+    warmUp.changed(change.path, instanceOf(before), instanceOf(after), isRecreated, timers.performance.now());
   }
 
   get #current(): View<Payload> {

@@ -1,12 +1,38 @@
 import type { ChildrenCache, Client } from "@quorate/core";
+import { eagerDeletesAbove } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
 
-/** One reference to a shared cache. */
-export interface SharedCache {
-  readonly cache: ChildrenCache;
+/** The reads that a cache and a `FallbackView` have in common. */
+export type Children = Pick<ChildrenCache, "size" | "stale" | "revision" | "get" | "entries" | "changes"> & {
+  children(): readonly string[];
+  readonly source?: InstanceSource;
+};
+
+/**
+ * Where a service's instances come from.
+ *
+ * - `server`: ZooKeeper, as last read.
+ * - `kept`: some or all of them have vanished from ZooKeeper, and are served because of `keepLastMs`.
+ * - `snapshot`: the snapshot file, because no server has responded yet.
+ */
+export type InstanceSource = "server" | "kept" | "snapshot";
+
+/** One reference to a shared cache, or to a view of it. */
+export interface SharedView {
+  readonly cache: Children;
   /** Idempotent. The cache closes when its last reference is released. */
   release(): Promise<void>;
 }
+
+export interface SharedCache extends SharedView {
+  readonly cache: ChildrenCache;
+}
+
+/**
+ * Up to this size, a cache confirms each deletion with a read. An entry that a transaction replaces is then never
+ * missing, which matters if few others can take its calls.
+ */
+const smallCacheSize = 32;
 
 interface CacheRef {
   readonly opening: Promise<ChildrenCache>;
@@ -51,7 +77,8 @@ export class SharedCaches {
   #createRef(path: string, data: boolean): CacheRef {
     const controller = new AbortController();
     const { signal } = controller;
-    const opening = this.#client.cache(path, { mode: "children", data, watchAt: this.#watchAt, signal });
+    const options = { data, watchAt: this.#watchAt, signal, [eagerDeletesAbove]: smallCacheSize };
+    const opening = this.#client.cache(path, { ...options, mode: "children" });
     const ref = { opening, controller, users: 0 };
     this.#refs.set(path, ref);
     // Do not reuse a cache that failed to open, or that ended with the client.

@@ -198,7 +198,7 @@ function usable(weight: number): number {
 /**
  * Picks the same instance for the same key in every process, by rendezvous hashing (Thaler and Ravishankar 1998). When
  * an instance is removed, only its keys move, and keys move to a new instance only if it ranks first for them. A pick
- * without a key uses the discovered service's own key, so all such picks go to one instance.
+ * without a key uses the discovered service's own key, so all such picks go to one instance. It ignores `warmUpMs`.
  */
 export function sticky(): Strategy {
   const rankings = new WeakMap<readonly ServiceInstance[], Ranking>();
@@ -207,10 +207,19 @@ export function sticky(): Strategy {
     if (ranking === undefined) rankings.set(candidates, (ranking = new Ranking(candidates)));
     return ranking;
   };
-  return withNarrowing(
+  const strategy = withNarrowing(
     (candidates, { key, ownKey }) => rankingOf(candidates).first(key ?? ownKey),
     toFirstMatch((candidates, { key, ownKey }) => rankingOf(candidates).all(key ?? ownKey)),
   );
+  stickyStrategies.add(strategy);
+  return strategy;
+}
+
+const stickyStrategies = new WeakSet<Strategy<never>>();
+
+/** Whether `sticky()` returned this strategy. */
+export function isSticky(strategy: Strategy<never>): boolean {
+  return stickyStrategies.has(strategy);
 }
 
 /** The maximum number of keys whose choice is cached. */

@@ -30,6 +30,8 @@ export async function arrivals(servers: string, base: string, count: number): Pr
   const service = await registry.discover(serviceName);
   const changes = service.watch();
   await changes.next();
+  // As for Curator: the compilation and garbage collection that the initial load has caused are not part of the result.
+  await pause(500);
   const path = `${base}/${serviceName}/new`;
   const latenciesUs = new Float64Array(count);
   return await measured(latenciesUs, async () => {

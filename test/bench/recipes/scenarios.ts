@@ -126,7 +126,11 @@ export const scenarios: readonly Scenario[] = [
     command: "arrivals",
     numbers: [50],
     instances: 2000,
-    targets: [{ figure: "p50", library: "curator", ratio: 1 }],
+    targets: [
+      { figure: "rate", library: "curator", ratio: 1 },
+      { figure: "p50", library: "curator", ratio: 1 },
+      { figure: "cpu", library: "curator", ratio: 1 },
+    ],
   },
   {
     name: "200 sessions, one znode set",

@@ -201,6 +201,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
     isEndless: true,
   },
   "docs/recipes/registry.md#typed-payloads": { before: ordersServices(1), shows: /^eu-1\n$/ },
+  "docs/recipes/registry.md#outages-and-lost-data": { before: ordersServices(2), shows: /^2 server false\n$/ },
   "docs/recipes/registry.md#requests-to-services-by-name": {
     before: ordersServices(2),
     shows: /^\{ from: 'the stand-in' \}\n200\n$/,

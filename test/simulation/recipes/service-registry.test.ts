@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { ServiceRegistry } from "@quorate/registry";
 import { connected, quick } from "../support/connected.ts";
+import { destructive, operationsScenario } from "../support/deployment.ts";
 import { leavesBehind } from "../support/left-behind.ts";
 import { pause } from "../support/pause.ts";
 import { scenario } from "../support/scenario.ts";
@@ -44,3 +45,56 @@ scenario("discover() converges to exactly the registered instances, with their l
   await eventually(world, () => assertFound({}));
   await leavesBehind(world, zookeeper);
 });
+
+scenario("discover() converges for a large service whose entries are deleted and recreated", 10, async (world) => {
+  const zookeeper = world.ensemble({ ...quick, version: Math.random() < 0.3 ? "3.5.10" : "3.9.3" });
+  const client = await connected(zookeeper);
+  const pathOf = (id: number): string => `/services/orders/${id}`;
+  const entryOf = (id: number, port: number): string => JSON.stringify({ name: "orders", id: String(id), port });
+  await client.create(pathOf(0), entryOf(0, 1), { parents: true });
+  await Promise.all(Array.from({ length: 39 }, (_, id) => client.create(pathOf(id + 1), entryOf(id + 1, 1))));
+  const orders = await new ServiceRegistry(await connected(zookeeper)).discover("orders");
+  world.process("writer", async () => {
+    await using writer = await connected(zookeeper);
+    for (let port = 2; world.now < storm.until; port++) {
+      const id = port % 4;
+      const [path, entry] = [pathOf(id), entryOf(id, port)];
+      const writes = [() => writer.delete(path), () => writer.create(path, entry), () => writer.set(path, entry)];
+      await Promise.allSettled([0, 1, 2].map(async () => writes[Math.floor(Math.random() * 3)]?.()));
+      await pause(200);
+    }
+  });
+  await throughStorm(world);
+  await world.run("5s");
+  await eventually(world, () => {
+    const nodes = [...(zookeeper.members[0]?.state.tree.nodes ?? [])].filter(([path]) => path.includes("/orders/"));
+    const stored = nodes.map(([path, { data }]) => `${path} ${JSON.parse(Buffer.from(data ?? []).toString()).port}`);
+    assert.deepEqual(orders.instances.map(({ path, port }) => `${path} ${port}`).sort(), stored.sort());
+  });
+});
+
+for (const [faults, kinds] of destructive) {
+  operationsScenario(
+    `keepLastMs and warmUpMs always leave an instance to pick, under ${faults}`,
+    async (deployment) => {
+      const { world } = deployment;
+      for (const id of [...names, "drained"]) {
+        deployment.process(id, async (client) => {
+          await new ServiceRegistry(client).register({ name: "orders", id, address: id, enabled: id !== "drained" });
+          await new Promise(() => {});
+        });
+      }
+      let found = (): unknown => undefined;
+      deployment.process("caller", async (client) => {
+        const orders = await new ServiceRegistry(client).discover("orders", { keepLastMs: 600_000, warmUpMs: 5_000 });
+        found = () => [orders.source, ...orders.instances.map(({ id }) => id).sort()];
+        for (await orders.waitFor(); ; await pause(50)) {
+          assert.ok(names.includes(orders.pick()?.id ?? "none"), "no enabled instance was picked");
+          assert.ok(orders.stale || orders.source === "server", "kept instances are not marked stale");
+        }
+      });
+      await deployment.storm(kinds);
+      await eventually(world, () => assert.deepEqual(found(), ["server", ...names, "drained"]));
+    },
+  );
+}

@@ -7,7 +7,15 @@ import type { Watch, ZnodeEvent } from "../watch/watch.ts";
 import { joinPath, parentPath } from "../znode/path.ts";
 import { type Pollable, RoundRobin } from "./acl-poller.ts";
 import type { CacheReader } from "./cache-reader.ts";
-import { type CachedNode, type CacheScope, depthOf, isSameState, isStored, NodeStore } from "./cached-node.ts";
+import {
+  type CachedNode,
+  type CacheScope,
+  depthOf,
+  isSameState,
+  isStored,
+  NodeStore,
+  overwrittenNodes,
+} from "./cached-node.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** The maximum number of concurrent requests. */
@@ -30,7 +38,7 @@ type Absence = "missing" | "unreadable";
 /**
  * Keeps a store in sync with the server. Events only say which znode to read: the store is updated solely from reads
  * sent after the event, and the reads of one znode run in sequence, so an older state never overwrites a newer one.
- * After a gap, the feed compares the whole scope again.
+ * After a gap, the feed compares the whole scope again. The one exception is `eagerDeletesAbove`.
  *
  * The server sends no events for ACL changes, or for znodes that the client has no read permission for. So the feed
  * also polls stored and unreadable znodes ({@link AclPoller}).
@@ -172,8 +180,18 @@ export class CacheFeed implements Pollable {
 
   #handleEvent({ type, path }: ZnodeEvent): void {
     if (!this.#isStarted) return;
+    const overwritten = type === "dataChanged" ? this.#store.get(path) : undefined;
+    if (overwritten !== undefined) overwrittenNodes.add(overwritten);
     if (type === "resync") this.#resync();
+    else if (type === "deleted" && this.#isSafeToRemove(path)) this.#store.remove(path);
     else if (isStored(this.#scope, path)) this.#work.add("read", path, false);
+  }
+
+  /** A read that is in flight could put the znode back. If it has been recreated, another event follows. */
+  #isSafeToRemove(path: string): boolean {
+    const { eagerDeletesAbove = Number.POSITIVE_INFINITY } = this.#scope;
+    if (this.#store.size <= eagerDeletesAbove || !this.#isComplete || !this.#store.has(path)) return false;
+    return !this.#work.has("read", path) && !this.#work.has("enter", path);
   }
 
   #endError(signal: AbortSignal | undefined): Error {

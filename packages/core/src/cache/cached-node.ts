@@ -18,6 +18,12 @@ export interface CachedNode {
   readonly unreadable?: true | undefined;
 }
 
+/**
+ * The cached states that the server has reported as overwritten. If such a state is the `node` of a removal, the znode
+ * was deleted before its last data could be read.
+ */
+export const overwrittenNodes: WeakSet<CachedNode> = new WeakSet();
+
 const unknown = -1n;
 
 /** The stat of a znode that exists but was never readable. */
@@ -207,6 +213,8 @@ export interface CacheScope {
   readonly unreadable: boolean;
   /** Where the watch is set. Default: the root. */
   readonly watchAt: string | undefined;
+  /** While the store has more znodes than this, a deletion is applied without a read. Default: never. */
+  readonly eagerDeletesAbove?: number;
 }
 
 /** Levels below the root. */

@@ -27,8 +27,16 @@ export interface CacheSettings {
   readonly unreadable: boolean;
   /** Where the watch is set. Default: the root. */
   readonly watchAt: string | undefined;
+  readonly eagerDeletesAbove: number;
   readonly signal: AbortSignal | undefined;
 }
+
+/**
+ * The key of an internal option of `client.cache()`. While the cache has more znodes than its value, a deletion is
+ * applied without the read that otherwise confirms it. Such a cache may show a part of a transaction although it is not
+ * `pending`.
+ */
+export const eagerDeletesAbove: unique symbol = Symbol.for("quorate.cache.eager-deletes-above");
 
 /**
  * An in-memory copy of znodes, so reads need no round trip. A watch keeps it in sync with the server across reconnects
@@ -42,16 +50,15 @@ abstract class ZnodeCache implements AsyncDisposable {
   readonly path: string;
   readonly #store: NodeStore;
   readonly #feed: CacheFeed;
-  readonly #streams = new Set<ChangeStream>();
+  readonly #streams = new ChangeStreams();
   #revision = 0;
-  #end: { readonly error: Error | undefined } | undefined;
 
   protected constructor(reader: CacheReader, scope: Omit<CacheScope, keyof CacheSettings>, settings: CacheSettings) {
     const { signal, ...contents } = settings;
     this.path = scope.root;
     this.#store = new NodeStore((change) => this.#changed(change));
     this.#feed = new CacheFeed(reader, { ...scope, ...contents }, this.#store, signal);
-    void this.#feed.ended.then((error) => this.#ended(error));
+    void this.#feed.ended.then((error) => this.#streams.end(error));
   }
 
   /** Resolves when the initial load is complete. */
@@ -123,11 +130,7 @@ abstract class ZnodeCache implements AsyncDisposable {
    */
   changes(options: ChangesOptions = {}): AsyncIterableIterator<CacheChange, undefined> {
     checkOptions(options, signalOptionNames, { op: "changes", path: this.path });
-    const { signal } = options;
-    const stream = new ChangeStream(signal, (left) => this.#streams.delete(left));
-    if (this.#end !== undefined) stream.end(this.#end.error);
-    else if (signal?.aborted !== true) this.#streams.add(stream);
-    return stream;
+    return this.#streams.open(options.signal);
   }
 
   /** Stops updating the cache. Its contents remain readable. Idempotent. */
@@ -142,10 +145,27 @@ abstract class ZnodeCache implements AsyncDisposable {
 
   #changed(change: CacheChange): void {
     this.#revision++;
+    this.#streams.push(change);
+  }
+}
+
+/** Delivers changes to any number of consumers. */
+export class ChangeStreams {
+  readonly #streams = new Set<ChangeStream>();
+  #end: { readonly error: Error | undefined } | undefined;
+
+  open(signal: AbortSignal | undefined): AsyncIterableIterator<CacheChange, undefined> {
+    const stream = new ChangeStream(signal, (left) => this.#streams.delete(left));
+    if (this.#end !== undefined) stream.end(this.#end.error);
+    else if (signal?.aborted !== true) this.#streams.add(stream);
+    return stream;
+  }
+
+  push(change: CacheChange): void {
     for (const stream of this.#streams) stream.push(change);
   }
 
-  #ended(error: Error | undefined): void {
+  end(error: Error | undefined): void {
     this.#end = { error };
     for (const stream of [...this.#streams]) stream.end(error);
   }
@@ -285,7 +305,8 @@ function makeCache(reader: CacheReader, path: string, options: CacheOptions): No
   const { data: kept = true } = options;
   const data = typeof kept === "function" ? kept : checkedFlag("data", kept, { op: "cache", path });
   const unreadable = checkedFlag("unreadable", options.unreadable ?? false, { op: "cache", path });
-  const settings = { data, unreadable, watchAt, signal };
+  const above = (options as { readonly [eagerDeletesAbove]?: number })[eagerDeletesAbove] ?? Number.POSITIVE_INFINITY;
+  const settings = { data, unreadable, watchAt, eagerDeletesAbove: above, signal };
   switch (mode) {
     case "node":
       return new NodeCache(reader, path, settings);

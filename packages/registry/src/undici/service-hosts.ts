@@ -1,12 +1,16 @@
 import { ClosedError, type Logger, NoAuthError } from "@quorate/core";
 import { invalidArgument } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
+import { type AvailabilityOptions, checkAvailabilityOptions } from "../availability-options.ts";
 import { AmbiguousNameError } from "../errors.ts";
 import type { Service } from "../service.ts";
 import type { ServiceNames } from "../service-names.ts";
 import type { DiscoverOptions, ServiceRegistry } from "../service-registry.ts";
+import { namesSnapshot, type SnapshotSettings } from "../view-snapshot.ts";
 
-export interface HostOptions extends Pick<DiscoverOptions, "strategy" | "filter" | "ejection" | "timeoutMs"> {
+export interface HostOptions
+  extends Pick<DiscoverOptions, "strategy" | "filter" | "ejection" | "timeoutMs">,
+    AvailabilityOptions {
   /** The suffix of host names that refer to services. The part before it is the service's name. Default `.service`. */
   readonly suffix?: string | undefined;
   /**
@@ -28,6 +32,9 @@ export class ServiceHosts {
   readonly #closing = new AbortController();
   readonly #callOptions: CallOptions;
   readonly #suffix: string;
+  readonly #snapshot: SnapshotSettings | undefined;
+  /** The service that each host last referred to. Its instances may be kept after its znode has vanished. */
+  readonly #lastNames = new Map<string, string>();
   readonly #given = new Map<string, string>();
   readonly #views: ServiceViews;
   readonly #warned = new Set<string>();
@@ -43,7 +50,19 @@ export class ServiceHosts {
     const normalized = hostName(`a${suffix}`)?.slice(1);
     if (normalized === undefined) throw invalidArgument("suffix", "a valid end of a host name", suffix, { op });
     this.#suffix = normalized;
-    this.#views = new ServiceViews(registry, { strategy, filter, ejection, ...this.#callOptions });
+    const { keepLastMs, warmUpMs, snapshot } = checkAvailabilityOptions(options, { op });
+    this.#snapshot = snapshot;
+    this.#views = new ServiceViews(registry, (name) => ({
+      strategy,
+      filter,
+      ejection,
+      keepLastMs,
+      warmUpMs,
+      snapshotFile: snapshot && `${snapshot.snapshotFile}.${encodeURIComponent(name)}`,
+      // The list of names has already shown that ZooKeeper is unreachable.
+      snapshotAfterMs: this.#names?.isStale === true ? 0 : snapshot?.snapshotAfterMs,
+      ...this.#callOptions,
+    }));
     for (const [host, name] of Object.entries(names)) {
       const written = hostName(host + this.#suffix);
       if (written === undefined) throw invalidArgument("each key of names", "a valid host name", host, { op });
@@ -81,7 +100,8 @@ export class ServiceHosts {
 
   /** Rejects with the errors of `services()`. The next request retries. */
   #open(): Promise<void> {
-    this.#opening ??= NamesByHost.open(this.#registry, this.#suffix, this.#callOptions).then(
+    const options = { ...this.#callOptions, [namesSnapshot]: this.#snapshot };
+    this.#opening ??= NamesByHost.open(this.#registry, this.#suffix, options).then(
       (names) => {
         this.#names = names;
       },
@@ -94,11 +114,13 @@ export class ServiceHosts {
   }
 
   /**
-   * Chooses among the services with these names. If there are none yet, the host name is used as the service's name.
+   * Chooses among the services with these names. If there are none and never were, the host name is used as the
+   * service's name.
    */
   #among(names: readonly string[], host: string): Service | Promise<Service> {
     const own = host.slice(0, host.length - this.#suffix.length);
-    const [name = own, ...others] = names;
+    const [name = this.#lastNames.get(host) ?? own, ...others] = names;
+    if (names.length === 1) this.#lastNames.set(host, name);
     if (others.length === 0) return this.#views.of(name);
     return Promise.all(names.map(async (each) => this.#views.of(each))).then((services) => this.#chosen(services, own));
   }
@@ -147,6 +169,10 @@ export class NamesByHost {
     const byHost = new NamesByHost(names, suffix);
     if (names !== undefined) await byHost.#watch(names, registry);
     return byHost;
+  }
+
+  get isStale(): boolean {
+    return this.#names?.stale === true;
   }
 
   /** The services that match this host. There are several if their names normalize to the same host name. */
@@ -213,12 +239,12 @@ interface View {
 /** The services that requests go to. Each is discovered at its first request. */
 export class ServiceViews {
   readonly #registry: ServiceRegistry;
-  readonly #options: DiscoverOptions;
+  readonly #optionsOf: (name: string) => DiscoverOptions;
   readonly #views = new Map<string, View>();
 
-  constructor(registry: ServiceRegistry, options: DiscoverOptions) {
+  constructor(registry: ServiceRegistry, optionsOf: (name: string) => DiscoverOptions) {
     this.#registry = registry;
-    this.#options = options;
+    this.#optionsOf = optionsOf;
   }
 
   /**
@@ -244,7 +270,7 @@ export class ServiceViews {
   }
 
   #open(name: string): View {
-    const opening = this.#registry.discover(name, this.#options);
+    const opening = this.#registry.discover(name, this.#optionsOf(name));
     const view: View = { opening, service: undefined };
     this.#views.set(name, view);
     opening.then(

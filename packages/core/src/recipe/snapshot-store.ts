@@ -1,0 +1,253 @@
+import { createHash } from "node:crypto";
+import { mkdir, open, readFile, rename, rm, stat as statOf } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { checkNumber, invalidArgument } from "../arguments/ranges.ts";
+import type { CachedNode } from "../cache/cached-node.ts";
+import type { CallTarget } from "../errors/client-errors.ts";
+import { systemRandom } from "../runtime/random.ts";
+import { wallClockMs } from "../time/clock.ts";
+import { clampDelay } from "../time/timers.ts";
+import { parseJson } from "../value/parse-json.ts";
+import { LimitError } from "../value/text-error.ts";
+
+interface SnapshotOptions {
+  readonly snapshotFile?: string | undefined;
+  readonly snapshotAfterMs?: number | undefined;
+}
+
+/** @throws InvalidArgumentError */
+export function checkSnapshotOptions(
+  { snapshotFile, snapshotAfterMs = 2_000 }: SnapshotOptions,
+  context: Partial<CallTarget>,
+): { readonly snapshotFile: string | undefined; readonly snapshotAfterMs: number } {
+  if (snapshotFile !== undefined && (typeof snapshotFile !== "string" || snapshotFile === "")) {
+    throw invalidArgument("snapshotFile", "a non-empty string", snapshotFile, context);
+  }
+  checkNumber("snapshotAfterMs", snapshotAfterMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
+  return { snapshotFile, snapshotAfterMs: clampDelay(snapshotAfterMs) };
+}
+
+/**
+ * Stores the last valid state on disk, in the background. If states arrive faster than they can be written, only the
+ * latest is written.
+ */
+export class SnapshotStore {
+  readonly #given: string;
+  readonly #file: string;
+  readonly #format: string;
+  readonly #binding: SnapshotBinding;
+  readonly #failed: (message: string, cause: unknown) => void;
+  #next: Snapshot["nodes"] | undefined;
+  #newest: Snapshot["nodes"] | undefined;
+  #writing: Promise<void> | undefined;
+
+  /** @param format the name and version of the recipe's file format */
+  constructor(
+    file: string,
+    format: string,
+    binding: SnapshotBinding,
+    failed: (message: string, cause: unknown) => void,
+  ) {
+    this.#given = file;
+    // The working directory may change.
+    this.#file = resolve(file);
+    this.#format = format;
+    this.#binding = binding;
+    this.#failed = failed;
+  }
+
+  /** Returns undefined if there is no usable snapshot, and reports an unusable one. */
+  async read(): Promise<Snapshot | undefined> {
+    try {
+      const { size } = await statOf(this.#file);
+      const snapshot =
+        size > maxFileBytes
+          ? `it exceeds the size limit of ${maxFileBytes} bytes`
+          : snapshotOf(this.#format, this.#binding, await readFile(this.#file, "utf8"));
+      if (typeof snapshot === "object") return snapshot;
+      this.report(`is ignored: ${snapshot}`);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") this.report("cannot be read", error);
+    }
+    return undefined;
+  }
+
+  save(nodes: Snapshot["nodes"]): void {
+    this.#next = nodes;
+    this.#newest = nodes;
+    this.#writing ??= this.#write();
+  }
+
+  /** Records that the last saved state is still current, which resets its age. */
+  confirm(): void {
+    if (this.#newest !== undefined) this.save(this.#newest);
+  }
+
+  /** Resolves when all pending writes have succeeded or failed. */
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+
+  report(what: string, cause?: unknown): void {
+    this.#failed(`snapshot file ${this.#given} ${what}`, cause);
+  }
+
+  async #write(): Promise<void> {
+    for (let nodes = this.#next; nodes !== undefined; nodes = this.#next) {
+      this.#next = undefined;
+      try {
+        const content = contentOf(this.#format, this.#binding, { savedAtMs: wallClockMs(), nodes });
+        if (content.length <= maxFileBytes) await writeAtomically(this.#file, content);
+        else this.report(`cannot be written: it would exceed the size limit of ${maxFileBytes} bytes`);
+      } catch (error) {
+        this.report("cannot be written", error);
+      }
+    }
+    this.#writing = undefined;
+  }
+}
+
+/** Identifies the view that a snapshot belongs to. Other views ignore the snapshot. */
+export interface SnapshotBinding {
+  readonly kind: string;
+  readonly paths: readonly string[];
+  readonly codec: string;
+}
+
+/** The znodes at one point in time; empty if there were none. */
+export interface Snapshot {
+  readonly savedAtMs: number;
+  readonly nodes: readonly SnapshotNode[];
+}
+
+/** The parts of a znode that a snapshot keeps. */
+export type SnapshotNode = Pick<CachedNode, "path" | "data"> & {
+  readonly stat: Pick<CachedNode["stat"], "czxid" | "mzxid" | "version" | "mtime">;
+};
+
+/** Enough for the largest configuration tree: 32 MiB of data in base64. */
+const maxFileBytes = 48 * 1024 * 1024;
+const maxDecodedBytes = 64 * 1024 * 1024;
+
+/** Why a file is unusable. It never includes the file's content. */
+type Problem = string;
+
+/** Encodes one znode at a time, and keeps the result outside the heap. */
+function contentOf(format: string, binding: SnapshotBinding, { savedAtMs, nodes }: Snapshot): Buffer {
+  // oxlint-disable-next-line no-restricted-globals -- a date for display
+  const head = { format, ...binding, savedAt: new Date(savedAtMs).toISOString(), savedAtMs };
+  const digest = new BodyDigest(head);
+  const lines = nodes.map(({ path, data, stat }, index) => {
+    const node = {
+      path,
+      data: data === null ? null : Buffer.from(data).toString("base64"),
+      czxid: String(stat.czxid),
+      mzxid: String(stat.mzxid),
+      version: stat.version,
+      mtime: String(stat.mtime),
+    };
+    digest.add(node);
+    return Buffer.from(`${index === 0 ? "" : ","}\n${JSON.stringify(node, undefined, 1)}`);
+  });
+  const start = `{"sha256": "${digest.end()}", "body": ${openBody(head)}`;
+  return Buffer.concat([Buffer.from(start), ...lines, Buffer.from("\n]}}\n")]);
+}
+
+/** The JSON of a body up to its first znode. */
+function openBody(head: object): string {
+  return JSON.stringify({ ...head, nodes: [] }).slice(0, -"]}".length);
+}
+
+/** The SHA-256 of `JSON.stringify(body)`, without building that string. */
+class BodyDigest {
+  readonly #hash = createHash("sha256");
+  #separator = "";
+
+  constructor(head: object) {
+    this.#hash.update(openBody(head));
+  }
+
+  add(node: object): void {
+    this.#hash.update(this.#separator).update(JSON.stringify(node));
+    this.#separator = ",";
+  }
+
+  end(): string {
+    return this.#hash.update("]}").digest("hex");
+  }
+}
+
+function snapshotOf(format: string, binding: SnapshotBinding, text: string): Snapshot | Problem {
+  try {
+    // Some editors add a byte order mark.
+    const json = text.replace(/^\uFEFF/, "");
+    const { sha256, body } = parseJson(json, maxDecodedBytes) as { readonly sha256: unknown; readonly body: Body };
+    if (body.format !== format) return "its format is not supported";
+    if (sha256 !== digestOf(body)) return "it is corrupted";
+    const { kind, paths, codec } = body;
+    if (kind !== binding.kind || JSON.stringify(paths) !== JSON.stringify(binding.paths))
+      return "it belongs to another path";
+    if (codec !== binding.codec) return "it was written with another codec";
+    return { savedAtMs: body.savedAtMs, nodes: body.nodes.map(nodeOf) };
+  } catch (error) {
+    return error instanceof LimitError ? `it ${error.message}` : "it is corrupted";
+  }
+}
+
+interface Body extends SnapshotBinding {
+  readonly format: unknown;
+  readonly savedAtMs: number;
+  readonly nodes: readonly {
+    readonly path: string;
+    readonly data: string | null;
+    readonly czxid: string;
+    readonly mzxid: string;
+    readonly version: number;
+    readonly mtime: string;
+  }[];
+}
+
+function nodeOf({ path, data, czxid, mzxid, version, mtime }: Body["nodes"][number]): SnapshotNode {
+  const stat = { czxid: BigInt(czxid), mzxid: BigInt(mzxid), version, mtime: BigInt(mtime) };
+  return { path, data: data === null ? null : Buffer.from(data, "base64"), stat };
+}
+
+function digestOf({ nodes, ...head }: Body): string {
+  const digest = new BodyDigest(head);
+  for (const node of nodes) digest.add(node);
+  return digest.end();
+}
+
+/**
+ * Leaves either the old file or the new one, even if the process or the machine crashes. Only the file's owner can read
+ * it.
+ */
+async function writeAtomically(file: string, content: Buffer): Promise<void> {
+  const directory = dirname(file);
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const temporary = join(directory, `.${basename(file)}.${systemRandom.uuid()}.tmp`);
+  try {
+    await writeSynced(temporary, content);
+    await rename(temporary, file);
+  } catch (error) {
+    await rm(temporary, { force: true });
+    throw error;
+  }
+  await syncDirectory(directory);
+}
+
+async function writeSynced(file: string, content: Buffer): Promise<void> {
+  await using handle = await open(file, "wx", 0o600);
+  await handle.writeFile(content);
+  await handle.sync();
+}
+
+/** Without this, the rename might not survive a power failure. */
+async function syncDirectory(directory: string): Promise<void> {
+  try {
+    await using handle = await open(directory, "r");
+    await handle.sync();
+  } catch {
+    // Some systems do not let programs open a directory.
+  }
+}

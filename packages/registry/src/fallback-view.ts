@@ -1,0 +1,164 @@
+import { type CacheChange, type CachedNode, type ChildrenCache, ClosedError, type Logger } from "@quorate/core";
+import { ChangeStreams, clampDelay, NodeStore, timers } from "@quorate/core/internal";
+import type { LastInstances, Updates } from "./last-instances.ts";
+import type { Children, InstanceSource, SharedCache } from "./shared-caches.ts";
+import type { ViewSnapshot } from "./view-snapshot.ts";
+
+export interface FallbackViewOptions {
+  readonly path: string;
+  readonly last: LastInstances | undefined;
+  readonly snapshot: ViewSnapshot | undefined;
+  readonly logger: Logger;
+}
+
+/** The longest time for which a removal waits for the cache's other pending changes. */
+const maxBatchMs = 250;
+
+/** The children of a znode as a cache has them, with the fallbacks of `snapshotFile` and `keepLastMs`. */
+export class FallbackView implements Children {
+  readonly #options: FallbackViewOptions;
+  readonly #store = new NodeStore((change) => this.#changed(change));
+  readonly #streams = new ChangeStreams();
+  /** The last change of each path that has not been applied yet. */
+  readonly #batch = new Map<string, CacheChange>();
+  #cache: ChildrenCache | undefined;
+  #revision = 0;
+  #isEnded = false;
+  #batchTimer: ReturnType<typeof setTimeout> | undefined;
+  #expiryTimer: ReturnType<typeof setTimeout> | undefined;
+
+  /** @param saved the znodes to serve until a cache is attached */
+  constructor(options: FallbackViewOptions, saved: readonly CachedNode[]) {
+    this.#options = options;
+    for (const node of saved) this.#batch.set(node.path, { type: "added", path: node.path, node });
+    this.#applyBatch();
+  }
+
+  get source(): InstanceSource {
+    if (this.#cache === undefined) return "snapshot";
+    return this.#options.last?.expiresAt === undefined ? "server" : "kept";
+  }
+
+  get stale(): boolean {
+    return this.#isEnded || this.source !== "server" || this.#cache?.stale === true;
+  }
+
+  get size(): number {
+    return this.#store.size;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get(path: string): CachedNode | undefined {
+    return this.#store.get(path);
+  }
+
+  children(): readonly string[] {
+    return this.#store.names(this.#options.path);
+  }
+
+  entries(): IterableIterator<[string, CachedNode]> {
+    return this.#store.entries();
+  }
+
+  changes(options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterableIterator<CacheChange, undefined> {
+    return this.#streams.open(options.signal);
+  }
+
+  /** Follows the cache until it ends or the signal aborts, and then completes the snapshot file. Never rejects. */
+  async follow(opening: SharedCache | Promise<SharedCache>, signal: AbortSignal): Promise<void> {
+    let shared: SharedCache | undefined;
+    let failure: Error | undefined;
+    try {
+      shared = "cache" in opening ? opening : await opening;
+      const changes = shared.cache.changes({ signal });
+      this.#attach(shared.cache);
+      for await (const change of changes) this.#enqueue(change, shared.cache);
+    } catch (error) {
+      if (!signal.aborted && !(error instanceof ClosedError)) failure = error as Error;
+    }
+    this.#applyBatch();
+    this.#isEnded = true;
+    timers.clearTimeout(this.#expiryTimer);
+    this.#streams.end(failure);
+    await Promise.all([shared?.release(), this.#options.snapshot?.close()]);
+  }
+
+  #attach(cache: ChildrenCache): void {
+    this.#cache = cache;
+    for (const [path, node] of this.#store.entries()) this.#batch.set(path, { type: "removed", path, node });
+    for (const [path, node] of cache.entries()) this.#batch.set(path, { type: "added", path, node });
+    this.#applyBatch();
+    this.#save();
+  }
+
+  /** Applies the removals of one resync or transaction together, so that the view does not shrink before it is kept. */
+  #enqueue(change: CacheChange, cache: ChildrenCache): void {
+    this.#batch.set(change.path, change);
+    if (this.#batchTimer !== undefined) return;
+    const mayBeLoss = change.type === "removed" || cache.stale;
+    if (this.#options.last === undefined || !mayBeLoss) return this.#applyBatch();
+    const timer = timers.setTimeout(() => this.#applyBatch(), maxBatchMs);
+    this.#batchTimer = timer;
+    void cache.settled().then(() => this.#batchTimer === timer && this.#applyBatch());
+  }
+
+  #applyBatch(): void {
+    timers.clearTimeout(this.#batchTimer);
+    this.#batchTimer = undefined;
+    const changes = [...this.#batch.values()];
+    this.#batch.clear();
+    this.#update(
+      (last, now) => last.apply(changes, now),
+      changes.map(({ type, path, node }) => [path, type === "removed" ? undefined : node]),
+    );
+  }
+
+  /** @param direct the updates that apply without `keepLastMs` */
+  #update(
+    compute: (last: LastInstances, now: number) => Updates,
+    direct: readonly (readonly [string, CachedNode | undefined])[] = [],
+  ): void {
+    const { last } = this.#options;
+    const expiresAt = last?.expiresAt;
+    for (const [path, node] of last === undefined ? direct : compute(last, timers.performance.now())) {
+      if (node === undefined) this.#store.remove(path);
+      else this.#store.put(node, true);
+    }
+    if (last === undefined || last.expiresAt === expiresAt) return;
+    this.#scheduleExpiry(last);
+    if (expiresAt !== undefined) return;
+    const { logger, path } = this.#options;
+    logger.warn(`all instances of ${path} have vanished; serving the last known ones until keepLastMs has passed`);
+  }
+
+  #scheduleExpiry({ expiresAt }: LastInstances): void {
+    timers.clearTimeout(this.#expiryTimer);
+    if (expiresAt === undefined) return;
+    const delayMs = clampDelay(Math.ceil(expiresAt - timers.performance.now()));
+    this.#expiryTimer = timers.setTimeout(() => this.#expire(), delayMs);
+  }
+
+  #expire(): void {
+    const { last, logger, path } = this.#options;
+    const { size } = this;
+    this.#update((kept, now) => kept.expire(now));
+    // A timer may fire a little early.
+    if (last !== undefined) this.#scheduleExpiry(last);
+    const dropped = size - this.size;
+    if (dropped > 0)
+      logger.warn(`keepLastMs has passed; dropping the instances of ${path} that did not return`, { dropped });
+  }
+
+  #changed(change: CacheChange): void {
+    this.#revision++;
+    this.#streams.push(change);
+    if (this.#cache !== undefined) this.#save();
+  }
+
+  #save(): void {
+    this.#options.snapshot?.changed(this.#store);
+  }
+}

@@ -1,0 +1,73 @@
+import type { CachedNode, Logger } from "@quorate/core";
+import { type NodeStore, SnapshotStore, timers, unknownStat, wallClockMs } from "@quorate/core/internal";
+import { RegistrySnapshotError } from "./errors.ts";
+
+export interface SnapshotSettings {
+  readonly snapshotFile: string;
+  readonly snapshotAfterMs: number;
+}
+
+/** The key of an internal option of `services()`: the {@link SnapshotSettings} of the dispatcher's list of names. */
+export const namesSnapshot: unique symbol = Symbol.for("quorate.registry.names-snapshot");
+
+const minIntervalMs = 1_000;
+/** A write encodes every znode. An interval that grows with their number bounds its share of the CPU time. */
+const intervalPerZnodeMs = 1;
+
+/** The snapshot file of a view. However often the view changes, the file is written at a bounded rate. */
+export class ViewSnapshot {
+  readonly afterMs: number;
+  /** The most recent failure to read or write the file. */
+  error: RegistrySnapshotError | undefined;
+  readonly #file: SnapshotStore;
+  /** Set while the view has changes that the file lacks. */
+  #unsaved: NodeStore | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(settings: SnapshotSettings, kind: "service" | "names", path: string, logger: Logger) {
+    const { snapshotFile: file, snapshotAfterMs } = settings;
+    this.afterMs = snapshotAfterMs;
+    const binding = { kind, paths: [path], codec: "json" };
+    this.#file = new SnapshotStore(file, "quorate-registry-snapshot/1", binding, (message, cause) => {
+      // A full disk fails every write.
+      const isRepeated = this.error?.message === message;
+      this.error = new RegistrySnapshotError(message, { file, path, cause });
+      if (!isRepeated) logger.warn(message, { error: this.error });
+    });
+  }
+
+  /** Returns undefined if there is no usable file. */
+  async read(): Promise<{ readonly nodes: readonly CachedNode[]; readonly ageMs: number } | undefined> {
+    const snapshot = await this.#file.read();
+    if (snapshot === undefined) return undefined;
+    const nodes = snapshot.nodes.map((node) => ({ ...node, stat: { ...unknownStat, ...node.stat } }));
+    return { nodes, ageMs: Math.max(0, wallClockMs() - snapshot.savedAtMs) };
+  }
+
+  /** Schedules a write of whatever the store holds by then. */
+  changed(store: NodeStore): void {
+    this.#unsaved = store;
+    if (this.#timer === undefined) this.#saveAfter(0);
+  }
+
+  /** Writes the unsaved changes, and resolves when all writes have succeeded or failed. */
+  async close(): Promise<void> {
+    timers.clearTimeout(this.#timer);
+    this.#save();
+    await this.#file.settled();
+  }
+
+  #saveAfter(delayMs: number): void {
+    this.#timer = timers.setTimeout(() => {
+      this.#timer = undefined;
+      if (this.#unsaved === undefined) return;
+      this.#saveAfter(Math.max(minIntervalMs, this.#unsaved.size * intervalPerZnodeMs));
+      this.#save();
+    }, delayMs);
+  }
+
+  #save(): void {
+    if (this.#unsaved !== undefined) this.#file.save(Array.from(this.#unsaved.entries(), ([, node]) => node));
+    this.#unsaved = undefined;
+  }
+}
