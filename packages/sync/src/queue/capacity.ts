@@ -59,8 +59,12 @@ export class Capacity {
     }
   }
 
-  /** Waits until this many items fit. Keeps its position in the wait queue until `leave()`. */
-  async wait(session: Session, wanted: number, signal: AbortSignal): Promise<void> {
+  /**
+   * Waits until this many items fit. Keeps its position in the wait queue until `leave()`.
+   *
+   * @param onStillFull called at the head of the wait queue, and then after each change that leaves too little capacity
+   */
+  async wait(session: Session, wanted: number, signal: AbortSignal, onStillFull: () => void): Promise<void> {
     signal.throwIfAborted();
     session.signal.throwIfAborted();
     const end = new AbortController();
@@ -71,8 +75,10 @@ export class Capacity {
       try {
         await watch.ready.catch(() => {});
         if (await this.#fits(session, wanted)) return;
+        onStillFull();
         for await (const _ of watch) {
           if (await this.#fits(session, wanted)) return;
+          onStillFull();
         }
       } finally {
         await watch.close();

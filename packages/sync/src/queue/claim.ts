@@ -29,6 +29,8 @@ export interface ReadItem {
   readonly item: ItemName;
   readonly path: string;
   readonly znode: Znode;
+  /** The `key` of the item's put, if any. */
+  readonly key?: string | undefined;
 }
 
 /** One consumer's exclusive right to an item. */
@@ -43,6 +45,8 @@ export interface Claim {
   onExpired?: (() => void) | undefined;
   /** Records that a caller has received the item: from now on the attempt counts. */
   deliver(): void;
+  /** Undoes `deliver()`: `release()` then does not count the attempt, if the servers allow that. */
+  refund(): void;
   /**
    * Deletes the item and ends the claim, in one transaction with the operations that `add` adds.
    *
@@ -149,6 +153,10 @@ export class EphemeralClaim implements Claim {
   deliver(): void {
     this.#isDelivered = true;
     this.#cancelRefundOnClose();
+  }
+
+  refund(): void {
+    this.#isDelivered = false;
   }
 
   async complete(add: (writes: Writes) => unknown): Promise<Completion> {

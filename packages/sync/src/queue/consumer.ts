@@ -7,6 +7,7 @@ import { isQuotaExceeded } from "./errors.ts";
 import { attemptsSoFar, type ItemName } from "./item-name.ts";
 import type { ItemPicker, PickedItem } from "./item-picker.ts";
 import type { ItemsView } from "./items-view.ts";
+import { keyRecordPath, readKey } from "./keys.ts";
 import type { Layout } from "./layout.ts";
 import { encodeClaim } from "./listed-item.ts";
 import type { QueueSettings } from "./options.ts";
@@ -103,7 +104,8 @@ export class Consumer<Value> {
     const { session, item, path } = picked;
     const znode = await picked.znode;
     if (znode === undefined || !view.isUnclaimed(item.name)) return undefined;
-    const read = { session, item, path, znode };
+    const record = keyRecordPath(this.#parts.layout, item);
+    const read = { session, item, path, znode, key: record && (await readKey(session, record)) };
     const waitMs = await renewals.waitMs(read);
     signal.throwIfAborted();
     if (waitMs > 0) return void reservation.end(waitMs);
@@ -163,7 +165,7 @@ export class Consumer<Value> {
     if (decoded.kind === "value") return item;
     const issues = decoded.kind === "invalid" ? decoded.issues : [{ message: "is empty", path: [] }];
     logger.warn(`queue ${layout.root}: dead-lettering item ${item.id}, which is invalid`, { issues });
-    await LeasedItem.deadLetterInvalid(item);
+    await LeasedItem.deadLetterInvalid(item, issues);
     return undefined;
   }
 
@@ -179,7 +181,8 @@ export class Consumer<Value> {
     const attempts = attemptsSoFar(read.item, read.znode.stat);
     try {
       if (!(await claim.acquire(false))) return undefined;
-      const { kind } = await requeuer.move(read, claim, { directory: "failed", attempts });
+      const reason = `not acked after ${attempts} of ${settings.maxAttempts} attempts; its last consumer may have died or lost its session`;
+      const { kind } = await requeuer.move(read, claim, { directory: "failed", attempts, reason });
       const { maxAttempts } = settings;
       if (kind === "applied")
         client.logger.warn(`${logPrefix} is dead-lettered after ${attempts} attempts`, { maxAttempts });

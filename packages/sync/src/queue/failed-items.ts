@@ -1,4 +1,11 @@
-import { type Client, type Stat } from "@quorate/core";
+import {
+  type Client,
+  ConnectionLossError,
+  NoNodeError,
+  SessionExpiredError,
+  type Stat,
+  TooLargeError,
+} from "@quorate/core";
 import {
   callOptionNames,
   ErrorCode,
@@ -6,16 +13,28 @@ import {
   type Format,
   invalidArgument,
   joinPath,
+  quorumRead,
 } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, withDeadline } from "@quorate/core/recipe";
-import { compareItems, type ItemName, itemId, parseItemId, parseItemName } from "./item-name.ts";
+import { detailsPath, readDetails } from "./details.ts";
+import { compareItems, type ItemName, itemId, parseItemId, parseItemName, recordToken } from "./item-name.ts";
 import type { Layout } from "./layout.ts";
 import { readItems, type SeenItem } from "./listed-item.ts";
 import { type ListOptions, listOptions, resolveLimit } from "./options.ts";
 import type { Producer, PutRequest } from "./producer.ts";
+import type { Sweeper } from "./sweeper.ts";
 
 /** A dead-lettered item. */
-export type FailedItem<Value> = SeenItem<Value>;
+export interface FailedItem<Value> extends SeenItem<Value> {
+  /**
+   * Why the item was dead-lettered. Undefined if `deadLetter()` had no `reason`, an earlier release dead-lettered the
+   * item, or the servers had no space for the reason.
+   */
+  readonly reason?: string | undefined;
+}
+
+/** The number of items that `retryAll()` and `deleteAll()` handle together. Each may have 1 MB of data. */
+const batchItems = 32;
 
 /** A queue's dead letters: items that exceeded `maxAttempts`, were invalid, or were dead-lettered by a consumer. */
 export class FailedItems<Value> {
@@ -23,12 +42,14 @@ export class FailedItems<Value> {
   readonly #layout: Layout;
   readonly #format: Format<Value>;
   readonly #producer: Producer;
+  readonly #sweeper: Sweeper;
 
-  constructor(client: Client, layout: Layout, format: Format<Value>, producer: Producer) {
+  constructor(client: Client, layout: Layout, format: Format<Value>, producer: Producer, sweeper: Sweeper) {
     this.#client = client;
     this.#layout = layout;
     this.#format = format;
     this.#producer = producer;
+    this.#sweeper = sweeper;
   }
 
   /**
@@ -40,18 +61,22 @@ export class FailedItems<Value> {
     const path = this.#layout.failed;
     const limit = resolveLimit(options, { op: "list", path });
     return withDeadline(options, { op: "list", path, options: listOptions }, async (callOptions) => {
-      const names = (await this.#names(callOptions)).map(parseItemName).filter((name) => name !== undefined);
-      const items = names.sort(compareItems).slice(0, limit);
-      const read = await readItems(this.#client, path, items, this.#format, callOptions);
-      return read.filter((item) => item !== undefined);
+      const items = (await this.#items(callOptions)).slice(0, limit);
+      // The records are read first: a dead letter that exists afterwards still had its record.
+      const [details, read] = await Promise.all([
+        Promise.all(items.map((item) => readDetails(this.#client, detailsPath(this.#layout, item), callOptions))),
+        readItems(this.#client, path, items, this.#format, callOptions),
+      ]);
+      return read.flatMap((item, index) => (item ? { ...item, ...details[index] } : []));
     });
   }
 
   /**
    * Moves an item back into the queue, after the other items of its priority, and resets its attempts. Does not wait
-   * for capacity.
+   * for capacity. The item takes its key again.
    *
-   * @throws NoNodeError if there is no such dead-lettered item; the errors of `queue.put()`
+   * @throws NoNodeError if there is no such dead-lettered item; NodeExistsError if another item has its key, in which
+   *   case it stays a dead letter; the errors of `queue.put()`
    */
   retry(id: string, options: CallOptions = {}): Promise<void> {
     return this.#retry("retry", id, options);
@@ -62,17 +87,20 @@ export class FailedItems<Value> {
     return this.#retry("putBack", id, options);
   }
 
-  async #retry(op: string, id: string, callOptions: CallOptions): Promise<void> {
-    const item = this.#parseId(id, op);
-    const path = joinPath(this.#layout.failed, item.name);
-    let request: PutRequest | undefined;
-    const outcome = (): "unknown" | "not-applied" => (request?.isSent === true ? "unknown" : "not-applied");
-    await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
-      const { data, stat } = await this.#client.get(path, inner);
-      if (!identifies(id, item, stat)) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
-      const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
-      request = { items, replaces: { path, version: stat.version }, isSent: false };
-      await this.#producer.put(request, inner.signal);
+  /**
+   * Retries every item that is dead-lettered when the call begins, in order, and resolves with the number that this
+   * call moved. An item whose key is taken stays a dead letter. After an error, some items may have been moved, each
+   * atomically: call it again.
+   *
+   * @throws the errors of `queue.put()`
+   */
+  retryAll(options: CallOptions = {}): Promise<number> {
+    return this.#forAll("retryAll", options, async (items, inner) => {
+      const requests = await Promise.all(items.map((item) => ignoreNoNode(this.#readForRetry(item.name, item, inner))));
+      const moved = await Promise.all(
+        requests.map(async (request) => request && (await ignoreNoNode(this.#producer.put(request, inner.signal)))),
+      );
+      return moved.filter(Boolean).length;
     });
   }
 
@@ -83,13 +111,102 @@ export class FailedItems<Value> {
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
     const item = this.#parseId(id, "delete");
-    const path = joinPath(this.#layout.failed, item.name);
+    const path = this.#pathOf(item);
     await withDeadline(options, { op: "delete", path, options: callOptionNames }, async (inner) => {
+      if (id === item.name && recordToken(item) !== undefined) return void (await this.#deleteBatch([item], inner));
       const stat = await this.#client.exists(path, inner);
       // A lagging server may not have the item yet. Passing a version lets the client retry the deletion.
       const isOther = stat === undefined ? id !== item.name : !identifies(id, item, stat);
       if (!isOther) await ignoreNoNode(this.#client.delete(path, { ...inner, version: stat?.version ?? 0 }));
     });
+  }
+
+  /**
+   * Permanently deletes every item that is dead-lettered when the call begins, and resolves with the number that this
+   * call deleted. After a lost response, that number may include items that another client removed at the same time.
+   * After an error, some items may have been deleted: call it again.
+   *
+   * @throws a ServerError such as NoAuthError; ClosedError; TimeoutError, AbortedError
+   */
+  deleteAll(options: CallOptions = {}): Promise<number> {
+    return this.#forAll("deleteAll", options, (items, inner) => this.#deleteBatch(items, inner));
+  }
+
+  async #retry(op: string, id: string, callOptions: CallOptions): Promise<void> {
+    const item = this.#parseId(id, op);
+    const path = this.#pathOf(item);
+    let request: PutRequest | undefined;
+    const outcome = (): "unknown" | "not-applied" => (request?.isSent === true ? "unknown" : "not-applied");
+    await withDeadline(callOptions, { op, path, options: callOptionNames, outcome }, async (inner) => {
+      request = await this.#readForRetry(id, item, inner);
+      if (request === undefined) throw errorFromServer(ErrorCode.NO_NODE, { op, path });
+      if (await this.#producer.put(request, inner.signal)) return;
+      const reason = "the queue has another item with the same key, so this one stays a dead letter";
+      throw errorFromServer(ErrorCode.NODE_EXISTS, { op, path, reason });
+    });
+  }
+
+  /** @returns undefined if the id refers to an earlier znode with this name */
+  async #readForRetry(id: string, item: ItemName, callOptions: CallOptions): Promise<PutRequest | undefined> {
+    const path = this.#pathOf(item);
+    const record = detailsPath(this.#layout, item);
+    // In this order, a lagging server cannot return the item without its record.
+    const { data, stat } = await this.#client.get(path, callOptions);
+    const details = await readDetails(this.#client, record, callOptions);
+    if (!identifies(id, item, stat)) return undefined;
+    const items = [{ priority: item.priority, delayMs: 0, data: data ?? new Uint8Array() }];
+    const replaces = { path, version: stat.version, record: details && record };
+    return { items, key: details?.key, replaces, isSent: false };
+  }
+
+  /** Lists the dead letters once, so that items that fail again cannot keep the call running. Returns the sum of the counts. */
+  #forAll(
+    op: string,
+    options: CallOptions,
+    handle: (items: readonly ItemName[], callOptions: CallOptions) => Promise<number>,
+  ): Promise<number> {
+    const client = this.#client;
+    const path = this.#layout.failed;
+    let outcome: "unknown" | "not-applied" = "not-applied";
+    return withDeadline(options, { op, path, options: callOptionNames, outcome: () => outcome }, async (inner) => {
+      const items = await quorumRead(client, path, inner, () => this.#items(inner));
+      let count = 0;
+      for (let start = 0; start < items.length; start += batchItems) {
+        outcome = "unknown";
+        count += await handle(items.slice(start, start + batchItems), inner);
+      }
+      await this.#sweeper.sweep(client.session, "details");
+      return count;
+    });
+  }
+
+  /** Deletes the items in one transaction, or else one by one. Returns the number of items that it deleted. */
+  async #deleteBatch(items: readonly ItemName[], callOptions: CallOptions, hasRecords = true): Promise<number> {
+    const client = this.#client;
+    const paths = items.map((item) => this.#pathOf(item));
+    const records = hasRecords ? items.flatMap((item) => detailsPath(this.#layout, item) ?? []) : [];
+    const transaction = client.transaction();
+    for (const path of [...paths, ...records]) transaction.delete(path);
+    try {
+      await transaction.commit(callOptions);
+      return items.length;
+    } catch (error) {
+      if (error instanceof ConnectionLossError || error instanceof SessionExpiredError) {
+        if (client.state === "closed") throw error;
+        const stats = await quorumRead(client, this.#layout.failed, callOptions, () =>
+          Promise.all(paths.map((path) => client.exists(path, callOptions))),
+        );
+        if (stats.every((stat) => stat === undefined)) return error.outcome === "unknown" ? items.length : 0;
+      } else if (error instanceof NoNodeError && items.length === 1) {
+        return error.path === paths[0] || !hasRecords ? 0 : await this.#deleteBatch(items, callOptions, false);
+      } else if (!(error instanceof NoNodeError || (error instanceof TooLargeError && items.length > 1))) throw error;
+    }
+    const counts = await Promise.all(items.map((item) => this.#deleteBatch([item], callOptions)));
+    return counts.filter(Boolean).length;
+  }
+
+  #pathOf({ name }: ItemName): string {
+    return joinPath(this.#layout.failed, name);
   }
 
   #parseId(id: string, op: string): ItemName {
@@ -98,8 +215,9 @@ export class FailedItems<Value> {
     throw invalidArgument("id", "the id of a queue item", id, { op, path: this.#layout.failed });
   }
 
-  async #names(callOptions: CallOptions): Promise<readonly string[]> {
-    return (await ignoreNoNode(this.#client.children(this.#layout.failed, callOptions))) ?? [];
+  async #items(callOptions: CallOptions): Promise<ItemName[]> {
+    const names = (await ignoreNoNode(this.#client.children(this.#layout.failed, callOptions))) ?? [];
+    return names.flatMap((name) => parseItemName(name) ?? []).sort(compareItems);
   }
 }
 

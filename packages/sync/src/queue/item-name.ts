@@ -41,6 +41,19 @@ export interface NewItem {
   readonly priority: number;
   readonly dueMs?: number | undefined;
   readonly attempts?: number | undefined;
+  /** Default: a new token without a record. */
+  readonly token?: string | undefined;
+}
+
+/** Ends the token of an item that has a record. The random digits are hexadecimal, so no other token ends with it. */
+const recordSuffix = "x";
+
+/**
+ * The token, if the item has a record: a znode in another directory with the item's key or reason. Earlier releases
+ * could neither decode an item with these in its data, nor delete an item with a child.
+ */
+export function recordToken({ token }: ItemName): string | undefined {
+  return token?.endsWith(recordSuffix) === true ? token : undefined;
 }
 
 /** Generates item names that never repeat. */
@@ -52,13 +65,21 @@ export class ItemNamer {
    *
    * @param directory the stat of the item's directory; undefined if the session has no read permission for it
    */
-  prefix({ priority, dueMs, attempts = 0 }: NewItem, directory: Stat | undefined): string {
-    // The time only orders items whose sequence numbers are equal. The random digits make the token unique.
-    this.#lastMs = Math.max(this.#lastMs + 1, Math.floor(wallClockMs()));
-    const token = this.#lastMs.toString(36).padStart(8, "0") + systemRandom.uuid().slice(-10);
+  prefix({ priority, dueMs, attempts = 0, token = this.#token() }: NewItem, directory: Stat | undefined): string {
     const generation = Math.max(0, Number(directory?.ctime ?? 0)).toString(36);
     const due = dueMs === undefined ? "" : `t${dueMs}-`;
     return `q${priority}-${due}${attempts === 0 ? "" : `a${attempts}-`}g${generation}-${token}-`;
+  }
+
+  /** A new token for an item with a record. */
+  recordToken(): string {
+    return this.#token() + recordSuffix;
+  }
+
+  #token(): string {
+    // The time only orders items whose sequence numbers are equal. The random digits make the token unique.
+    this.#lastMs = Math.max(this.#lastMs + 1, Math.floor(wallClockMs()));
+    return this.#lastMs.toString(36).padStart(8, "0") + systemRandom.uuid().slice(-10);
   }
 }
 

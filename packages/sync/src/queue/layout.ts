@@ -11,6 +11,10 @@ export class Layout {
   readonly claims: string;
   /** The directory of dead-lettered items. */
   readonly failed: string;
+  /** The reasons and keys of dead letters, each under its item's token. */
+  readonly details: string;
+  /** The keys that are taken, and the records of their items: see `keys.ts`. */
+  readonly keys: string;
   /** The wait queue of producers that are blocked by `maxItems`. */
   readonly waiting: string;
   /** The directory of the markers of producers with `maxItems`. Its version counts their transactions. */
@@ -24,6 +28,8 @@ export class Layout {
     this.items = joinPath(root, "items");
     this.claims = joinPath(root, "claims");
     this.failed = joinPath(root, "failed");
+    this.details = joinPath(root, "details");
+    this.keys = joinPath(root, "keys");
     this.waiting = joinPath(root, "waiting");
     this.capacity = joinPath(root, "capacity");
   }

@@ -2,13 +2,17 @@ import { type Client, TooLargeError } from "@quorate/core";
 import { DecodedSize, type Format, joinPath } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
 import { claimPath } from "./claim.ts";
+import { readDetails } from "./details.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId, parseItemName } from "./item-name.ts";
+import { keyRecordPath } from "./keys.ts";
 import type { Layout } from "./layout.ts";
 import type { QueueStats } from "./options.ts";
 
 /** An item that was read without being claimed. */
 export interface SeenItem<Value> {
   readonly id: string;
+  /** The `key` with which the item was put, if any. */
+  readonly key?: string | undefined;
   readonly priority: number;
   /** The number of deliveries so far. */
   readonly attempts: number;
@@ -110,7 +114,8 @@ export async function listItems<Value>(
   const rank = ({ name, dueMs = 0 }: ItemName): number => (claimed.has(name) ? -1 : dueMs);
   const items = names.map(parseItemName).filter((item) => item !== undefined);
   const first = items.sort((a, b) => rank(a) - rank(b) || compareItems(a, b)).slice(0, limit);
-  const [seen, holders] = await Promise.all([
+  const [records, seen, holders] = await Promise.all([
+    Promise.all(first.map((item) => readDetails(client, keyRecordPath(layout, item), callOptions))),
     readItems(client, layout.items, first, format, callOptions),
     Promise.all(
       first.map(async (item) =>
@@ -118,7 +123,9 @@ export async function listItems<Value>(
       ),
     ),
   ]);
-  return seen.flatMap((item, index) => (item ? { ...item, dueMs: first[index]?.dueMs, holder: holders[index] } : []));
+  return seen.flatMap((item, index) =>
+    item ? { ...item, ...records[index], dueMs: first[index]?.dueMs, holder: holders[index] } : [],
+  );
 }
 
 export async function readStats(client: Client, layout: Layout, callOptions: CallOptions): Promise<QueueStats> {

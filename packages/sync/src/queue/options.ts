@@ -60,9 +60,21 @@ export interface PutOptions extends CallOptions {
   readonly priority?: number | undefined;
   /** The delay before the earliest delivery, in milliseconds on the server clock. At most ten years. Default 0. */
   readonly delayMs?: number | undefined;
+  /**
+   * While an item with this key is waiting, delayed or claimed, the put adds nothing and resolves with
+   * `{ added: false }`. Any string with a `length` of at most 4,096. `putMany()` rejects this option.
+   */
+  readonly key?: string | undefined;
+}
+
+/** The result of a put with a `key`. */
+export interface PutResult {
+  /** False if the queue already had an item with the key. That item is unchanged. */
+  readonly added: boolean;
 }
 
 export const putOptions: OptionNames<PutOptions> = defineCallOptions({
+  key: true,
   priority: true,
   delayMs: true,
   signal: true,

@@ -8,15 +8,16 @@ import {
   type SuspendedPolicy,
 } from "@quorate/core";
 import {
-  callOptionNames,
   checkOptions,
   defineCallOptions,
   defineOptions,
+  invalidArgument,
   NodeLease,
   type OptionNames,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { Claim, Completion, ReadItem } from "./claim.ts";
+import { checkReason } from "./details.ts";
 import { itemId } from "./item-name.ts";
 import { checkDelay } from "./options.ts";
 import { type Destination, isUnmovable, type Requeuer, unmovableMs } from "./requeuer.ts";
@@ -46,9 +47,30 @@ export interface ReleaseOptions {
    * of its priority. Default 0: the item is available immediately, at its original position.
    */
   readonly delayMs?: number | undefined;
+  /** The dead letter's reason if this release dead-letters the item: see `DeadLetterOptions`. Otherwise it is not stored. */
+  readonly reason?: string | undefined;
+  /**
+   * With false, this delivery does not count towards `maxAttempts`, and the item is not dead-lettered even on its last
+   * attempt. The delivery still counts if the lease is lost first, or the queue is at a hard quota. Default true.
+   */
+  readonly countAttempt?: boolean | undefined;
 }
 
-const releaseOptions: OptionNames<ReleaseOptions> = defineOptions({ delayMs: true });
+const releaseOptions: OptionNames<ReleaseOptions> = defineOptions({ delayMs: true, reason: true, countAttempt: true });
+
+export interface DeadLetterOptions extends CallOptions {
+  /**
+   * Why the item failed; `queue.failed.list()` returns it. It is truncated to a `length` of 1,024, and dropped with a
+   * warning if a quota or the request size limit leaves space only for the item.
+   */
+  readonly reason?: string | undefined;
+}
+
+const deadLetterOptions: OptionNames<DeadLetterOptions> = defineCallOptions({
+  reason: true,
+  signal: true,
+  timeoutMs: true,
+});
 
 /** A claimed item. It is a lease: no other consumer receives the item while it is held. */
 export interface QueueItem<Value> extends Lease {
@@ -58,6 +80,8 @@ export interface QueueItem<Value> extends Lease {
    * dead-lettered.
    */
   readonly id: string;
+  /** The `key` with which the item was put, if any. */
+  readonly key?: string | undefined;
   readonly priority: number;
   /** The number of deliveries, including this one. */
   readonly attempts: number;
@@ -82,7 +106,7 @@ export interface QueueItem<Value> extends Lease {
    *
    * @throws the errors of `ack()`
    */
-  deadLetter(options?: CallOptions): Promise<void>;
+  deadLetter(options?: DeadLetterOptions): Promise<void>;
   /** @deprecated Use `deadLetter()`. */
   setAside(options?: CallOptions): Promise<void>;
 }
@@ -100,26 +124,41 @@ export interface LeasedItemOptions<Value> {
   readonly onEnd: (skipMs?: number) => void;
 }
 
+interface Issue {
+  readonly message: string;
+  readonly path: readonly PropertyKey[];
+}
+
 export class LeasedItem<Value> implements QueueItem<Value> {
   readonly value: Value;
   readonly id: string;
+  readonly key: string | undefined;
   readonly priority: number;
   readonly attempts: number;
   readonly #options: LeasedItemOptions<Value>;
   readonly #lease: NodeLease;
   #isDelivered = false;
-  /** Where a release moves the item; undefined to leave it in place. */
-  #destination: Destination | undefined;
+  /** Why the item cannot be delivered, if it is invalid. */
+  #invalidReason: string | undefined;
+  /** The options of the first `release()`. */
+  #releaseOptions: ReleaseOptions | undefined;
 
   constructor(options: LeasedItemOptions<Value>) {
     const { read, claim, value, queue, onSuspended, logger } = options;
     this.value = value;
     this.id = itemId(read.item, read.znode.stat);
+    this.key = read.key;
     this.priority = read.item.priority;
     this.attempts = claim.attempts;
     this.#options = options;
+    // A spread would be several times slower.
+    const { path, czxid, fencingToken, checks, deadline } = claim.lease;
     this.#lease = new NodeLease({
-      ...claim.lease,
+      path,
+      czxid,
+      fencingToken,
+      checks,
+      deadline,
       session: read.session,
       subject: `item ${this.id} of queue ${queue}`,
       resource: { kind: "queue-item", path: queue },
@@ -140,9 +179,12 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   }
 
   /** Dead-letters an item that no caller can receive. */
-  static deadLetterInvalid(item: LeasedItem<unknown>): Promise<void> {
+  static deadLetterInvalid(item: LeasedItem<unknown>, issues: readonly Issue[]): Promise<void> {
     item.#options.claim.deliver();
-    item.#destination = item.#deadLetters;
+    const described = issues.map(({ path, message }) =>
+      path.length > 0 ? `${path.map(String).join(".")}: ${message}` : message,
+    );
+    item.#invalidReason = `the item is invalid: ${described.join("; ")}`;
     return item.#lease.release();
   }
 
@@ -169,10 +211,11 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   ack(options: AckOptions = {}): Promise<void> {
     checkOptions(options, ackOptions, { op: "ack", path: this.#options.queue });
     const { with: add } = options;
-    return this.#complete("ack", options, () => this.#options.claim.complete((transaction) => add?.(transaction)));
+    const { requeuer, read, claim } = this.#options;
+    return this.#complete("ack", options, () => requeuer.remove(read, claim, (transaction) => add?.(transaction)));
   }
 
-  deadLetter(options: CallOptions = {}): Promise<void> {
+  deadLetter(options: DeadLetterOptions = {}): Promise<void> {
     return this.#deadLetter("deadLetter", options);
   }
 
@@ -181,10 +224,13 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   }
 
   async release(options: ReleaseOptions = {}): Promise<void> {
-    checkOptions(options, releaseOptions, { op: "release", path: this.#options.queue });
-    const { delayMs = 0 } = options;
-    checkDelay(delayMs, { op: "release", path: this.#options.queue });
-    if (delayMs > 0) this.#destination = { directory: "items", attempts: this.attempts, delayMs };
+    const context = { op: "release", path: this.#options.queue };
+    checkOptions(options, releaseOptions, context);
+    const { delayMs = 0, reason, countAttempt = true } = options;
+    checkDelay(delayMs, context);
+    checkReason(reason, context);
+    if (typeof countAttempt !== "boolean") throw invalidArgument("countAttempt", "a boolean", countAttempt, context);
+    this.#releaseOptions ??= { delayMs, reason, countAttempt };
     await this.#lease.release();
   }
 
@@ -193,13 +239,28 @@ export class LeasedItem<Value> implements QueueItem<Value> {
     return this.#lease[Symbol.asyncDispose]();
   }
 
-  get #deadLetters(): Destination {
-    return { directory: "failed", attempts: this.attempts };
+  /** Where a release moves the item; undefined to leave it in place. */
+  get #releaseDestination(): Destination | undefined {
+    const { attempts } = this;
+    const { maxAttempts } = this.#options;
+    const { delayMs = 0, reason, countAttempt = true } = this.#releaseOptions ?? {};
+    if (this.#invalidReason !== undefined) return { directory: "failed", attempts, reason: this.#invalidReason };
+    if (this.#isDelivered && countAttempt && attempts >= maxAttempts) {
+      return {
+        directory: "failed",
+        attempts,
+        reason: reason ?? `not acked after ${attempts} of ${maxAttempts} attempts`,
+      };
+    }
+    return delayMs > 0 ? { directory: "items", attempts: countAttempt ? attempts : attempts - 1, delayMs } : undefined;
   }
 
-  #deadLetter(op: string, options: CallOptions): Promise<void> {
-    checkOptions(options, callOptionNames, { op, path: this.#options.queue });
-    return this.#complete(op, options, () => this.#move(this.#deadLetters));
+  #deadLetter(op: string, options: DeadLetterOptions): Promise<void> {
+    const context = { op, path: this.#options.queue };
+    checkOptions(options, deadLetterOptions, context);
+    const { reason } = options;
+    checkReason(reason, context);
+    return this.#complete(op, options, () => this.#move({ directory: "failed", attempts: this.attempts, reason }));
   }
 
   #complete(op: string, callOptions: CallOptions, write: () => Promise<Completion>): Promise<void> {
@@ -218,8 +279,9 @@ export class LeasedItem<Value> implements QueueItem<Value> {
   }
 
   async #release(): Promise<void> {
-    const { read, claim, maxAttempts, onEnd } = this.#options;
-    const destination = this.#isDelivered && this.attempts >= maxAttempts ? this.#deadLetters : this.#destination;
+    const { read, claim, onEnd } = this.#options;
+    const destination = this.#releaseDestination;
+    if (this.#releaseOptions?.countAttempt === false) claim.refund();
     // An item whose attempts are not counted would otherwise be redelivered forever, ahead of all others.
     let skipMs = claim.isCounted || !this.#isDelivered ? undefined : unmovableMs;
     try {

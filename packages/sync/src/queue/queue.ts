@@ -24,6 +24,7 @@ import { FailedItems } from "./failed-items.ts";
 import { ItemNamer } from "./item-name.ts";
 import { ItemPicker } from "./item-picker.ts";
 import { ItemsView } from "./items-view.ts";
+import { checkKey } from "./keys.ts";
 import { Layout } from "./layout.ts";
 import { type ListedItem, listItems, readStats } from "./listed-item.ts";
 import { MarkerPool } from "./marker.ts";
@@ -36,6 +37,7 @@ import {
   type ListOptions,
   listOptions,
   type PutOptions,
+  type PutResult,
   putOptions,
   type QueueOptions,
   type QueueStats,
@@ -46,6 +48,7 @@ import { Producer, type PutItem } from "./producer.ts";
 import { LeasedItem, type QueueItem } from "./queue-item.ts";
 import { RenewalObserver } from "./renewed-claim.ts";
 import { Requeuer } from "./requeuer.ts";
+import { Sweeper } from "./sweeper.ts";
 
 /**
  * A distributed work queue. A consumer receives an item as a lease, and the item leaves the queue only when it is
@@ -102,7 +105,10 @@ export class Queue<Value = unknown, Input = Value> {
     const clock = new QueueClock(layout);
     const namer = new ItemNamer();
     this.#layout = layout;
-    this.#producer = new Producer({ client, layout, clock, namer, capacity: new Capacity(client, layout, maxItems) });
+    const sweeper = new Sweeper(layout, client.logger);
+    const newProducer = (): Producer =>
+      new Producer({ client, layout, clock, namer, sweeper, capacity: new Capacity(client, layout, maxItems) });
+    this.#producer = newProducer();
     const picker = new ItemPicker(client, layout);
     this.#consuming = {
       client,
@@ -111,13 +117,21 @@ export class Queue<Value = unknown, Input = Value> {
       view: new ItemsView(client, layout, clock, picker),
       batchers: new ClaimBatchers(new MarkerPool(client, layout, layout.root, "take")),
       renewals: new RenewalObserver(),
-      requeuer: new Requeuer(layout, clock, namer),
+      requeuer: new Requeuer({ layout, clock, namer, sweeper, logger: client.logger }),
       format: this.#format,
       settings: { consumerId: id, maxAttempts, onSuspended },
     };
-    this.failed = new FailedItems(client, this.#layout, this.#format, this.#producer);
+    // With a producer of their own, retries do not wait for puts that are blocked by `maxItems`.
+    this.failed = new FailedItems(client, layout, this.#format, newProducer(), sweeper);
   }
 
+  /**
+   * Adds a value unless an item with this `key` is waiting, delayed or claimed. A duplicate does not wait for capacity.
+   *
+   * @throws the errors of a put without a key. After `outcome: "unknown"`, repeating the put adds no second item while
+   *   the first is in the queue.
+   */
+  put(value: Input, options: PutOptions & { readonly key: string }): Promise<PutResult>;
   /**
    * Adds a value to the queue, and resolves when the servers have stored it. A lost response neither drops nor
    * duplicates the value. Waits for a connection, and blocks while the queue is at `maxItems`.
@@ -126,12 +140,13 @@ export class Queue<Value = unknown, Input = Value> {
    *   SessionExpiredError or ClosedError (`outcome: "unknown"`) if the session ended before the outcome was known;
    *   ConnectionLossError if the queue was deleted meanwhile; a ServerError such as NoAuthError
    */
-  put(value: Input, options: PutOptions = {}): Promise<void> {
+  put(value: Input, options?: PutOptions): Promise<void>;
+  put(value: Input, options: PutOptions = {}): Promise<unknown> {
     return this.#put("put", [value], options);
   }
 
   /**
-   * Adds several values atomically, at consecutive positions.
+   * Adds several values atomically, at consecutive positions. A key identifies one item, so this call accepts none.
    *
    * @throws the errors of `put()`
    */
@@ -199,23 +214,28 @@ export class Queue<Value = unknown, Input = Value> {
     );
   }
 
-  async #put(op: string, values: readonly Input[], options: PutOptions): Promise<void> {
+  async #put(op: string, values: readonly Input[], options: PutOptions): Promise<PutResult | undefined> {
     const context = { op, path: this.path };
-    const { priority = 0, delayMs = 0 } = options;
+    const { priority = 0, delayMs = 0, key } = options;
     checkPriority(priority, context);
     checkDelay(delayMs, context);
+    checkKey(key, context);
+    if (key !== undefined && op === "putMany") {
+      throw new InvalidArgumentError('putMany() does not accept the option "key"; call put() for each item', context);
+    }
     if (values.length > this.#maxItems) {
       throw new InvalidArgumentError(
         `cannot put ${values.length} items atomically into a queue with maxItems ${this.#maxItems}`,
         context,
       );
     }
-    const request = { items: [] as PutItem[], isSent: false };
+    const request = { items: [] as PutItem[], key, isSent: false };
     const outcome = (): "unknown" | "not-applied" => (request.isSent ? "unknown" : "not-applied");
-    await withCallerSignal(options, { ...context, options: putOptions, outcome }, async ({ signal }) => {
+    const added = await withCallerSignal(options, { ...context, options: putOptions, outcome }, async ({ signal }) => {
       for (const value of values) request.items.push({ priority, delayMs, data: await this.#encode(value, context) });
-      if (request.items.length > 0) await this.#producer.put(request, signal);
+      return request.items.length > 0 && (await this.#producer.put(request, signal));
     });
+    return key === undefined ? undefined : { added };
   }
 
   async #encode(value: Input, context: { readonly op: string; readonly path: string }): Promise<Uint8Array> {

@@ -61,6 +61,8 @@ export class RenewedClaim implements Claim {
   /** A refund needs a new znode, so every renewed claim counts. */
   deliver(): void {}
 
+  refund(): void {}
+
   async complete(add: (writes: Writes) => unknown): Promise<Completion> {
     const { session, path } = this.#read;
     for (;;) {

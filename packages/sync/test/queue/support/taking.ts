@@ -29,10 +29,10 @@ export function taken<Value>(queue: Queue<Value>): Promise<QueueItem<Value>> {
   return queue.take({ timeoutMs: 30_000 });
 }
 
-/** Checks on the server that the queue has no items, claims or dead letters. */
+/** Checks on the server that the queue has no items, claims, dead letters or records. */
 export async function expectEmpty(client: Client, path: string): Promise<void> {
   await client.sync(path);
-  for (const directory of ["items", "claims", "failed"]) {
+  for (const directory of ["items", "claims", "failed", "details", "keys"]) {
     expect((await client.exists(`${path}/${directory}`))?.numChildren ?? 0, directory).toBe(0);
   }
 }

@@ -1,0 +1,75 @@
+import type { Logger, Session } from "@quorate/core";
+import { elapsedSince, joinPath, timers } from "@quorate/core/internal";
+import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
+import { freeStaleKey, namesByToken, readKey } from "./keys.ts";
+import type { Layout } from "./layout.ts";
+
+/** A directory of records. */
+type Records = "keys" | "details";
+
+const sweepIntervalMs = 60_000;
+const concurrentDeletions = 64;
+
+/** Deletes the keys and reasons of items that an operator or an earlier release has deleted. */
+export class Sweeper {
+  readonly #layout: Layout;
+  readonly #logger: Logger;
+  readonly #checkedAt = new Map<Records, number>();
+
+  constructor(layout: Layout, logger: Logger) {
+    this.#layout = layout;
+    this.#logger = logger;
+  }
+
+  /**
+   * Called after a record was created. At most once a minute, it compares the number of records with the number of
+   * items in the background, and sweeps if there are too many.
+   */
+  sweepIfDue(session: Session, records: Records): void {
+    const checkedAt = this.#checkedAt.get(records);
+    if (checkedAt !== undefined && elapsedSince(checkedAt) < sweepIntervalMs) return;
+    this.#checkedAt.set(records, timers.performance.now());
+    void this.#logFailure(session, records, async () => {
+      const [znodes = 0, items = 0] = await Promise.all(
+        [this.#layout[records], this.#itemsOf(records)].map(
+          async (path) => (await retryOnConnectionLoss(() => session.exists(path)))?.numChildren,
+        ),
+      );
+      if (znodes > items * (records === "keys" ? 2 : 1)) await this.#sweep(session, records);
+    });
+  }
+
+  /** Never rejects. */
+  sweep(session: Session, records: Records): Promise<void> {
+    return this.#logFailure(session, records, () => this.#sweep(session, records));
+  }
+
+  async #sweep(session: Session, records: Records): Promise<void> {
+    const layout = this.#layout;
+    // A record is created with its item. The item of a listed record is therefore in the later listing, or gone forever.
+    const names = (await ignoreNoNode(retryOnConnectionLoss(() => session.children(layout[records])))) ?? [];
+    if (names.length === 0) return;
+    const live = await namesByToken(session, this.#itemsOf(records));
+    const orphans = names.filter((name) => /^[\da-z]{19,20}$/.test(name) && !live.has(name));
+    while (orphans.length > 0) {
+      const deletions = orphans.splice(-concurrentDeletions).map(async (token) => {
+        const record = joinPath(layout[records], token);
+        if (records === "keys") await freeStaleKey(session, layout, record, await readKey(session, record));
+        else await ignoreNoNode(retryOnConnectionLoss(() => session.delete(record)));
+      });
+      await Promise.all(deletions);
+    }
+  }
+
+  #itemsOf(records: Records): string {
+    return records === "keys" ? this.#layout.items : this.#layout.failed;
+  }
+
+  async #logFailure(session: Session, records: Records, sweep: () => Promise<void>): Promise<void> {
+    try {
+      await sweep();
+    } catch (error) {
+      if (!session.signal.aborted) this.#logger.debug(`could not sweep ${this.#layout[records]}`, { error });
+    }
+  }
+}

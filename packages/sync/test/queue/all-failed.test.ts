@@ -1,0 +1,84 @@
+import type { Client } from "@quorate/core";
+import { describe, expect, test } from "vitest";
+import { ownServer } from "../../../../test/support/own-server.ts";
+import { Queue } from "../../src/index.ts";
+import { putLegacy } from "./support/stored-items.ts";
+import { expectEmpty, taken } from "./support/taking.ts";
+
+const path = "/jobs";
+const values = Array.from({ length: 70 }, (_, index) => index);
+
+/** Dead-letters `values`: the first in a legacy format, and every second one with a reason. */
+async function withDeadLetters(client: Client): Promise<Queue<number>> {
+  const queue = new Queue<number>(client, path);
+  await putLegacy(client, `${path}/failed`, "0");
+  await queue.putMany(values.slice(1));
+  for await (const item of queue.consume()) {
+    await item.deadLetter({ reason: item.value % 2 === 0 ? "broken" : undefined });
+    if (item.value === values.at(-1)) break;
+  }
+  return queue;
+}
+
+describe.for([
+  ["retryAll", values],
+  ["deleteAll", []],
+] as const)("failed.%s()", ([method, queued]) => {
+  test.for(["before", "after"] as const)(
+    "counts each item once if the connection drops %s a transaction",
+    async (when) => {
+      const { open, server } = await ownServer();
+      const client = await open();
+      const queue = await withDeadLetters(client);
+      const handling = queue.failed[method]();
+      const lost = server.failNext({ when, op: "multi", skip: 1 });
+      expect([await handling, lost.state]).toEqual([values.length, "dropped"]);
+      expect((await queue.list()).map(({ value }) => value)).toEqual(queued);
+      expect([await queue.failed.list(), (await client.exists(`${path}/details`))?.numChildren ?? 0]).toEqual([[], 0]);
+    },
+  );
+
+  test("handles each item once among concurrent operators", async () => {
+    const { open } = await ownServer();
+    const queue = await withDeadLetters(await open());
+    const counts = await Promise.all(
+      [queue, queue, new Queue(await open(), path)].map(({ failed }) => failed[method]()),
+    );
+    expect([counts.reduce((sum, count) => sum + count), await queue.size()]).toEqual([values.length, queued.length]);
+  });
+
+  test("resolves with 0 and creates nothing if the queue does not exist", async () => {
+    const client = await (await ownServer()).open();
+    expect([await new Queue(client, path).failed[method](), await client.exists(path)]).toEqual([0, undefined]);
+  });
+
+  test("removes the reasons of dead letters that another client deleted", async () => {
+    const client = await (await ownServer()).open();
+    const queue = await withDeadLetters(client);
+    await client.delete(`${path}/failed`, { recursive: true });
+    expect(await queue.failed[method]()).toBe(0);
+    await expectEmpty(client, path);
+  });
+});
+
+test("failed.retryAll() ends although its items fail again meanwhile", async () => {
+  const queue = await withDeadLetters(await (await ownServer()).open());
+  const stop = new AbortController();
+  const failing = (async () => {
+    for await (const item of queue.consume({ signal: stop.signal })) await item.deadLetter();
+  })();
+  expect(await queue.failed.retryAll()).toBe(values.length);
+  stop.abort();
+  await failing;
+});
+
+test("failed.retryAll() does not wait for a put that is blocked by maxItems", async () => {
+  const queue = new Queue<number>(await (await ownServer()).open(), path, { maxItems: 1 });
+  await queue.put(1);
+  await (await taken(queue)).deadLetter();
+  await queue.put(2);
+  const blocked = queue.put(3);
+  expect(await queue.failed.retryAll()).toBe(1);
+  for (let count = 0; count < 2; count++) await (await taken(queue)).ack();
+  await blocked;
+});
