@@ -67,6 +67,7 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["version", "versoin", (options) => new SharedValue(client, path).set(1, options)],
   ["maxItems", "maxItem", (options) => new Queue(client, path, options)],
   ["delayMs", "delay", (options) => new Queue(client, path).put(1, options)],
+  ["itemTimeoutMs", "itemTimeout", (options) => new Queue(client, path).run(() => {}, options)],
   ["timeoutMs", "timeout", (options) => new Queue(client, path).take(options)],
   ["tickTimeMs", "tickTime", (options) => EmbeddedServer.start(options)],
   ["shared", "share", (options) => TestZooKeeper.open(options)],

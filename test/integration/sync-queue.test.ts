@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import { type Client, connect } from "@quorate/core";
-import { Queue } from "@quorate/sync";
+import { Queue, type QueueItem } from "@quorate/sync";
 import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
@@ -35,6 +36,30 @@ async function expectNothingLeft(): Promise<void> {
 }
 
 describe("Queue", () => {
+  test("run() acks the items whose callbacks return, and dead-letters those that throw or time out", async () => {
+    const queue = new Queue<number>(one, path, { maxAttempts: 2 });
+    const values = Array.from({ length: 60 }, (_, value) => value);
+    await queue.putMany(values);
+    const stop = new AbortController();
+    const done: number[] = [];
+    const callback = async ({ value, signal }: QueueItem<number>): Promise<void> => {
+      if (value === 0) throw new Error("no such tenant");
+      if (value === 1) await once(signal, "abort");
+      else done.push(value);
+    };
+    const options = { concurrency: 10, itemTimeoutMs: 50, backoff: { initialMs: 10 }, signal: stop.signal };
+    const workers = [queue, new Queue<number>(two, path, { maxAttempts: 2 })];
+    const running = workers.map((worker) => worker.run(callback, options));
+    await eventually(async () => (await countIn("items")) === 0);
+    stop.abort();
+    await Promise.all(running);
+    expect(done.sort((a, b) => a - b)).toEqual(values.slice(2));
+    expect((await new Queue<number>(observer, path).failed.list()).map(({ reason }) => reason)).toEqual(
+      expect.arrayContaining(["no such tenant", expect.stringContaining("timed out")]),
+    );
+    expect(await countIn("failed")).toBe(2);
+  });
+
   test("delivers each item to one consumer in priority order, and removes acked items", async () => {
     const queue = new Queue<number>(one, path);
     await queue.putMany([1, 2, 3]);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { execPath } from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, connect } from "@quorate/core";
+import { Queue } from "@quorate/sync";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundled } from "../support/bundled.ts";
@@ -151,5 +152,26 @@ test("every item is processed at least once and acked exactly once while consume
       if (entry.kind === "rejected") expect(entry.code).toMatch(/^(LEASE_LOST|SESSION_EXPIRED)$/);
   } finally {
     for (const { process } of [...putting, ...all]) process.kill("SIGKILL");
+  }
+});
+
+test("run() dead-letters a job that kills its worker processes, and completes the jobs that were claimed with it", async () => {
+  const file = await bundled(new URL("queue-run-worker.ts", import.meta.url));
+  const jobs = Array.from({ length: 30 }, (_, index) => `job-${index}`);
+  const queue = new Queue<string>(observer, "/jobs");
+  await observer.create("/done");
+  await queue.putMany(jobs.toSpliced(3, 0, "poison"));
+  // The job kills two workers, and the third remains.
+  const env = { QUORATE_CONNECT: ensemble.connectString };
+  const workers = Array.from({ length: 3 }, () => new RunningProcess(execPath, [file], { env }));
+  try {
+    await eventually(async () => (await childrenOf("/jobs/items")).length === 0, { boundMs: 120_000 });
+    expect(await queue.failed.list()).toMatchObject([{ value: "poison", attempts: 2 }]);
+    expect((await childrenOf("/done")).toSorted()).toEqual(jobs.toSorted());
+    for (const worker of workers) worker.kill("SIGTERM");
+    const results = await Promise.all(workers.map(({ result }) => result));
+    expect(results.filter(({ status }) => status === 0)).toHaveLength(1);
+  } finally {
+    for (const worker of workers) worker.kill("SIGKILL");
   }
 });

@@ -75,6 +75,7 @@ export type { ZnodeOperations } from "./operations/znode-operations.ts";
 export type { Created, DeleteOptions, NodeAcl, SyncOptions, VersionOptions, Znode } from "./operations/znode-types.ts";
 export type { Lease, LeaseTransaction, SuspendedPolicy } from "./recipe/lease.ts";
 export { ZnodeReplacedError } from "./recipe/write-base.ts";
+export type { Backoff } from "./retry/backoff.ts";
 export type { RetryOptions } from "./retry/retry-policy.ts";
 export { type RandomSource, systemRandom } from "./runtime/random.ts";
 export type { Session } from "./session/session.ts";

@@ -20,7 +20,15 @@ export {
 export type { FailedItem, FailedItems } from "./queue/failed-items.ts";
 export { type ItemName, parseItemName } from "./queue/item-name.ts";
 export { decodeConsumerId, type ItemHolder, type ListedItem, type SeenItem } from "./queue/listed-item.ts";
-export type { ConsumeOptions, ListOptions, PutOptions, PutResult, QueueOptions, QueueStats } from "./queue/options.ts";
+export type {
+  ConsumeOptions,
+  ListOptions,
+  PutOptions,
+  PutResult,
+  QueueOptions,
+  QueueRunOptions,
+  QueueStats,
+} from "./queue/options.ts";
 export { InvalidItemError } from "./queue/options.ts";
 export { Queue } from "./queue/queue.ts";
 export type { AckOptions, DeadLetterOptions, Effects, QueueItem, ReleaseOptions } from "./queue/queue-item.ts";

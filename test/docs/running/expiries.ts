@@ -191,12 +191,12 @@ export const expiries: Readonly<Record<string, Expiry>> = {
   "docs/recipes/liveness.md#groups": keeps("/groups/workers/", reports(joins("/groups/workers/newcomer"), "newcomer")),
   "docs/recipes/liveness.md#alive-suspected-dead": reports(joins("/alive/newcomer"), "/alive/newcomer alive"),
   "docs/recipes/locks.md#revocation": keeps("/locks/invoices/", requests()),
-  "docs/recipes/queues.md#put-and-consume": {
-    ...requests(),
+  "docs/recipes/queues.md#put-and-run": {
+    ...requests(3),
     continues: async (stage, running) => {
       await isDrained("/queues/migrations")(stage, running);
-      // Three items, and the one that was claimed at the expiry again.
-      expect(stage.requests).toBe(4);
+      // All three items were claimed at the expiry.
+      expect(stage.requests).toBe(6);
     },
   },
   "docs/recipes/registry.md#discovering": {

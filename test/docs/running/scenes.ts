@@ -178,7 +178,19 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/operating/production.md#tls": { tls: true },
   "docs/operating/production.md#acls": { tls: true, env: (stage) => ({ ...trusted(stage), ZK_PASSWORD: "hush" }) },
-  "docs/recipes/queues.md#put-and-consume": { shows: /^migrating 18\nmigrating 19\nmigrating 17\n/, isEndless: true },
+  "docs/recipes/queues.md#put-and-run": {
+    shows: /^(migrating 1[789]\n){3}$/,
+    meanwhile: async (_, running) => {
+      await running.waitForOutput(/(migrating 1[789]\n){3}/);
+      running.kill("SIGTERM");
+    },
+  },
+  "docs/recipes/queues.md#consume-in-your-own-loop": {
+    before: async ({ client }) => {
+      await new Queue(client, "/queues/invoices").putMany([{ id: "first" }, { id: "last" }]);
+    },
+    shows: /^first\nlast\n$/,
+  },
   "docs/recipes/queues.md#claimed-items": {
     before: async ({ client }) => {
       await client.create("/invoices");

@@ -1,13 +1,16 @@
-import { type Acl, type SuspendedPolicy } from "@quorate/core";
+import { type Acl, type Backoff, type SuspendedPolicy } from "@quorate/core";
 import {
+  type BackoffOptions,
   type BuiltInCodecName,
   type Codec,
   checkInteger,
   checkNumber,
+  checkOptions,
   defineCallOptions,
   defineOptions,
   invalidArgument,
   type OptionNames,
+  resolveBackoff,
 } from "@quorate/core/internal";
 import type { ErrorContext } from "@quorate/core/recipe";
 import { type CallOptions, InvalidValueError } from "@quorate/core/recipe";
@@ -86,6 +89,48 @@ export interface ConsumeOptions {
   readonly signal?: AbortSignal | undefined;
   /** The longest wait for each item, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number | undefined;
+}
+
+export interface QueueRunOptions {
+  /** The maximum number of items that are claimed and processed concurrently, from 1 to 10,000. Default 1. */
+  readonly concurrency?: number | undefined;
+  /**
+   * The time limit of one callback, in milliseconds. After it, `item.signal` aborts with a TimeoutError, and the attempt
+   * has failed. At most 24 days, or `Infinity`. Default: no limit.
+   */
+  readonly itemTimeoutMs?: number | undefined;
+  /** The delays before a failed item is delivered again. Default: from 1 second to 1 minute. */
+  readonly backoff?: Backoff | undefined;
+  /** Stops the loop. The items in flight finish first, and their signals do not abort. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const runOptions: OptionNames<QueueRunOptions> = defineOptions({
+  concurrency: true,
+  itemTimeoutMs: true,
+  backoff: true,
+  signal: true,
+});
+
+/** The options of `run()`, with their defaults. */
+export interface RunSettings {
+  readonly concurrency: number;
+  readonly itemTimeoutMs: number;
+  readonly backoff: BackoffOptions;
+}
+
+/** @throws InvalidArgumentError */
+export function resolveRunOptions(options: QueueRunOptions, context: ErrorContext): RunSettings {
+  checkOptions(options, runOptions, context);
+  const { concurrency = 1, itemTimeoutMs = Number.POSITIVE_INFINITY, signal } = options;
+  if (signal !== undefined && typeof signal?.aborted !== "boolean") {
+    throw invalidArgument("signal", "an AbortSignal", signal, context);
+  }
+  checkInteger("concurrency", concurrency, { min: 1, max: 10_000 }, context);
+  if (itemTimeoutMs !== Number.POSITIVE_INFINITY) {
+    checkNumber("itemTimeoutMs", itemTimeoutMs, { above: 0, max: 2 ** 31 - 1 }, context);
+  }
+  return { concurrency, itemTimeoutMs, backoff: resolveBackoff(options.backoff, context) };
 }
 
 export interface ListOptions extends CallOptions {

@@ -40,15 +40,18 @@ import {
   type PutResult,
   putOptions,
   type QueueOptions,
+  type QueueRunOptions,
   type QueueStats,
   queueOptions,
   resolveLimit,
+  resolveRunOptions,
 } from "./options.ts";
 import { Producer, type PutItem } from "./producer.ts";
 import { LeasedItem, type QueueItem } from "./queue-item.ts";
 import { RenewalObserver } from "./renewed-claim.ts";
 import { Requeuer } from "./requeuer.ts";
 import { Sweeper } from "./sweeper.ts";
+import { Worker } from "./worker.ts";
 
 /**
  * A distributed work queue. A consumer receives an item as a lease, and the item leaves the queue only when it is
@@ -61,10 +64,7 @@ import { Sweeper } from "./sweeper.ts";
  * ```ts
  * const queue = new Queue<string>(client, "/queues/emails");
  * await queue.put("ada@example.com");
- * for await (const item of queue.consume()) {
- *   console.log(item.value);
- *   await item.ack();
- * }
+ * await queue.run((item) => console.log(item.value), { concurrency: 10 });
  * ```
  */
 export class Queue<Value = unknown, Input = Value> {
@@ -155,8 +155,27 @@ export class Queue<Value = unknown, Input = Value> {
   }
 
   /**
+   * Calls `callback` for each item, for up to `concurrency` items concurrently. The item is acked when the callback
+   * returns. If the callback throws or times out, the item is retried with backoff, and after `maxAttempts` it is
+   * dead-lettered with the error's message as its `reason`. The callback may also ack, release or dead-letter the item.
+   *
+   * An item whose consumer died is retried alone, so that a job that kills its process cannot use up the attempts of
+   * other items.
+   *
+   * Survives session expiry. Resolves after `signal` has aborted and the items in flight have ended.
+   *
+   * @throws InvalidArgumentError; ClosedError or a permanent error such as NoAuthError, after the callbacks in flight have ended
+   */
+  async run(callback: (item: QueueItem<Value>) => unknown, options: QueueRunOptions = {}): Promise<void> {
+    const context = { op: "run", path: this.path };
+    if (typeof callback !== "function") throw invalidArgument("callback", "a function", callback, context);
+    const settings = resolveRunOptions(options, context);
+    await new Worker(this.#consuming, callback, settings).run(options.signal);
+  }
+
+  /**
    * Yields items one at a time. An item that was neither acked nor released is released when the loop continues or
-   * exits. To process items concurrently, run several loops; the loops of one Queue share their watches.
+   * exits. Prefer `run()`, which also handles failures and concurrency. The loops of one Queue share their watches.
    *
    * Survives session expiry. The iteration ends when the client is closed or `signal` aborts. After an abort, the loop
    * keeps its current item until it asks for the next one.

@@ -1,0 +1,228 @@
+import { ClosedError, LeaseLostError, QuorateError, TimeoutError } from "@quorate/core";
+import { backoffMs, isError, onceAborted, pause, timers } from "@quorate/core/internal";
+import { isPermanentError } from "@quorate/core/recipe";
+import { Consumer, type ConsumerParts } from "./consumer.ts";
+import type { RunSettings } from "./options.ts";
+import { LeasedItem, type QueueItem } from "./queue-item.ts";
+import { RunningItem } from "./running-item.ts";
+import { type Suspect, SuspectGate } from "./suspects.ts";
+
+/** How long a callback keeps its slot after its timeout, in milliseconds. */
+const graceMs = 1_000;
+/** The limit on abandoned callbacks, unless `concurrency` is higher. */
+const maxAbandoned = 16;
+/** The delays of a slot after a claim failed with a transient error. */
+const claimBackoff = { initialMs: 200, maxMs: 30_000, jitter: 0.5 };
+
+/** A wrapper, because a callback may throw `undefined`. */
+interface Failure {
+  readonly error: unknown;
+}
+
+/** One call of `Queue.run()`. Each of its `concurrency` slots claims an item, runs the callback and ends the item. */
+export class Worker<Value> {
+  readonly #parts: ConsumerParts<Value>;
+  readonly #callback: (item: QueueItem<Value>) => unknown;
+  readonly #settings: RunSettings;
+  readonly #stop = new AbortController();
+  readonly #gate: SuspectGate;
+  #failure: Failure | undefined;
+  /** The number of callbacks that timed out, still run, and no longer have a slot. */
+  #abandoned = 0;
+  #quietUntil = 0;
+
+  constructor(parts: ConsumerParts<Value>, callback: (item: QueueItem<Value>) => unknown, settings: RunSettings) {
+    this.#parts = parts;
+    this.#callback = callback;
+    this.#settings = settings;
+    this.#gate = new SuspectGate(parts, this.#stop.signal);
+  }
+
+  /** @throws ClosedError or the first permanent error, after the items in flight have ended */
+  async run(signal: AbortSignal | undefined): Promise<void> {
+    if (signal?.aborted === true) return;
+    const unsubscribe = onceAborted(signal, () => this.#stop.abort());
+    const leave = this.#parts.view.enter();
+    try {
+      const slots = Array.from({ length: this.#settings.concurrency }, () => this.#runSlot());
+      await Promise.all([...slots, this.#gate.run((suspect) => this.#runAlone(suspect))]);
+    } finally {
+      leave();
+      unsubscribe();
+    }
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  async #runSlot(): Promise<void> {
+    const { signal } = this.#stop;
+    const consumer = new Consumer(this.#parts, this.#gate.admit);
+    for (let failures = 0; !signal.aborted; ) {
+      try {
+        await this.#process(await consumer.next(signal));
+        failures = 0;
+      } catch (error) {
+        this.#onClaimError(error);
+        await pause(backoffMs(failures++, claimBackoff), signal);
+      }
+    }
+  }
+
+  async #runAlone({ item, maxAttempts }: Suspect): Promise<void> {
+    const { signal } = this.#stop;
+    try {
+      const claimed = await new Consumer(this.#parts).claimReserved(item, signal, maxAttempts);
+      if (claimed === undefined) return;
+      const { client, layout } = this.#parts;
+      client.logger.info(`queue ${layout.root}: retrying item ${claimed.id} alone, because an attempt was interrupted`);
+      await this.#process(claimed);
+    } catch (error) {
+      this.#onClaimError(error);
+      await pause(claimBackoff.initialMs, signal);
+    }
+  }
+
+  async #process(claimed: LeasedItem<Value>): Promise<void> {
+    if (this.#stop.signal.aborted) return claimed[Symbol.asyncDispose]();
+    // The callback can outlive the claim.
+    const leave = this.#gate.enter();
+    try {
+      this.#gate.remember(claimed);
+      await this.#deliver(claimed);
+    } finally {
+      leave();
+    }
+  }
+
+  async #deliver(claimed: LeasedItem<Value>): Promise<void> {
+    const item = new RunningItem(LeasedItem.deliver(claimed));
+    // In a promise of its own, so that an async context that the callback enters does not reach the slot's next item.
+    const running = Promise.resolve(item)
+      .then(this.#callback)
+      .then(noFailure, (error: unknown) => ({ error }));
+    const result = await this.#withTimeout(running);
+    if (result !== "timeout") return this.#end(claimed, item, result);
+
+    const path = this.#parts.layout.root;
+    const message = `the callback timed out after ${this.#settings.itemTimeoutMs} ms (itemTimeoutMs)`;
+    const error = new TimeoutError(message, { op: "run", path });
+    // The release starts first, so that the signal's listeners cannot make fenced writes.
+    const ending = this.#end(claimed, item, { error });
+    RunningItem.timeOut(item, error);
+    await Promise.all([ending, this.#awaitOrAbandon(item, running)]);
+  }
+
+  #withTimeout(running: Promise<Failure | undefined>): Promise<Failure | undefined | "timeout"> {
+    const { itemTimeoutMs } = this.#settings;
+    if (itemTimeoutMs === Number.POSITIVE_INFINITY) return running;
+    return new Promise((resolve) => {
+      const timer = timers.setTimeout(() => resolve("timeout"), itemTimeoutMs);
+      void running.then((result) => {
+        timers.clearTimeout(timer);
+        resolve(result);
+      });
+    });
+  }
+
+  /** Acks the item, or releases it after a failure. Both do nothing if the callback has ended the item itself. */
+  async #end(claimed: LeasedItem<Value>, item: RunningItem<Value>, failure: Failure | undefined): Promise<void> {
+    const completing = RunningItem.completing(item);
+    if (completing !== undefined) await completing;
+    let isLost = false;
+    try {
+      if (failure === undefined) await claimed.ack();
+      else {
+        await this.#retry(claimed, failure.error);
+        if (claimed.signal.aborted) throw claimed.signal.reason;
+      }
+    } catch (error) {
+      isLost = !(error instanceof LeaseLostError && error.reason === "released");
+      if (isLost) this.#onEndError(item, error);
+      await claimed[Symbol.asyncDispose]();
+    }
+    if (!isLost) this.#gate.forget(item);
+  }
+
+  #onEndError({ id }: QueueItem<Value>, error: unknown): void {
+    if (error instanceof LeaseLostError) this.#warn(`lost the lease on item ${id}`, { error });
+    else if (isFatal(error)) this.#fail(error);
+    else this.#warn(`could not ack or release item ${id}`, { error });
+  }
+
+  #retry(item: LeasedItem<Value>, error: unknown): Promise<void> {
+    const { attempts } = item;
+    const { maxAttempts } = this.#parts.settings;
+    this.#warn(`attempt ${attempts} of item ${item.id} failed`, { error, maxAttempts });
+    // Without a delay the item would stay at the head of the queue.
+    const delayMs = Math.max(1, backoffMs(attempts - 1, this.#settings.backoff));
+    return item.release({ delayMs, reason: reasonOf(error) });
+  }
+
+  /**
+   * Keeps the slot of a callback that has timed out. Freeing it immediately would exceed `concurrency` while the callback
+   * cleans up, and keeping it forever would let one hung callback stop the loop.
+   */
+  async #awaitOrAbandon(item: RunningItem<Value>, running: Promise<unknown>): Promise<void> {
+    const settled = new AbortController();
+    void running.then(() => settled.abort());
+    await pause(graceMs, settled.signal);
+    const limit = Math.max(maxAbandoned, this.#settings.concurrency);
+    const mustWait = (): boolean => this.#abandoned >= limit && !settled.signal.aborted && !this.#isStopped;
+    if (mustWait()) {
+      const { client, layout } = this.#parts;
+      client.logger.error(
+        `queue ${layout.root}: ${limit} callbacks ignore their timeout, so item ${item.id} keeps its slot`,
+      );
+    }
+    while (mustWait()) await pause(graceMs, settled.signal, this.#stop.signal);
+    if (settled.signal.aborted) return;
+    this.#warn(`abandoning the callback of item ${item.id}, which ignores item.signal`);
+    this.#abandoned++;
+    void running.then(() => this.#abandoned--);
+  }
+
+  get #isStopped(): boolean {
+    return this.#stop.signal.aborted || this.#parts.client.state === "closed";
+  }
+
+  #onClaimError(error: unknown): void {
+    if (this.#stop.signal.aborted) return;
+    const { client, layout } = this.#parts;
+    if (client.state === "closed") {
+      const details = { op: "run", path: layout.root, cause: error };
+      return this.#fail(new ClosedError(`queue ${layout.root}: the client was closed`, details));
+    }
+    if (isFatal(error)) return this.#fail(error);
+    // All slots tend to fail together.
+    const now = timers.performance.now();
+    if (now < this.#quietUntil) return;
+    this.#quietUntil = now + claimBackoff.maxMs;
+    this.#warn("could not claim an item; retrying", { error });
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#stop.abort();
+  }
+
+  #warn(message: string, fields?: Record<string, unknown>): void {
+    this.#parts.client.logger.warn(`queue ${this.#parts.layout.root}: ${message}`, fields);
+  }
+}
+
+function noFailure(): undefined {}
+
+/** The limit on ephemeral znodes is transient here, because every item that ends frees some. */
+function isFatal(error: unknown): boolean {
+  return isPermanentError(error) && !(QuorateError.isQuorateError(error) && error.code === "EPHEMERAL_LIMIT");
+}
+
+/** Never throws, whatever the callback threw. */
+function reasonOf(error: unknown): string {
+  try {
+    const { message } = Object(error) as { readonly message?: unknown };
+    if (typeof message === "string" && message !== "") return message;
+    return typeof error === "object" && !isError(error) ? JSON.stringify(error) : String(error);
+  } catch {
+    return "the callback threw a value that cannot be converted to a string";
+  }
+}
