@@ -59,6 +59,19 @@ test.for([{ count: 12 }, { bytes: 150 }])(
   },
 );
 
+test("deadLetter() drops a reason that exceeds a hard quota, and deleteAll() works beyond that quota", async () => {
+  await using client = await connect(ensemble.connectString);
+  const path = "/quota-reason";
+  await client.create(path);
+  await setHardQuota(client, path, { bytes: 600 });
+  const queue = new Queue<string>(client, path);
+  await queue.put("job");
+  await (await queue.take()).deadLetter({ reason: "x".repeat(1_000) });
+  expect((await queue.failed.list()).map(({ value, reason }) => [value, reason])).toEqual([["job", undefined]]);
+  await queue.putMany(["a".repeat(400), "b".repeat(400)]);
+  expect(await queue.failed.deleteAll()).toBe(1);
+});
+
 test("puts adapt to a jute.maxbuffer that the client does not know", async () => {
   await using client = await connect(ensemble.connectString);
   const queue = new Queue<string>(client, "/small-buffer");

@@ -177,6 +177,39 @@ describe("Queue", () => {
     expect([await countIn("items"), await countIn("failed")]).toEqual([0, 0]);
   });
 
+  test("adds each key once from concurrent producers, and frees it with the ack", async () => {
+    const queue = new Queue<number>(one, path);
+    const keys = Array.from({ length: 20 }, (_, index) => `tenant/${index}`);
+    const puts = [queue, new Queue<number>(two, path)].flatMap((own) => keys.map((key) => own.put(1, { key })));
+    expect((await Promise.all(puts)).filter(({ added }) => added)).toHaveLength(keys.length);
+    expect(await countIn("items")).toBe(keys.length);
+    const items = await Promise.all(keys.map(() => queue.take()));
+    expect(new Set(items.map(({ key }) => key))).toEqual(new Set(keys));
+    await Promise.all(items.map((item) => item.ack()));
+    expect([await countIn("items"), await countIn("keys")]).toEqual([0, 0]);
+  });
+
+  test("adds an item whose key belonged to an item that an operator deleted", async () => {
+    const queue = new Queue<number>(one, path);
+    await queue.put(1, { key: "k" });
+    await one.delete(`${path}/items/${(await queue.list())[0]?.id}`);
+    expect(await new Queue<number>(two, path).put(2, { key: "k" })).toEqual({ added: true });
+    expect([await countIn("items"), await countIn("keys")]).toEqual([1, 2]);
+  });
+
+  test("stores the reason of the last counted attempt, and retries or deletes all dead letters", async () => {
+    const queue = new Queue<number>(one, path, { maxAttempts: 1 });
+    const { failed } = new Queue<number>(two, path);
+    await queue.put(1, { key: "k" });
+    for (const delayMs of [0, 1]) await (await queue.take()).release({ countAttempt: false, delayMs });
+    await (await queue.take()).release({ reason: "überlastet" });
+    expect(await queue.failed.list()).toMatchObject([{ attempts: 1, key: "k", reason: "überlastet" }]);
+    expect(await failed.retryAll()).toBe(1);
+    await (await queue.take()).deadLetter({ reason: "again" });
+    expect(await failed.deleteAll()).toBe(1);
+    expect(await Promise.all(["items", "failed", "keys", "details"].map(countIn))).toEqual([0, 0, 0, 0]);
+  });
+
   test("ends take() and consume() on a timeout or an abort", async () => {
     const queue = new Queue<string>(one, path);
     expect(await failureOf(queue.take({ timeoutMs: 50 }))).toMatchObject({ code: "TIMEOUT" });

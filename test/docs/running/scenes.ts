@@ -198,13 +198,15 @@ export const scenes: Readonly<Record<string, Scene>> = {
     },
     shows: /^$/,
   },
+  "docs/recipes/queues.md#keys": { shows: /^\{ added: true \}\n\{ added: false \}\n$/ },
   "docs/recipes/queues.md#dead-letters": {
     before: async ({ client }) => {
       const queue = new Queue(client, "/queues/invoices");
       await queue.put({ id: "2026-1" });
-      await (await queue.take()).deadLetter();
+      await (await queue.take()).deadLetter({ reason: "no address" });
     },
-    shows: /^q0-a1-g\w+-\w+-0000000000 1 \{ id: '2026-1' \}\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
+    shows:
+      /^q0-a1-g\w+-\w+-0000000000 1 \{ id: '2026-1' \} no address\n\{ ready: 1, delayed: 0, claimed: 0, failed: 0 \}\n$/,
   },
   "docs/recipes/registry.md#registering": { shows: /kind: 'present'/ },
   "docs/recipes/registry.md#discovering": {

@@ -123,6 +123,19 @@ test("queue work dead-letters an item after --max-attempts, and queue retry requ
   expect((await listed("/work")).stats).toEqual({ ready: 0, delayed: 0, claimed: 0, failed: 0 });
 });
 
+test("queue retry --all skips an item whose key is taken", async () => {
+  await using client = await connect(server.connectString);
+  const queue = new Queue<number>(client, "/taken");
+  for (const key of ["a", "a", "b"]) {
+    await queue.put(1, { key });
+    await (await queue.take()).deadLetter();
+  }
+  expect(await call(["queue", "retry", "/taken", "--all"], server)).toMatchObject({
+    stdout: "2 items requeued\n",
+    stderr: expect.stringContaining("another item with its key"),
+  });
+});
+
 test("queue discard deletes only dead-lettered items", async () => {
   await using client = await connect(server.connectString);
   const queue = new Queue<number>(client, "/discard");

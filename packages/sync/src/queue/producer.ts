@@ -294,7 +294,8 @@ export class Producer {
         const dueMs = delayMs > 0 ? clock.latestMs + Math.ceil(delayMs) : undefined;
         const path = joinPath(layout.items, namer.prefix({ priority, dueMs, token }, vacancy.stat));
         transaction.create(path, data, { mode: "persistent-sequential", acl: layout.acl });
-        isLarge ||= this.#bytesOf({ items: [item], key }) > smallRequestBytes;
+        // A dead letter has been claimed before, and padding could make it too large to retry.
+        isLarge ||= replaces === undefined && this.#bytesOf({ items: [item], key }) > smallRequestBytes;
       }
     }
     for (let check = 0; isLarge && check < paddingChecks; check++) transaction.check(marker.path);

@@ -33,7 +33,7 @@ export interface Effects {
 export interface AckOptions extends CallOptions {
   /**
    * Adds writes that are applied atomically with the ack. If one of them fails, nothing is applied, the item is still
-   * held, and the ServerError has the write's zero-based `index`. The function is called again if the transaction is
+   * held, and the ServerError has the write's zero-based `index`. The function may be called again if the transaction is
    * retried.
    */
   readonly with?: ((effects: Effects) => unknown) | undefined;

@@ -14,7 +14,7 @@ describe.for([
   ["knows", { maxRequestBytes }],
   ["does not know", {}],
 ] as const)("when the client %s a small jute.maxbuffer", ([, options]) => {
-  test("the largest item that put() accepts can be claimed, delayed and dead-lettered", async () => {
+  test("the largest item that put() accepts can be claimed, delayed, dead-lettered and retried", async () => {
     const { open } = await ownServer({ maxRequestBytes });
     const queue = new Queue<Uint8Array>(await open(options), path, { codec: "bytes" });
     let size = maxRequestBytes - 800;
@@ -28,6 +28,7 @@ describe.for([
     await (await taken(queue)).release({ delayMs: 1 });
     await (await taken(queue)).deadLetter();
     expect(await queue.failed.list()).toMatchObject([{ attempts: 2, value: { length: size } }]);
+    expect(await queue.failed.retryAll()).toBe(1);
   });
 
   test("concurrent puts are split into batches that fit, in order", async () => {

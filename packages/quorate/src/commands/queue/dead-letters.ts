@@ -1,4 +1,4 @@
-import type { Client } from "@quorate/core";
+import { type Client, NodeExistsError } from "@quorate/core";
 import type { FailedItems } from "@quorate/sync";
 import type { Command } from "commander";
 import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
@@ -40,8 +40,13 @@ function setDeadLetterAction(command: Command, done: string, operation: Operatio
     const { ignoreNoNode } = await import("@quorate/core/recipe");
     for (const id of all === true ? ids : new Set(named)) {
       const pending = awaitWrite(operation(failed, id, { signal }), `whether ${safeLine(id)} was ${done}`);
-      // Another process may have handled the item first.
-      if ((await ignoreNoNode(pending.then(() => true))) === true) items.push(id);
+      try {
+        // Another process may have handled the item first.
+        if ((await ignoreNoNode(pending.then(() => true))) === true) items.push(id);
+      } catch (error) {
+        if (all !== true || !(error instanceof NodeExistsError)) throw error;
+        out.warn(`item ${safeLine(id)} stays dead-lettered: the queue has another item with its key`);
+      }
     }
     out.result({ path, items }, () => out.line(`${items.length} ${items.length === 1 ? "item" : "items"} ${done}`));
     if (items.length === 0) await noteIfMissing(run, path);
