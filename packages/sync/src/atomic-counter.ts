@@ -21,7 +21,7 @@ export interface CounterOptions {
    * Default `"int64"`.
    */
   readonly layout?: CounterLayout | undefined;
-  /** @deprecated Has no effect. After a version conflict, the counter retries with randomized exponential backoff. */
+  /** @deprecated Has no effect. Competing counters take turns without a lock. */
   readonly promoteAfter?: number | undefined;
   /** @deprecated Has no effect. The counter does not use a lock. */
   readonly lockPath?: string | undefined;
@@ -50,8 +50,8 @@ export interface CompareAndSetResult extends CounterChange {
 }
 
 /**
- * An integer that many processes change atomically. Each write is conditional on the version that was read, and is retried with
- * randomized exponential backoff after a version conflict. Concurrent calls on one instance are batched into one write, so reuse it.
+ * An integer that many processes change atomically. Each write is conditional on the version that was read, and is retried after
+ * a version conflict, so that competing counters take turns. Concurrent calls on one instance are batched into one write, so reuse it.
  *
  * A lost response never causes a change to be dropped or applied twice. If the outcome cannot be determined from the znode, the call
  * rejects with ConnectionLossError or SessionExpiredError and `outcome: "unknown"`. If the znode is recreated with the same version while

@@ -71,6 +71,7 @@ async function compareOne(
 /** Quorate's figure relative to the other client's. */
 function ratioOf(figure: Target["figure"], ours: Sample, theirs: Sample): number {
   if (figure === "rate") return ours.opsPerSecond / theirs.opsPerSecond;
+  if (figure === "p99") return ours.p99Us / theirs.p99Us;
   return figure === "p50" ? ours.p50Us / theirs.p50Us : ours.cpuUsPerOp / theirs.cpuUsPerOp;
 }
 

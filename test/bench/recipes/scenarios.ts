@@ -14,9 +14,9 @@ export interface Scenario {
   readonly targets: readonly Target[];
 }
 
-/** A bound on Quorate's figure, relative to another library's: a minimum for `rate`, a maximum for `p50` and `cpu`. */
+/** A bound on Quorate's figure, relative to another library's: a minimum for `rate`, a maximum for the others. */
 export interface Target {
-  readonly figure: "rate" | "p50" | "cpu";
+  readonly figure: "rate" | "p50" | "p99" | "cpu";
   readonly library: "curator" | "kazoo";
   readonly ratio: number;
 }
@@ -146,7 +146,12 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "counter, 10 clients contending",
     ...increments({ sessions: 10, callers: 10, count: 500 }),
-    targets: noSlowerThanCurator,
+    targets: [
+      { figure: "rate", library: "curator", ratio: 1 },
+      { figure: "rate", library: "kazoo", ratio: 1 },
+      { figure: "p99", library: "curator", ratio: 1 },
+      { figure: "p99", library: "kazoo", ratio: 1 },
+    ],
   },
   {
     name: "counter, 1 client, 100 callers",

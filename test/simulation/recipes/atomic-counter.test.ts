@@ -48,3 +48,20 @@ scenario("AtomicCounter counts every confirmed increment exactly once", 40, asyn
   assert.ok(count >= after.size, "a confirmed increment is missing");
   assert.ok(count <= attempts, "an increment was counted twice");
 });
+
+scenario("ten counters that increment back to back take turns", 3, async (world) => {
+  const zookeeper = world.ensemble(quick);
+  const counts = Array.from({ length: 10 }, () => 0);
+  let left = 600;
+  let finished = 0;
+  for (const index of counts.keys()) {
+    world.process(`counter-${index}`, async () => {
+      await using client = await connected(zookeeper);
+      const counter = new AtomicCounter(client, "/counter");
+      for (let count = 1; left-- > 0; counts[index] = count++) await counter.increment();
+      finished++;
+    });
+  }
+  await eventually(world, () => assert.equal(finished, counts.length));
+  assert.ok(Math.max(...counts) < 500, `one counter starved the others: ${counts.join(", ")}`);
+});

@@ -2,15 +2,17 @@ import { type Acl, type Client, type Znode } from "@quorate/core";
 import {
   asNotApplied,
   callOptionNames,
-  conflictBackoffMs,
   isFresh,
+  isSameWrite,
   isServerUnavailable,
   onAbort,
   pause,
   readBase,
+  timers,
   withCallerSignal,
 } from "@quorate/core/internal";
 import { type CallOptions, compareAndSet, readNewest } from "@quorate/core/recipe";
+import { Contention } from "./contention.ts";
 import { NumberLayout } from "./number-layout.ts";
 
 /** The counter's values before and after a change. */
@@ -89,6 +91,7 @@ export class ChangeBatcher {
   #idle = new AbortController();
   /** The last state that was read or written. The next write needs no read if it follows in the same tick. */
   #known: Znode | undefined;
+  readonly #contention = new Contention();
 
   constructor(options: ChangeBatcherOptions) {
     this.#options = options;
@@ -139,9 +142,10 @@ export class ChangeBatcher {
     this.#isDraining = true;
     // Changes of the same tick share one write.
     await Promise.resolve();
-    for (let conflicts = 0; this.#hasWork(); ) {
-      if (await this.#attempt()) conflicts = 0;
-      else await pause(conflictBackoffMs(conflicts++), this.#idle.signal);
+    while (this.#hasWork()) {
+      if (await this.#attempt()) continue;
+      const delayMs = this.#contention.conflicted();
+      if (delayMs > 0) await pause(delayMs, this.#idle.signal);
     }
     this.#isDraining = false;
   }
@@ -165,8 +169,14 @@ export class ChangeBatcher {
 
   /** @returns false after a version conflict */
   async #attempt(): Promise<boolean> {
-    const base = await this.#base();
+    const known = this.#known !== undefined && isFresh(this.#known) ? this.#known : undefined;
+    if (known === undefined) this.#contention.idled();
+    const { yieldMs } = this.#contention;
+    if (yieldMs > 0) await pause(yieldMs, this.#idle.signal);
+    const base = await this.#base(yieldMs > 0 ? undefined : known);
     if (base === undefined) return true;
+    // The competitor has used the pause.
+    if (yieldMs > 0 && !isSameWrite(base.node?.stat, known?.stat)) return false;
     const batch = this.#takeWaiting();
     if (batch.length === 0) return true;
     try {
@@ -200,14 +210,19 @@ export class ChangeBatcher {
       for (const pending of batch) if (!hasTimeout(pending)) pending.reject(lost);
       return batch.some((pending) => hasTimeout(pending) && !isAbandoned(pending));
     };
-    const result = await compareAndSet(client, path, node, data, { acl, isAwaited });
+    const sentAt = timers.performance.now();
+    const writing = compareAndSet(client, path, node, data, { acl, isAwaited });
+    // The server responds to this read together with the write, so another retry needs no round trip for its base.
+    const nextBase = this.#contention.isRetrying ? readBase(client, path).catch(() => undefined) : undefined;
+    const result = await writing;
     if (result.kind === "overtaken") {
-      this.#known = undefined;
+      this.#known = await nextBase;
       this.#requeue(batch);
       return false;
     }
     const { stat } = result;
     this.#known = { data, stat };
+    this.#contention.written(node?.stat, stat, sentAt);
     settle(batch, results, { data, stat });
     return true;
   }
@@ -228,10 +243,9 @@ export class ChangeBatcher {
    * Reads the base for the next write. Returns undefined if the read fails, after rejecting the changes that do not
    * keep waiting.
    */
-  async #base(): Promise<{ readonly node: Znode | undefined } | undefined> {
+  async #base(known: Znode | undefined): Promise<{ readonly node: Znode | undefined } | undefined> {
     const { client, path } = this.#options;
-    const known = this.#known;
-    if (known !== undefined && isFresh(known)) return { node: known };
+    if (known !== undefined) return { node: known };
     try {
       return { node: await readBase(client, path) };
     } catch (error) {
