@@ -7,7 +7,16 @@ import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorat
 import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Shards } from "@quorate/shards";
-import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
+import {
+  AtomicCounter,
+  Barrier,
+  CountDownLatch,
+  DoubleBarrier,
+  IdGenerator,
+  Queue,
+  SharedValue,
+  WorkerId,
+} from "@quorate/sync";
 import { EmbeddedServer, FaultProxy, LocalCluster, TestZooKeeper, ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
@@ -61,6 +70,8 @@ const calls: readonly (readonly [meant: string, wrong: string, call: (options: n
   ["members", "member", (options) => new DoubleBarrier(client, path, options)],
   ["timeoutMs", "timeout", (options) => new DoubleBarrier(client, path, { members: 1 }).enter(options)],
   ["count", "counts", (options) => new CountDownLatch(client, path, options)],
+  ["blockSize", "blocksize", (options) => new IdGenerator(client, path, options)],
+  ["count", "counts", (options) => WorkerId.acquire(client, path, options)],
   ["layout", "layouts", (options) => new AtomicCounter(client, path, options)],
   ["timeoutMs", "timeout", (options) => new AtomicCounter(client, path).increment(options)],
   ["initial", "initially", (options) => new SharedValue(client, path, options)],

@@ -10,7 +10,16 @@ import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { readSchedule, runCoordinator, Schedule } from "@quorate/schedule";
 import { readOwnership, Shards, watchOwnership } from "@quorate/shards";
-import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
+import {
+  AtomicCounter,
+  Barrier,
+  CountDownLatch,
+  DoubleBarrier,
+  IdGenerator,
+  Queue,
+  SharedValue,
+  WorkerId,
+} from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, test, vi } from "vitest";
 import { failureOf } from "../support/failures.ts";
@@ -46,6 +55,8 @@ const calls: Readonly<Record<string, (client: Client) => unknown>> = {
   Barrier: (client) => new Barrier(client, path),
   CountDownLatch: (client) => new CountDownLatch(client, path, { count: 1 }),
   DoubleBarrier: (client) => new DoubleBarrier(client, path, { members: 2 }),
+  IdGenerator: (client) => new IdGenerator(client, path),
+  "WorkerId.acquire": (client) => WorkerId.acquire(client, path),
   Queue: (client) => new Queue(client, path),
   SharedValue: (client) => new SharedValue(client, path),
 };

@@ -160,6 +160,9 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/recipes/locks.md#mutex": { shows: /^\d+n\n$/ },
   "docs/recipes/locks.md#fencing": { before: znodes("/invoices/last") },
+  "docs/recipes/locks.md#running-a-migration-once": { shows: /^migrated\n$/ },
+  "docs/recipes/unique-ids.md#worker-ids": { shows: /^\d+ \d+n\n$/ },
+  "docs/recipes/unique-ids.md#ids-from-a-counter": { shows: /^1n 2n\n$/ },
   "docs/recipes/locks.md#revocation": {
     meanwhile: async (stage) => {
       await eventually(() => stage.requests > 2);

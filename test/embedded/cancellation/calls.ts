@@ -8,7 +8,7 @@ import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Schedule } from "@quorate/schedule";
 import { Shards, watchOwnership } from "@quorate/shards";
-import { Barrier, CountDownLatch, DoubleBarrier, Queue, SharedValue } from "@quorate/sync";
+import { Barrier, CountDownLatch, DoubleBarrier, IdGenerator, Queue, SharedValue, WorkerId } from "@quorate/sync";
 import { request } from "undici";
 import { onTestFinished } from "vitest";
 
@@ -160,6 +160,11 @@ export const calls: Readonly<Record<string, Call | readonly Call[]>> = {
   "queue.run(), in the callback": full((subject, { work, options }) => subject.run(work, options)),
   "queue.consume(), waiting": on(queue, (subject, { options }) => subject.consume(options)),
   "queue.consume(), in the loop body": full((subject, { work, options }) => loop(subject.consume(options), work)),
+  "WorkerId.acquire()": async ({ client, other, options }) => {
+    await WorkerId.acquire(other, path, { count: 1 });
+    return () => WorkerId.acquire(client, path, { count: 1, ...options });
+  },
+  "idGenerator.next()": disconnected(({ client, options }) => new IdGenerator(client, path).next(options)),
   "barrier.wait()": async ({ client, options }) => {
     const barrier = new Barrier(client, path);
     await barrier.set();

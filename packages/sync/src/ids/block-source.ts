@@ -1,0 +1,60 @@
+import { type Client, QuorateError, ZnodeReplacedError } from "@quorate/core";
+import { asNotApplied } from "@quorate/core/internal";
+import type { AtomicCounter } from "../atomic-counter.ts";
+import type { CounterChange } from "../counter/change-batcher.ts";
+
+/** The counter of an `IdGenerator` was deleted, restored or set back, so its ids may have been handed out before. */
+export class CounterResetError extends QuorateError {
+  static override readonly name: string = "CounterResetError";
+  readonly code = "COUNTER_RESET";
+}
+
+/** The ids from `next` to `last`, inclusive. */
+export interface Block {
+  next: bigint;
+  readonly last: bigint;
+}
+
+/** Reserves blocks of ids from a counter, and checks that each block continues the history of the previous one. */
+export class BlockSource {
+  readonly #client: Client;
+  readonly #counter: AtomicCounter;
+  #previous: CounterChange | undefined;
+  #czxid: bigint | undefined;
+
+  constructor(client: Client, counter: AtomicCounter) {
+    this.#client = client;
+    this.#counter = counter;
+  }
+
+  /**
+   * Reserves `size` ids. After any error, no id of the attempt is used. Calls must not overlap.
+   *
+   * @throws CounterResetError; the errors of `AtomicCounter.add()`
+   */
+  async reserve(size: number, signal: AbortSignal | undefined): Promise<Block> {
+    const change = await this.#counter.add(size, { signal }).catch((error: unknown) => {
+      throw error instanceof ZnodeReplacedError ? this.#reset("was recreated", error) : error;
+    });
+    const previous = this.#previous;
+    this.#previous = change;
+    // The version is an int32 that wraps.
+    if (previous !== undefined && (change.before < previous.after || ((change.version - previous.version) | 0) <= 0)) {
+      throw this.#reset("was deleted, restored or set back");
+    }
+    // Other generators may have advanced a recreated counter past the previous block.
+    const stat = await this.#client.exists(this.#counter.path, { signal }).catch((error: unknown) => {
+      throw asNotApplied(error);
+    });
+    const czxid = stat?.czxid;
+    this.#czxid ??= czxid;
+    if (czxid !== undefined && czxid !== this.#czxid) throw this.#reset("was recreated");
+    return { next: change.before + 1n, last: change.after };
+  }
+
+  #reset(what: string, cause?: unknown): CounterResetError {
+    const { path } = this.#counter;
+    const message = `next ${path}: the counter ${what}, so ids could repeat; set it above every id in use and create a new IdGenerator`;
+    return new CounterResetError(message, { op: "next", path, cause });
+  }
+}

@@ -1,0 +1,114 @@
+import { ConnectionLossError, type Logger, NoNodeError, type Session, systemRandom } from "@quorate/core";
+import {
+  confirmSession,
+  DeletionWatch,
+  defaultContenderId,
+  enqueue,
+  isFirst,
+  onAbort,
+  pollWhileWaiting,
+  type SuspendedPolicy,
+  watchOnce,
+} from "@quorate/core/internal";
+import { acquireLease, deleteOwnNode, ignoreNoNode, NodeLease, retryOnConnectionLoss } from "@quorate/core/recipe";
+import { holdersOf, IdPool, waitersOf } from "./id-pool.ts";
+import { chooseId } from "./rotation.ts";
+
+export interface IdRequest {
+  readonly session: Session;
+  readonly path: string;
+  readonly count: number;
+  readonly onSuspended: SuspendedPolicy;
+  readonly logger: Logger;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface ClaimedId {
+  readonly id: number;
+  readonly lease: NodeLease;
+}
+
+/**
+ * Claims a free id in one session, and waits if there is none. Unless it returns an id, it leaves no ephemeral znode.
+ *
+ * @returns undefined if another client deleted the znode with which it waited
+ * @throws the error that ended the session; the signal's reason; ServerError
+ */
+export async function claimId(request: IdRequest): Promise<ClaimedId | undefined> {
+  const { session, path, logger, signal } = request;
+  const claimed = await claimFreeId(request, (pool) => !pool.isExhausted && !pool.hasWaiters);
+  if (claimed !== undefined) return claimed;
+
+  // Only the first waiter watches the directory, so a release wakes one process.
+  await using turn = await acquireLease(session, waitersOf(path), {
+    subject: `wait for a worker id of ${path}`,
+    data: defaultContenderId(),
+    onSuspended: "hold-until-deadline",
+    isLong: true,
+    logger,
+    signal,
+  });
+  while (turn !== undefined && !turn.signal.aborted) {
+    const next = await claimFreeId(request, (pool) => !pool.isExhausted);
+    if (next !== undefined) return next;
+    await waitForFreeId(request, turn.signal);
+  }
+  return undefined;
+}
+
+/** Tries free ids for as long as `mayClaim` accepts the latest listing. */
+async function claimFreeId(request: IdRequest, mayClaim: (pool: IdPool) => boolean): Promise<ClaimedId | undefined> {
+  const { session, path, count, signal } = request;
+  const [, directory, names = []] = await retryOnConnectionLoss(() =>
+    Promise.all([session.sync(path), ignoreNoNode(session.get(path)), ignoreNoNode(session.children(path))]),
+  );
+  let pool = new IdPool(names, count);
+  for (let attempts = 0; mayClaim(pool); attempts++) {
+    signal?.throwIfAborted();
+    const id = attempts === 0 ? await chooseId(session, path, directory, pool) : pool.freeAt(systemRandom.float());
+    const node = await enqueue(session, holdersOf(path, id), { data: defaultContenderId() });
+    if (isFirst(node)) {
+      await confirmSession(session);
+      const lease = new NodeLease({
+        session,
+        path: node.path,
+        czxid: node.czxid,
+        fencingToken: node.czxid,
+        subject: `worker id ${id} of ${path}`,
+        resource: { kind: "worker-id", path },
+        onSuspended: request.onSuspended,
+        logger: request.logger,
+        watch: new DeletionWatch(session, node, () => {}),
+      });
+      return { id, lease };
+    }
+    await deleteOwnNode(session, node.path);
+    pool = new IdPool(node.names, count);
+  }
+  return undefined;
+}
+
+/**
+ * Resolves when an id may be free, or `turnLost` aborts, which includes the end of the session. Removes its watch.
+ *
+ * @throws the signal's reason; ServerError
+ */
+async function waitForFreeId({ session, path, count, signal }: IdRequest, turnLost: AbortSignal): Promise<void> {
+  const cleanups: (() => void)[] = [];
+  try {
+    await new Promise<void>((resolve, reject) => {
+      const wake = (): void => resolve();
+      if (turnLost.aborted || signal?.aborted === true) return wake();
+      const { reply, cancel } = watchOnce(session, { kind: "children", path }, wake);
+      cleanups.push(cancel, onAbort(turnLost, wake), onAbort(signal, wake), pollWhileWaiting(session, wake));
+      reply.then(
+        ({ children }) => (new IdPool(children, count).isExhausted ? undefined : wake()),
+        (error: unknown) =>
+          error instanceof NoNodeError || error instanceof ConnectionLossError ? wake() : reject(error),
+      );
+    });
+  } finally {
+    for (const cleanup of cleanups) cleanup();
+  }
+  signal?.throwIfAborted();
+}

@@ -1,0 +1,106 @@
+import type { Client, Lease, LeaseTransaction, SuspendedPolicy } from "@quorate/core";
+import {
+  checkClient,
+  checkInteger,
+  checkOptions,
+  cleanupTimeoutMs,
+  defineCallOptions,
+  type OptionNames,
+  suspendedPolicy,
+  validatePath,
+} from "@quorate/core/internal";
+import { type CallOptions, type ErrorContext, retryAcrossSessions, withDeadline } from "@quorate/core/recipe";
+import { type ClaimedId, claimId } from "./claim-id.ts";
+
+export interface WorkerIdOptions extends CallOptions {
+  /** The number of ids, from 1 to 2^32. Default 1024, for the ten worker bits of a snowflake id. */
+  readonly count?: number | undefined;
+  /** What happens to the lease when the connection is lost. Default `"hold-until-deadline"`. */
+  readonly onSuspended?: SuspendedPolicy | undefined;
+}
+
+const workerIdOptions: OptionNames<WorkerIdOptions> = defineCallOptions({
+  count: true,
+  onSuspended: true,
+  signal: true,
+  timeoutMs: true,
+});
+
+/**
+ * A lease on a small number that no other process holds, such as the worker id of a snowflake generator. Ids are handed
+ * out in rotation, so that a freed id is rarely the next one.
+ *
+ * @example
+ * ```ts
+ * await using worker = await WorkerId.acquire(client, "/ids/workers", { count: 1024 });
+ * worker.assertHeld();
+ * console.log(worker.id);
+ * ```
+ */
+export class WorkerId implements Lease {
+  /** An integer from 0 to `count - 1`. */
+  readonly id: number;
+  /** Strictly increases from one holder of this id to the next. */
+  readonly fencingToken: bigint;
+  readonly #lease: Lease;
+
+  private constructor({ id, lease }: ClaimedId) {
+    this.id = id;
+    this.fencingToken = lease.fencingToken;
+    this.#lease = lease;
+  }
+
+  /**
+   * Acquires a free id. If all are held, callers wait in order of arrival. The call continues after connection loss and
+   * session expiry. `signal` and `timeoutMs` limit the wait, not the lease; a cancelled call holds no id.
+   *
+   * @throws InvalidArgumentError; TimeoutError, AbortedError; ClosedError; NoAuthError
+   */
+  static async acquire(client: Client, path: string, options: WorkerIdOptions = {}): Promise<WorkerId> {
+    checkClient(client, { op: "WorkerId.acquire", path });
+    const context = { op: "acquire", path, outcome: () => "not-applied" } satisfies ErrorContext;
+    validatePath(path, context.op);
+    checkOptions(options, workerIdOptions, context);
+    const { count = 1024 } = options;
+    checkInteger("count", count, { min: 1, max: 2 ** 32 }, context);
+    const request = { path, count, onSuspended: suspendedPolicy(options.onSuspended, context), logger: client.logger };
+    const claimed = await withDeadline(
+      options,
+      context,
+      ({ signal }) =>
+        retryAcrossSessions(client, signal, async (session) => {
+          const result = await claimId({ ...request, session, signal });
+          // The session may have ended while the caller left the wait queue.
+          return session.signal.aborted ? undefined : result;
+        }),
+      (late) => late.lease[Symbol.asyncDispose](),
+      cleanupTimeoutMs(client),
+    );
+    return new WorkerId(claimed);
+  }
+
+  get signal(): AbortSignal {
+    return this.#lease.signal;
+  }
+
+  get validUntil(): number {
+    return this.#lease.validUntil;
+  }
+
+  assertHeld(): void {
+    this.#lease.assertHeld();
+  }
+
+  transaction(): LeaseTransaction {
+    return this.#lease.transaction();
+  }
+
+  release(): Promise<void> {
+    return this.#lease.release();
+  }
+
+  /** Like `release()`, but logs a failure instead of throwing it. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#lease[Symbol.asyncDispose]();
+  }
+}
