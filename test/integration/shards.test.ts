@@ -147,6 +147,48 @@ test("run() rejects with a callback's error after the other shards have been rel
   expect(await sizes()).toEqual({});
 });
 
+test('onError: "restart" calls a failed callback again under the same lease, and leaves the other shards alone', async () => {
+  const calls: Shard[] = [];
+  const callsOf = (id: number): Shard[] => calls.filter((shard) => shard.id === id);
+  const a = await start("a", { count: 2, onError: "restart", backoff: { initialMs: 5 } }, async (shard) => {
+    calls.push(shard);
+    if (shard.id === 1 && callsOf(1).length < 3) throw new Error("no disk");
+    await untilAborted(shard);
+  });
+  await eventually(() => calls.length === 4);
+  expect(callsOf(0).map(({ signal }) => signal.aborted)).toEqual([false]);
+  expect(callsOf(1).map(({ signal }) => signal.aborted)).toEqual([true, true, false]);
+  const owners = await a.shards.owners();
+  for (const { id, fencingToken } of calls) expect(owners[id]).toEqual({ shard: id, id: "a", fencingToken });
+});
+
+test("rebalanceDelayMs returns each member's shards during a rolling restart, and moves no other shard", async () => {
+  const options = { rebalanceDelayMs: 600_000 };
+  const group = [await start("a", options), await start("b", options), await start("c", options)];
+  await eventually(async () => expect(await sizes()).toEqual({ a: 4, b: 4, c: 4 }));
+  for (const member of group) {
+    const { id } = member.shards;
+    const before = (await readOwnership(observer, path)).owners;
+    // The second member releases nothing, as in a crash.
+    await (id === "b" ? member.client.close() : member.stop());
+    await eventually(async () => expect(String((await observer.get(`${path}/members`)).data)).toContain("leftAt"));
+    await eventually(async () =>
+      expect((await readOwnership(observer, path)).owners).toEqual(before.filter((owner) => owner.id !== id)),
+    );
+    await start(id, options);
+    const after = before.map((owner) => (owner.id === id ? { ...owner, fencingToken: expect.anything() } : owner));
+    await eventually(async () => expect((await readOwnership(observer, path)).owners).toEqual(after));
+  }
+});
+
+test("rebalanceDelayMs moves the shards of a member that does not return", async () => {
+  const a = await start("a", { rebalanceDelayMs: 300 });
+  await start("b");
+  await eventually(async () => expect(await sizes()).toEqual({ a: 6, b: 6 }));
+  await a.stop();
+  await eventually(async () => expect(await sizes()).toEqual({ b: 12 }));
+});
+
 test("a callback that returns keeps its shard, and one that hangs loses it after drainTimeoutMs", async () => {
   const a = await start("a", { count: 2, drainTimeoutMs: 50 }, (shard) =>
     shard.id === 0 ? undefined : new Promise(() => {}),

@@ -1,4 +1,4 @@
-import type { Session } from "@quorate/core";
+import type { Session, Stat } from "@quorate/core";
 import {
   catchNoAuth,
   DeletionWatch,
@@ -8,6 +8,7 @@ import {
   Notifier,
   onAbort,
   onceAborted,
+  pause,
   pollWhileWaiting,
   watchOnce,
 } from "@quorate/core/internal";
@@ -57,6 +58,7 @@ class Membership {
   #confirming: Promise<boolean> | undefined;
   /** The last probe to which this member has responded. */
   #probe: string | undefined;
+  #isStable = false;
 
   constructor(job: BaseJob, info: MemberInfo, node: ListedContenderNode) {
     const { session, path, czxid: fencingToken } = node;
@@ -88,10 +90,10 @@ class Membership {
     const gone = new AbortController();
     onceAborted(this.#lease.signal, () => gone.abort());
     const tasks = [
-      this.#watchPlan(this.#leaving.signal).catch(
-        (error: unknown) => this.#leaving.signal.aborted || this.#fail(error),
+      ...[this.#watchPlan(this.#leaving.signal), this.#announceStable(this.#leaving.signal)].map((task) =>
+        task.catch((error: unknown) => this.#leaving.signal.aborted || this.#fail(error)),
       ),
-      runPlanner(this.#job, this.#node, this.#replan, gone.signal).catch(
+      runPlanner(this.#job, this.#node, () => this.#write(), this.#replan, gone.signal).catch(
         (error: unknown) => gone.signal.aborted || this.#fail(error),
       ),
     ];
@@ -162,11 +164,32 @@ class Membership {
     }
   }
 
-  /** Writes the member's znode, with `leaving` set if the membership is ending. */
+  /**
+   * Renews the member's `rebalanceDelayMs` once it has run for that long. The planner cannot tell from the age of the
+   * znode, which outlives a crashed process.
+   */
+  async #announceStable(leaving: AbortSignal): Promise<void> {
+    const { rebalanceDelayMs } = this.#info;
+    if (rebalanceDelayMs === undefined) return;
+    await pause(rebalanceDelayMs, leaving);
+    if (leaving.aborted) return;
+    this.#isStable = true;
+    const { client, path } = this.#job;
+    const action = `renew the rebalance delay of ${path}`;
+    await retryTransient(() => this.#announce(), { client, session: this.#node.session, signal: leaving, action });
+  }
+
   async #announce(): Promise<void> {
+    await ignoreNoNode(retryOnConnectionLoss(() => this.#write()));
+  }
+
+  /** Writes the member's znode, with `leaving` set if the membership is ending. */
+  #write(): Promise<Stat> {
     const { session, path } = this.#node;
-    const data = (): string => encodeMember({ ...this.#info, isLeaving: this.#leaving.signal.aborted });
-    await ignoreNoNode(retryOnConnectionLoss(() => session.set(path, data())));
+    return session.set(
+      path,
+      encodeMember({ ...this.#info, isStable: this.#isStable, isLeaving: this.#leaving.signal.aborted }),
+    );
   }
 
   /** Shards that are acquired together share one request. */

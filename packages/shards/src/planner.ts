@@ -1,18 +1,22 @@
-import type { ChildrenCache, Client } from "@quorate/core";
+import type { ChildrenCache, Client, Stat } from "@quorate/core";
 import {
   type ContenderNode,
+  clampDelay,
   DeletionWatch,
   describeValue,
   joinPath,
   type Notifier,
   onAbort,
   pause,
+  ServerClock,
+  timers,
   waitUntilFirst,
 } from "@quorate/core/internal";
 import { retryOnConnectionLoss, retryTransient, sortContenders, type WaitQueue } from "@quorate/core/recipe";
 import { admit, type Candidate } from "./admission.ts";
 import { type Holder, readHolders } from "./holders.ts";
-import { countOf, decodeMember, decodePlan, encodePlan, nextPlan, type Plan } from "./plan.ts";
+import { countOf, decodeMember, decodePlan, encodePlan, type Plan, type Reservation } from "./plan.ts";
+import { needsTime, planWithReservations } from "./reservations.ts";
 import type { Job } from "./shard.ts";
 
 /** The wait queue of the members. The first member is the planner, and the plan is stored as the directory's data. */
@@ -31,12 +35,14 @@ const debounceMsPerMember = 2;
  * Waits until this member is first in the wait queue, then keeps the plan up to date. The plan only says which member
  * tries to acquire a shard. The shard's own wait queue decides which member holds it.
  *
+ * @param writeOwn writes this member's znode, whose `mtime` then shows the servers' time
  * @param replan notified when the plan may have changed
  * @throws the session's error, the signal's reason, or a permanent error
  */
 export async function runPlanner(
   { client, path }: Pick<Job, "client" | "path">,
   own: ContenderNode,
+  writeOwn: () => Promise<Stat>,
   replan: Notifier,
   signal: AbortSignal,
 ): Promise<void> {
@@ -57,8 +63,9 @@ export async function runPlanner(
     replan.notify();
   });
   onAbort(signal, () => replan.notify());
-  const planner = new Planner(client, path, own);
+  const planner = new Planner(client, path, own, writeOwn);
   let watch: DeletionWatch | undefined;
+  let timer: ReturnType<typeof timers.setTimeout> | undefined;
   const readMembers = async (): Promise<Candidate[]> => {
     await pause(debounceMs + debounceMsPerMember * members.size, signal);
     await members.settled();
@@ -67,11 +74,14 @@ export async function runPlanner(
   };
   try {
     for (; !signal.aborted; await replan.wait()) {
-      const blocker = await retryTransient(() => planner.plan(readMembers), retryOptions);
+      const { blocker, validForMs } = await retryTransient(() => planner.plan(readMembers), retryOptions);
       watch?.stop();
       watch = blocker && new DeletionWatch(session, blocker.path, () => replan.notify());
+      timers.clearTimeout(timer);
+      if (validForMs !== undefined) timer = timers.setTimeout(() => replan.notify(), clampDelay(validForMs));
     }
   } finally {
+    timers.clearTimeout(timer);
     watch?.stop();
   }
 }
@@ -83,22 +93,32 @@ interface StoredPlan {
   readonly version: number;
 }
 
+/** When to plan again although no member has changed. */
+interface PlanResult {
+  /** A shard's znode that must be deleted before a new plan is possible. */
+  readonly blocker?: Holder | undefined;
+  /** The time until the next reservation changes. */
+  readonly validForMs?: number | undefined;
+}
+
 class Planner {
   readonly #client: Client;
   readonly #path: string;
   readonly #own: ContenderNode;
+  readonly #writeOwn: () => Promise<Stat>;
+  #clock: ServerClock | undefined;
   /** The keys of the members that were already reported as replaced by a newer member with the same id. */
   #replaced: ReadonlySet<string> = new Set();
   #isBlocked = false;
 
-  constructor(client: Client, path: string, own: ContenderNode) {
+  constructor(client: Client, path: string, own: ContenderNode, writeOwn: () => Promise<Stat>) {
     this.#client = client;
     this.#path = path;
     this.#own = own;
+    this.#writeOwn = writeOwn;
   }
 
-  /** @returns a shard's znode that must be deleted before a new plan is possible */
-  async plan(readMembers: () => Promise<Candidate[]>): Promise<Holder | undefined> {
+  async plan(readMembers: () => Promise<Candidate[]>): Promise<PlanResult> {
     let members = await readMembers();
     let stored = await this.#read();
     const count = await this.#countFor(stored.plan, members);
@@ -109,21 +129,38 @@ class Planner {
     if (typeof count !== "number") {
       // A member that the planner cannot read may still follow the plan.
       if (stored.plan !== undefined) await this.#write(stored, { count: stored.plan.count, shards: new Map() });
-      return count;
+      return { blocker: count };
     }
     const eligible = (): Candidate[] => members.filter((member) => member.count === count);
-    const shards = stored.plan?.count === count ? stored.plan.shards : new Map();
+    const previous: Plan = stored.plan?.count === count ? stored.plan : { count, shards: new Map() };
     const { probes = new Map() } = admit(eligible(), stored.plan);
     if ([...probes].some(([key, probe]) => stored.plan?.probes?.get(key) !== probe)) {
       // Members that start together get their shards in one plan.
-      await this.#write(stored, { count, shards, probes });
+      await this.#write(stored, { ...previous, probes });
       members = await readMembers();
       stored = await this.#read();
     }
     const admission = admit(eligible(), stored.plan);
     this.#report(eligible(), admission.admitted);
-    await this.#write(stored, { ...nextPlan({ count, shards }, admission.admitted), count, probes: admission.probes });
-    return undefined;
+    const roster = { admitted: admission.admitted, all: members };
+    const nowMs = needsTime(previous, roster) ? await this.#serverTime(previous) : 0;
+    const { plan, expiresAt } = planWithReservations(previous, roster, nowMs);
+    await this.#write(stored, { ...plan, probes: admission.probes });
+    this.#reportAbsences(previous, plan);
+    return { validForMs: expiresAt === undefined ? undefined : expiresAt - nowMs };
+  }
+
+  /**
+   * The plan stores the servers' time, so that the next planner continues a delay instead of starting it again. While a
+   * delay runs, the planner takes no second sample, so a step of the servers' clock has no effect.
+   */
+  async #serverTime({ reservations = new Map<string, Reservation>() }: Plan): Promise<number> {
+    if (this.#clock === undefined || ![...reservations.values()].some(({ leftAt }) => leftAt !== undefined)) {
+      const clock = new ServerClock();
+      await retryOnConnectionLoss(() => clock.sample(this.#writeOwn));
+      this.#clock = clock;
+    }
+    return this.#clock.earliestMs;
   }
 
   /**
@@ -165,6 +202,17 @@ class Planner {
     if (session.capabilities.has("transactions")) {
       await session.transaction().check(path).set(queue.directory, next, { version }).commit();
     } else await session.set(queue.directory, next, { version });
+  }
+
+  #reportAbsences(previous: Plan, { shards, reservations = new Map<string, Reservation>() }: Plan): void {
+    for (const [key, { id, delayMs, absentMs = 0, leftAt }] of reservations) {
+      if (leftAt === undefined || !previous.shards.has(key)) continue;
+      const member = `shards ${this.#path}: member ${describeValue(id)}`;
+      if (!shards.has(key)) this.#client.logger.warn(`${member} has used up its rebalanceDelayMs; moving its shards`);
+      else if (previous.reservations?.get(key)?.leftAt === undefined) {
+        this.#client.logger.info(`${member} has left; reserving its shards for ${delayMs - absentMs} ms`);
+      }
+    }
   }
 
   #report(members: readonly Candidate[], admitted: readonly Candidate[]): void {

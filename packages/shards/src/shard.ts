@@ -1,6 +1,14 @@
 import { AbortedError, type Client, type Lease, type Session } from "@quorate/core";
-import { joinPath, type NodeLease, onceAborted, pause, type SuspendedPolicy } from "@quorate/core/internal";
+import {
+  type BackoffOptions,
+  joinPath,
+  type NodeLease,
+  onceAborted,
+  pause,
+  type SuspendedPolicy,
+} from "@quorate/core/internal";
 import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
+import { runWithRestarts } from "./restarts.ts";
 
 /** A shard that this member owns. Its lease is released automatically after the callback has stopped. */
 export interface Shard extends Pick<Lease, "fencingToken" | "validUntil" | "assertHeld" | "transaction"> {
@@ -9,7 +17,8 @@ export interface Shard extends Pick<Lease, "fencingToken" | "validUntil" | "asse
   /**
    * Aborts when the callback must stop. The reason is an AbortedError if the shard is moving or `run()` is ending, and
    * a LeaseLostError if the lease is lost. In the first case the lease is held for up to `drainTimeoutMs` more, so that
-   * the callback can save its progress.
+   * the callback can save its progress. With `onError: "restart"`, each call of the callback has its own signal, which
+   * also aborts with an AbortedError when that call throws.
    */
   readonly signal: AbortSignal;
 }
@@ -21,6 +30,8 @@ export interface Job {
   readonly id: string;
   readonly drainTimeoutMs: number;
   readonly onSuspended: SuspendedPolicy;
+  /** The delays before a failed callback is called again. Undefined if a failure ends the membership. */
+  readonly restartBackoff: BackoffOptions | undefined;
   readonly callback: (shard: Shard) => unknown;
   /** The shards whose leases this member holds. */
   readonly held: Set<HeldShard>;
@@ -50,7 +61,7 @@ export async function runShard(job: Job, session: Session, id: number, stop: Abo
   while (!stop.aborted && !session.signal.aborted) {
     const lease = await acquireShard(job, session, id, stop);
     if (lease === undefined) continue;
-    const shard = new HeldShard(id, lease, stop);
+    const shard = new HeldShard(id, lease, [lease.signal, stop]);
     job.held.add(shard);
     try {
       if (!shard.signal.aborted) await runCallback(job, shard);
@@ -101,14 +112,12 @@ async function acquireShard(job: Job, session: Session, id: number, stop: AbortS
 }
 
 /** Runs the callback, and resolves when the lease must be released. */
-async function runCallback(
-  { client, path, callback, drainTimeoutMs, onFailure }: Job,
-  shard: HeldShard,
-): Promise<void> {
+async function runCallback(job: Job, shard: HeldShard): Promise<void> {
+  const { client, path, callback, restartBackoff, drainTimeoutMs, onFailure } = job;
   const ended = new AbortController();
   const run = async (): Promise<void> => {
     try {
-      await callback(shard);
+      await (restartBackoff === undefined ? callback(shard) : runWithRestarts(job, shard, restartBackoff));
     } catch (error) {
       if (shard.isHeld && !shard.signal.aborted) onFailure(error);
       else
@@ -140,12 +149,12 @@ export class HeldShard implements Shard {
   readonly #controller = new AbortController();
   readonly #unsubscribers: readonly (() => void)[];
 
-  constructor(id: number, lease: NodeLease, stop: AbortSignal) {
+  constructor(id: number, lease: NodeLease, endings: readonly AbortSignal[]) {
     this.id = id;
     this.#lease = lease;
     const forwardAbort = (signal: AbortSignal): (() => void) =>
       onceAborted(signal, () => this.#controller.abort(signal.reason));
-    this.#unsubscribers = [forwardAbort(lease.signal), forwardAbort(stop)];
+    this.#unsubscribers = endings.map(forwardAbort);
   }
 
   get fencingToken(): bigint {
@@ -168,6 +177,11 @@ export class HeldShard implements Shard {
     } catch {
       return false;
     }
+  }
+
+  /** The same shard and lease, with a signal that also aborts with `ending`. */
+  until(ending: AbortSignal): HeldShard {
+    return new HeldShard(this.id, this.#lease, [this.signal, ending]);
   }
 
   assertHeld(): void {

@@ -6,9 +6,7 @@ import {
   checkNumber,
   checkOptions,
   defaultParticipantId,
-  defineOptions,
   invalidArgument,
-  type OptionNames,
   type SuspendedPolicy,
   signalOptionNames,
   stoppable,
@@ -17,42 +15,17 @@ import {
 } from "@quorate/core/internal";
 import { type CallOptions, retryAcrossSessions, retryTransient } from "@quorate/core/recipe";
 import { type MembershipEnd, runMembership } from "./membership.ts";
+import {
+  type Recovery,
+  resolveRecovery,
+  runOptions,
+  type ShardsOptions,
+  type ShardsRunOptions,
+  shardsOptions,
+} from "./options.ts";
 import { readOwnership, type ShardOwner, watchOwnership } from "./owners.ts";
 import { type MemberInfo, maxCount, maxWeight } from "./plan.ts";
 import type { HeldShard, Shard } from "./shard.ts";
-
-export interface ShardsOptions {
-  /**
-   * The number of shards, from 1 to 10,000. It must be the same for all members: a member with a different count gets
-   * no shards until the last member with the old count has left.
-   */
-  readonly count: number;
-  /**
-   * Identifies this member to other clients. If several members have the same id, only the newest gets shards. Default
-   * `<hostname>:<pid>`; all live members with a default id get shards.
-   */
-  readonly id?: string | undefined;
-  /** This member's relative share, an integer from 1 to 1,000. Twice the weight gets twice the shards. Default 1. */
-  readonly weight?: number | undefined;
-  /**
-   * How long a callback has to stop after its `signal` aborts, in milliseconds. After that the lease is released
-   * anyway, and the next member starts. Default 30,000.
-   */
-  readonly drainTimeoutMs?: number | undefined;
-  /**
-   * What happens to the leases when the connection is lost but the session may still be alive. Default
-   * `hold-until-deadline`, which holds them until `shard.validUntil`.
-   */
-  readonly onSuspended?: SuspendedPolicy | undefined;
-}
-
-const shardsOptions: OptionNames<ShardsOptions> = defineOptions({
-  count: true,
-  id: true,
-  weight: true,
-  drainTimeoutMs: true,
-  onSuspended: true,
-});
 
 /**
  * Distributes a fixed number of shards among a group of processes. Each instance is one member. One member at a time
@@ -63,7 +36,7 @@ const shardsOptions: OptionNames<ShardsOptions> = defineOptions({
  *
  * @example
  * ```ts
- * const shards = new Shards(client, "/shards/mailboxes", { count: 16 });
+ * const shards = new Shards(client, "/shards/mailboxes", { count: 16, onError: "restart" });
  * await shards.run((shard) => {
  *   console.log(`started shard ${shard.id}`);
  *   shard.signal.addEventListener("abort", () => console.log(`stopped shard ${shard.id}`));
@@ -79,6 +52,7 @@ export class Shards {
   readonly #weight: number;
   readonly #drainTimeoutMs: number;
   readonly #onSuspended: SuspendedPolicy;
+  readonly #recovery: Recovery;
   readonly #held = new Set<HeldShard>();
   #isRunning = false;
 
@@ -94,6 +68,7 @@ export class Shards {
     checkInteger("weight", weight, { min: 1, max: maxWeight }, context);
     checkNumber("drainTimeoutMs", drainTimeoutMs, { min: 0, max: Number.POSITIVE_INFINITY }, context);
     this.#onSuspended = suspendedPolicy(onSuspended, context);
+    this.#recovery = resolveRecovery(options, {}, id, context);
     this.path = path;
     this.count = count;
     this.id = id;
@@ -121,15 +96,14 @@ export class Shards {
    * earlier, the shard stays with this member, and the callback runs again only after the shard moves or its lease is
    * lost.
    *
-   * @throws an error that a callback threw before its signal aborted, after all shards have been released; a permanent
-   *   error such as NoAuthError; ClosedError; InvalidArgumentError if this instance is already running
+   * @throws an error that a callback threw before its signal aborted, after all shards have been released, unless
+   *   `onError` is `restart`; a permanent error such as NoAuthError; ClosedError; InvalidArgumentError if an option is
+   *   invalid or this instance is already running
    */
-  async run(
-    callback: (shard: Shard) => unknown,
-    options: { readonly signal?: AbortSignal | undefined } = {},
-  ): Promise<void> {
+  async run(callback: (shard: Shard) => unknown, options: ShardsRunOptions = {}): Promise<void> {
     const context = { op: "run", path: this.path };
-    checkOptions(options, signalOptionNames, context);
+    checkOptions(options, runOptions, context);
+    const recovery = resolveRecovery(options, this.#recovery, this.id, context);
     if (typeof callback !== "function") throw invalidArgument("callback", "a function", callback, context);
     if (this.#isRunning) {
       throw new InvalidArgumentError(
@@ -139,7 +113,7 @@ export class Shards {
     }
     this.#isRunning = true;
     try {
-      await this.#run(callback, options.signal);
+      await this.#run(callback, recovery, options.signal);
     } finally {
       this.#isRunning = false;
     }
@@ -172,13 +146,17 @@ export class Shards {
     for await (const { owners } of watchOwnership(this.#client, this.path, { signal })) yield owners;
   }
 
-  async #run(callback: (shard: Shard) => unknown, signal: AbortSignal | undefined): Promise<void> {
+  async #run(
+    callback: (shard: Shard) => unknown,
+    { restartBackoff, rebalanceDelayMs }: Recovery,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     const { path, id, count } = this;
     const client = this.#client;
     const host = /^(.*):\d+$/.exec(id)?.[1] === hostname() ? hostname() : undefined;
-    const info: MemberInfo = { id, host, count, weight: this.#weight, isLeaving: false };
+    const info: MemberInfo = { id, host, count, weight: this.#weight, rebalanceDelayMs, isLeaving: false };
     const [drainTimeoutMs, onSuspended, held] = [this.#drainTimeoutMs, this.#onSuspended, this.#held];
-    const job = { client, path, id, drainTimeoutMs, onSuspended, callback, held };
+    const job = { client, path, id, drainTimeoutMs, onSuspended, restartBackoff, callback, held };
     const action = `join the shard group ${path}`;
     const { failure } = await retryAcrossSessions(client, signal, (session) =>
       retryTransient(() => runMembership(job, info, session, signal), { client, session, signal, action }),

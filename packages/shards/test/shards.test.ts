@@ -33,6 +33,22 @@ test.each([
   expect(() => new Shards(client, "/shards", options as ShardsOptions)).toThrow(expect.objectContaining(invalid));
 });
 
+test.each([
+  ["an unknown onError", { onError: "retry" }, 'onError must be "stop" or "restart", got "retry"'],
+  ["a backoff without restarts", { backoff: {} }, 'option "backoff" requires onError: "restart"'],
+  ["a negative backoff", { onError: "restart", backoff: { initialMs: -1 } }, "backoff.initialMs must be a number"],
+  ["a negative delay", { rebalanceDelayMs: -1 }, "rebalanceDelayMs must be a number from 0 to 2147483647, got -1"],
+  ["an infinite delay", { rebalanceDelayMs: Number.POSITIVE_INFINITY }, "got Infinity"],
+  ["a delay with a long id", { rebalanceDelayMs: 1 }, "id must be at most 256 bytes with rebalanceDelayMs, got 258"],
+])("new Shards() and run() reject %s", async (_, options, message) => {
+  const invalid = { code: "INVALID_ARGUMENT", message: expect.stringContaining(message) };
+  const valid = { count: 7, id: "é".repeat(129) };
+  expect(() => new Shards(client, "/shards", { ...valid, ...(options as object) })).toThrow(
+    expect.objectContaining(invalid),
+  );
+  await expect(new Shards(client, "/shards", valid).run(() => {}, options as object)).rejects.toMatchObject(invalid);
+});
+
 test("Shards rejects an invalid path, a callback that is not a function, and an unknown option of run()", async () => {
   const invalid = { code: "INVALID_ARGUMENT" };
   expect(() => new Shards(client, "shards", { count: 7 })).toThrow(expect.objectContaining(invalid));

@@ -115,3 +115,56 @@ scenario(
     assert.deepEqual(clashes, [], "two counts ran concurrently");
   },
 );
+
+scenario(
+  "Shards keeps one active callback for each shard while callbacks fail and members restart",
+  20,
+  async (world) => {
+    const zookeeper = world.ensemble(quick);
+    const count = 7;
+    const holds = upTo(count).map(() => new Holds(world));
+    /** The latest call of each shard's callback, by member. */
+    const calls = new Map(names.map((name) => [name, new Map<number, Shard>()]));
+    let overlaps = 0;
+    let isOver = false;
+    const stopsForever = Math.random() < 0.5 ? "c" : undefined;
+    for (const [index, name] of names.entries()) {
+      world.process(name, async () => {
+        // A fault may have killed the previous process.
+        calls.get(name)?.clear();
+        await using client = await connected(zookeeper);
+        const callback = async (shard: Shard): Promise<void> => {
+          if (calls.get(name)?.get(shard.id)?.signal.aborted === false) overlaps++;
+          calls.get(name)?.set(shard.id, shard);
+          while (isHeld(shard) && !shard.signal.aborted) {
+            await holds[shard.id]?.act(name, shard, { ms: 150 });
+            if (world.now < storm.until && Math.random() < 0.1) throw new Error("failed");
+          }
+        };
+        const backoff = { initialMs: 100, maxMs: 2_000 };
+        const options = { count, id: name, onError: "restart", backoff, rebalanceDelayMs: 2_500 * index } as const;
+        while (!isOver) {
+          const leaving = new AbortController();
+          const running = new Shards(client, "/shards", options).run(callback, { signal: leaving.signal });
+          const leavesAt = world.now < storm.until ? world.now + 8_000 * Math.random() : Number.POSITIVE_INFINITY;
+          while (!isOver && world.now < leavesAt) await pause(200);
+          leaving.abort();
+          await running;
+          if (name === stopsForever) return;
+          await pause(4_000 * Math.random());
+        }
+      });
+    }
+    await throughStorm(world);
+    await world.run("12s");
+    await eventually(world, () => {
+      const active = [...calls.values()].map((own) => [...own.values()].filter(({ signal }) => !signal.aborted));
+      assert.deepEqual(inOrder(active.flat().map(({ id }) => id)), upTo(count), "each shard must have one callback");
+      assert.deepEqual(inOrder(active.map(({ length }) => length)), stopsForever === undefined ? [2, 2, 3] : [0, 3, 4]);
+    });
+    isOver = true;
+    await leavesBehind(world, zookeeper);
+    assert.equal(overlaps, 0, "a callback started before the signal of its previous call had aborted");
+    for (const held of holds) assert.deepEqual(held.clashes(), []);
+  },
+);

@@ -1,0 +1,123 @@
+import { InvalidArgumentError } from "@quorate/core";
+import {
+  type Backoff,
+  type BackoffOptions,
+  checkNumber,
+  defineCallOptions,
+  defineOptions,
+  invalidArgument,
+  type OptionNames,
+  resolveBackoff,
+  type SuspendedPolicy,
+} from "@quorate/core/internal";
+
+/** How a member recovers from failures and restarts. The constructor and `run()` both accept these options. */
+export interface ShardsRecoveryOptions {
+  /**
+   * What happens when a callback throws before its signal has aborted. With `restart`, the member logs the error, keeps
+   * the shard and calls the callback again after `backoff`; its other shards continue. Default `stop`: `run()` releases
+   * all shards and rejects with the error.
+   */
+  readonly onError?: "stop" | "restart" | undefined;
+  /**
+   * The delays before the restarts of a shard. Requires `onError: "restart"`. The delay returns to `initialMs` after the
+   * callback has run for `maxMs`.
+   */
+  readonly backoff?: Backoff | undefined;
+  /**
+   * How long this member's shards stay without an owner after it has left or its session has expired, in milliseconds.
+   * A member that joins with the same `id` within that time gets them back, and no other shard moves. Absences add up
+   * until the member has run for this long without interruption. Requires an `id` of at most 256 bytes that stays the
+   * same across restarts. Default 0; at most 24 days.
+   */
+  readonly rebalanceDelayMs?: number | undefined;
+}
+
+/** The options of `Shards.run()`. They override those of the constructor. */
+export interface ShardsRunOptions extends ShardsRecoveryOptions {
+  /** On abort, the member releases its shards and `run()` resolves. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ShardsOptions extends ShardsRecoveryOptions {
+  /**
+   * The number of shards, from 1 to 10,000. It must be the same for all members: a member with a different count gets
+   * no shards until the last member with the old count has left.
+   */
+  readonly count: number;
+  /**
+   * Identifies this member to other clients. If several members have the same id, only the newest gets shards. Default
+   * `<hostname>:<pid>`; all live members with a default id get shards.
+   */
+  readonly id?: string | undefined;
+  /** This member's relative share, an integer from 1 to 1,000. Twice the weight gets twice the shards. Default 1. */
+  readonly weight?: number | undefined;
+  /**
+   * How long a callback has to stop after its `signal` aborts, in milliseconds. After that the lease is released
+   * anyway, and the next member starts. Default 30,000.
+   */
+  readonly drainTimeoutMs?: number | undefined;
+  /**
+   * What happens to the leases when the connection is lost but the session may still be alive. Default
+   * `hold-until-deadline`, which holds them until `shard.validUntil`.
+   */
+  readonly onSuspended?: SuspendedPolicy | undefined;
+}
+
+const recoveryNames = { onError: true, backoff: true, rebalanceDelayMs: true } as const;
+
+export const shardsOptions: OptionNames<ShardsOptions> = defineOptions({
+  count: true,
+  id: true,
+  weight: true,
+  drainTimeoutMs: true,
+  onSuspended: true,
+  ...recoveryNames,
+});
+
+export const runOptions: OptionNames<ShardsRunOptions> = defineCallOptions({ signal: true, ...recoveryNames });
+
+/** The validated {@link ShardsRecoveryOptions}. */
+export interface Recovery {
+  /** Undefined if a failed callback ends `run()`. */
+  readonly restartBackoff?: BackoffOptions | undefined;
+  /** Undefined instead of 0. */
+  readonly rebalanceDelayMs?: number | undefined;
+}
+
+/** The plan stores the id of each member that has a `rebalanceDelayMs`. */
+const maxReservedIdBytes = 256;
+/** The longest delay of a timer. */
+const maxDelayMs = 2 ** 31 - 1;
+
+/** @throws InvalidArgumentError */
+export function resolveRecovery(
+  options: ShardsRecoveryOptions,
+  defaults: Recovery,
+  id: string,
+  context: { readonly op: string; readonly path: string },
+): Recovery {
+  const {
+    onError = defaults.restartBackoff === undefined ? "stop" : "restart",
+    backoff,
+    rebalanceDelayMs = defaults.rebalanceDelayMs ?? 0,
+  } = options;
+  if (onError !== "stop" && onError !== "restart")
+    throw invalidArgument("onError", '"stop" or "restart"', onError, context);
+  const restartBackoff = (backoff === undefined && defaults.restartBackoff) || resolveBackoff(backoff, context);
+  if (onError === "stop" && backoff !== undefined) {
+    throw new InvalidArgumentError('option "backoff" requires onError: "restart"', context);
+  }
+  checkNumber("rebalanceDelayMs", rebalanceDelayMs, { min: 0, max: maxDelayMs }, context);
+  const idBytes = Buffer.byteLength(id);
+  if (rebalanceDelayMs > 0 && idBytes > maxReservedIdBytes) {
+    throw new InvalidArgumentError(
+      `id must be at most ${maxReservedIdBytes} bytes with rebalanceDelayMs, got ${idBytes} bytes`,
+      context,
+    );
+  }
+  return {
+    restartBackoff: onError === "restart" ? restartBackoff : undefined,
+    rebalanceDelayMs: rebalanceDelayMs > 0 ? rebalanceDelayMs : undefined,
+  };
+}
