@@ -171,7 +171,9 @@ test("rebalanceDelayMs returns each member's shards during a rolling restart, an
     const before = (await readOwnership(observer, path)).owners;
     // The second member releases nothing, as in a crash.
     await (id === "b" ? member.client.close() : member.stop());
-    await eventually(async () => expect(String((await observer.get(`${path}/members`)).data)).toContain("leftAt"));
+    await eventually(async () =>
+      expect(Buffer.from((await observer.get(`${path}/members`)).data ?? []).toString()).toContain("leftAt"),
+    );
     await eventually(async () =>
       expect((await readOwnership(observer, path)).owners).toEqual(before.filter((owner) => owner.id !== id)),
     );

@@ -168,6 +168,22 @@ describe('Shards with onError: "restart"', () => {
     expect((starts[5] as number) - (starts[4] as number)).toBeLessThan(9_000 + 1_100);
   });
 
+  scenario("restarts no callback under a lease that was lost while the process was paused", async (group, world) => {
+    const validForMs: number[] = [];
+    const callback = (shard: Shard): void => {
+      validForMs.push(shard.validUntil - performance.now());
+      fail();
+    };
+    const { process } = await group.start("a", { count: 1, onError: "restart", backoff: { maxMs: 100 }, callback });
+    process.pause();
+    await world.run("10s");
+    const before = validForMs.length;
+    process.resume();
+    await world.run("5s");
+    expect(validForMs.length).toBeGreaterThan(before);
+    expect(Math.min(...validForMs)).toBeGreaterThan(0);
+  });
+
   scenario("hands over a shard in backoff as soon as a member joins", async (group) => {
     await group.start("a", slowRestarts);
     await group.start("b");

@@ -1,14 +1,15 @@
 import { AbortedError, type Client, type Lease, type Session } from "@quorate/core";
 import {
   type BackoffOptions,
+  backoffMs,
   joinPath,
   type NodeLease,
   onceAborted,
   pause,
   type SuspendedPolicy,
+  timers,
 } from "@quorate/core/internal";
 import { acquireLease, retryTransient, type WaitQueue } from "@quorate/core/recipe";
-import { runWithRestarts } from "./restarts.ts";
 
 /** A shard that this member owns. Its lease is released automatically after the callback has stopped. */
 export interface Shard extends Pick<Lease, "fencingToken" | "validUntil" | "assertHeld" | "transaction"> {
@@ -135,6 +136,39 @@ async function runCallback(job: Job, shard: HeldShard): Promise<void> {
   client.logger.warn(
     `the callback of shard ${shard.id} of ${path} did not stop within ${drainTimeoutMs} ms; releasing its lease`,
   );
+}
+
+/**
+ * Calls the callback again after each failure, until it returns or the shard's signal aborts. The member holds the
+ * lease throughout: another member would most likely fail in the same way.
+ *
+ * @throws an error that the callback threw after the shard's signal had aborted
+ */
+async function runWithRestarts(
+  { client, path, callback }: Job,
+  shard: HeldShard,
+  backoff: BackoffOptions,
+): Promise<void> {
+  for (let failures = 0; !shard.signal.aborted; failures++) {
+    const failed = new AbortController();
+    const attempt = shard.until(failed.signal);
+    const startedAt = timers.performance.now();
+    try {
+      await callback(attempt);
+      return;
+    } catch (error) {
+      if (shard.signal.aborted) throw error;
+      if (timers.performance.now() - startedAt >= backoff.maxMs) failures = 0;
+      const delayMs = Math.round(backoffMs(failures, backoff));
+      const message = `the callback of shard ${shard.id} of ${path} failed`;
+      client.logger.error(`${message}; restarting it in ${delayMs} ms`, { error });
+      failed.abort(new AbortedError(message, { op: "run", path, cause: error }));
+      attempt.close();
+      // After a pause of the process, this timer can fire before the one that reports the loss of the lease.
+      do await pause(delayMs, shard.signal);
+      while (!shard.signal.aborted && !shard.isHeld);
+    }
+  }
 }
 
 export function aborted(signal: AbortSignal): Promise<void> {
