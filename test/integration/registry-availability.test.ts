@@ -189,7 +189,8 @@ describe("createDispatcher()", () => {
     const names = await registry.services();
     await client.delete(basePath, { recursive: true });
     await eventually(() => expect(names.names).toEqual([]));
-    expect(await call(dispatcher)).toBe("a");
+    // The dispatcher's own list may lag behind by the first request.
+    expect([await call(dispatcher), await call(dispatcher)]).toEqual(["a", "a"]);
   });
 
   test("with warmUpMs sends few requests to a new instance", async () => {

@@ -10,7 +10,8 @@ import {
   weighted,
 } from "@quorate/registry";
 import { type SimulatedEnsemble, simulate, type World } from "@quorate/testing/simulation";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { ReadBatch } from "../../packages/core/src/operations/read-batch.ts";
 
 interface Stage {
   readonly world: World;
@@ -231,4 +232,23 @@ describe("discover() with warmUpMs", () => {
       expect(await shareAfter(set({ enabled: false }), set({}))).toBe(0);
       expect(await shareAfter(remove, () => add("b", { registrationTimeUTC: 2 }))).toBe(0);
     }));
+});
+
+describe("discover()", () => {
+  test.each([
+    [100, "without a read", 0],
+    [3, "after a read", 1],
+  ])("of %i instances applies a deletion %s", (count, _, reads) =>
+    staged(
+      Array.from({ length: count }, (__, index) => `i${index}`),
+      async ({ world, writer, registry }) => {
+        const service = await registry.discover("orders");
+        const before = service.instances;
+        using add = vi.spyOn(ReadBatch.prototype, "add");
+        await writer.delete(pathOf("i0"));
+        await world.run("100ms");
+        expect([before.length, service.instances.length, add.mock.calls.length]).toEqual([count, count - 1, reads]);
+      },
+    ),
+  );
 });

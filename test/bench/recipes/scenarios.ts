@@ -126,6 +126,7 @@ export const scenarios: readonly Scenario[] = [
     command: "arrivals",
     numbers: [50],
     instances: 2000,
+    hasFloor: true,
     targets: [
       { figure: "rate", library: "curator", ratio: 1 },
       { figure: "p50", library: "curator", ratio: 1 },

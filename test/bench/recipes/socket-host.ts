@@ -1,6 +1,6 @@
 /**
- * The lower bound for the cost of a lock, and of a leader hand-over, in Node.js: only the necessary bytes, on bare
- * sockets. The requests are encoded once, and only the new znode's path is read from the responses.
+ * The lower bound for the cost of a lock, a leader hand-over and a new instance in Node.js: only the necessary bytes,
+ * on bare sockets. The requests are encoded once, and only the new znode's path is read from the responses.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -63,7 +63,7 @@ function open(host: string, port: number): { readonly socket: Socket; readonly a
     new Promise((resolve) => {
       awaited = responses;
       done = resolve;
-      socket.write(bytes);
+      if (bytes.length > 0) socket.write(bytes);
     });
   return { socket, ask };
 }
@@ -146,4 +146,31 @@ async function handOvers(servers: string, base: string, count: number): Promise<
   return result;
 }
 
-await serveCommands({ cycles, handOvers });
+/** One session creates and deletes an entry. The other is notified of both, and reads the entry without decoding it. */
+async function arrivals(servers: string, base: string, count: number): Promise<object> {
+  const [watcher, writer] = await Promise.all([session(servers, 0), session(servers, 1)]);
+  const path = `${base}/orders/new`;
+  const data = Buffer.from(JSON.stringify({ name: "orders", id: "new", address: "host", port: 80 }));
+  const create = request({ op: "create", path, data, acl: everybody, flags: 0 });
+  const read = request({ op: "getData", path, watch: false });
+  const remove = request({ op: "delete", path, version: -1 });
+  await watcher.ask(request({ op: "addWatch", path: base, mode: 1 }), 1);
+  await pause(500);
+  const latenciesUs = new Float64Array(count);
+  const result = await measured(latenciesUs, async () => {
+    for (let index = 0; index < count; index++) {
+      const start = performance.now();
+      const created = writer.ask(create, 1);
+      await watcher.ask(nothing, 1);
+      await watcher.ask(read, 1);
+      latenciesUs[index] = (performance.now() - start) * 1000;
+      await created;
+      await Promise.all([writer.ask(remove, 1), watcher.ask(nothing, 1)]);
+      await pause(2);
+    }
+  });
+  for (const { close } of [watcher, writer]) close();
+  return result;
+}
+
+await serveCommands({ cycles, handOvers, arrivals });
