@@ -8,7 +8,14 @@ import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
 import { MultiLock, Mutex, ReadWriteLock, Semaphore, StripedLock } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { createDispatcher } from "@quorate/registry/undici";
-import { readSchedule, runCoordinator, Schedule } from "@quorate/schedule";
+import {
+  pauseSchedule,
+  readSchedule,
+  resumeSchedule,
+  runCoordinator,
+  Schedule,
+  triggerSchedule,
+} from "@quorate/schedule";
 import { readOwnership, Shards, watchOwnership } from "@quorate/shards";
 import {
   AtomicCounter,
@@ -45,6 +52,9 @@ const calls: Readonly<Record<string, (client: Client) => unknown>> = {
   // oxlint-disable-next-line typescript/no-deprecated -- it is still supported
   StripedLock: (client) => new StripedLock(client, path, { stripes: 2 }),
   ServiceRegistry: (client) => new ServiceRegistry(client),
+  pauseSchedule: (client) => pauseSchedule(client, path),
+  resumeSchedule: (client) => resumeSchedule(client, path),
+  triggerSchedule: (client) => triggerSchedule(client, path),
   readSchedule: (client) => readSchedule(client, path),
   runCoordinator: (client) => runCoordinator(client, path),
   Schedule: (client) => new Schedule(client, path, { every: "1h" }),

@@ -3,7 +3,7 @@ import { REQUEST } from "@nestjs/core";
 import { Client } from "@quorate/core";
 import type { Term } from "@quorate/leader";
 import { currentLease, RunAsLeader, RunOnSchedule, WithLock } from "@quorate/nestjs";
-import { readSchedule, type ScheduledRun } from "@quorate/schedule";
+import { readSchedule, Schedule, type ScheduledRun } from "@quorate/schedule";
 import { contenders, eventually, gate, logged, observer, server, start } from "./support";
 
 @Injectable()
@@ -115,6 +115,24 @@ describe("@RunOnSchedule()", () => {
     expect(await outcomes()).toContain("failed");
     expect(new Set(times).size).toBe(times.length);
     expect(logged).toContainEqual(expect.stringMatching(/\/schedule.*no database/));
+  });
+
+  test("passes runTimeoutMs and maxReruns to the schedule", async () => {
+    class Report {
+      @RunOnSchedule("/schedule", { every: "1d", runTimeoutMs: 20, maxReruns: 1 })
+      run({ signal }: ScheduledRun) {
+        return new Promise((resolve) => signal.addEventListener("abort", resolve));
+      }
+    }
+    await new Schedule(observer, "/schedule", { every: "1d" }).trigger();
+    await start({ providers: [Report] });
+    await eventually(async () =>
+      expect((await readSchedule(observer, "/schedule"))?.history.at(-1)).toMatchObject({
+        outcome: "failed",
+        triggered: true,
+        error: expect.stringContaining("timed out after 20 ms"),
+      }),
+    );
   });
 
   test("close() waits for a run in progress and records its outcome", async () => {

@@ -1,5 +1,6 @@
 export * from "./deprecated.ts";
 export type { MisfirePolicy } from "./next-step.ts";
+export { pauseSchedule, resumeSchedule, TriggerLimitError, triggerSchedule } from "./operations.ts";
 export { type RunCoordinator, runCoordinator } from "./run-coordinator.ts";
 export { Schedule, type ScheduleOptions } from "./schedule.ts";
 export type { ScheduledRun } from "./scheduled-run.ts";

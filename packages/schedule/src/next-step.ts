@@ -1,6 +1,7 @@
+import { type Control, noControl, pausedSince, pendingTriggers } from "./control.ts";
 import { type ScheduleSpec, type Times, tryTimesOf } from "./spec.ts";
-import { notStarted, withStart } from "./started.ts";
-import { isRunning, markInterrupted, type ScheduleState, type StoredRun } from "./state.ts";
+import { type TimeRange, without, withStart } from "./started.ts";
+import { isRunning, keyOf, markInterrupted, type ScheduleState, type StoredRun } from "./state.ts";
 import { instant } from "./wall-clock.ts";
 
 /** What a schedule does with runs that are late, overlap or are interrupted. */
@@ -8,7 +9,7 @@ export interface MisfirePolicy {
   /**
    * The policy for runs that could not start on time. Default `latest`.
    *
-   * - `none`: skips a run that is more than 60 seconds late, or was due before `runStep()` was called.
+   * - `none`: skips a run that is more than 60 seconds late, or was due before `run()` was called.
    * - `latest`: executes only the most recent missed run.
    * - `all`: executes all missed runs in sequence, oldest first.
    */
@@ -22,7 +23,8 @@ export interface MisfirePolicy {
    */
   readonly onOverlap: "wait" | "skip";
   /**
-   * The policy for a run whose process died or lost its lease before the callback finished. Default `skip`.
+   * The policy for a run whose process died or lost its lease before the callback finished. Default `skip`, or
+   * `rerun` if `maxReruns` is set.
    *
    * - `skip`: does not repeat the run.
    * - `rerun`: repeats the run before any other.
@@ -35,6 +37,9 @@ export interface ScheduleSettings extends MisfirePolicy {
   readonly timetable: ScheduleSpec;
   /** The number of runs that the history keeps. */
   readonly historyLimit: number;
+  /** Undefined or Infinity if there is no limit. */
+  readonly maxReruns?: number | undefined;
+  readonly runTimeoutMs?: number | undefined;
 }
 
 /** The settings and the situation of the process that holds the schedule's lease. */
@@ -49,13 +54,18 @@ export interface StepContext extends ScheduleSettings {
   readonly run: string;
 }
 
+/** The pauses and triggers, which include every change up to the server time `asOf`. */
+export interface KnownControl extends Control {
+  readonly asOf: number;
+}
+
 export type Step =
-  /** There is nothing to do before this time, which may be Infinity. */
+  /** There is nothing to do before this time, which may be Infinity, unless the pauses or triggers change. */
   | { readonly kind: "wait"; readonly until: number }
   /** Nothing runs, but the state must be written to record skipped runs or a new spec. */
-  | { readonly kind: "note"; readonly state: ScheduleState }
-  /** The run starts after the state that records it has been written. */
-  | { readonly kind: "run"; readonly at: Date; readonly state: ScheduleState };
+  | { readonly kind: "note"; readonly state: ScheduleState; readonly warning?: string }
+  /** The run starts after the state that records it has been written. `trigger` is the id of its trigger. */
+  | { readonly kind: "run"; readonly at: Date; readonly trigger?: string | undefined; readonly state: ScheduleState };
 
 /**
  * With `catchUp: "none"`, the longest delay after which a run still starts. It covers a leader election or a session
@@ -63,18 +73,53 @@ export type Step =
  */
 const graceMs = 60_000;
 
-/** Decides the next step of the lease holder. The previous holder is gone by now. */
-export function nextStep(found: ScheduleState, context: StepContext): Step {
-  const last = found.fires.findLast(({ outcome }) => outcome !== "skipped");
-  const state = { ...found, fires: found.fires.map(markInterrupted) };
-  if (last !== undefined && isRunning(last) && context.onInterrupted === "rerun")
-    return runStep(last.at, state, context);
+/** A time that is further ahead of the server clock than this was written with a wrong clock. */
+export const maxAheadMs = 5_000;
 
-  const settled = found.settledUntil.getTime();
-  const isSameSpec = JSON.stringify(found.timetable) === JSON.stringify(context.timetable);
-  // A different stored spec applies up to the time at which a process with the new spec joined.
-  const end = isSameSpec ? context.now : Math.min(context.now, context.since);
-  const times = pendingTimes(found);
+/** Decides the next step of the lease holder. The previous holder is gone by now. */
+export function nextStep(
+  found: ScheduleState,
+  context: StepContext,
+  control: KnownControl = { ...noControl, asOf: context.now },
+): Step {
+  const last = found.fires.findLast(({ outcome }) => outcome !== "skipped");
+  if (last !== undefined && isRunning(last) && context.onInterrupted === "rerun") {
+    return rerunStep(last, found, context, control);
+  }
+  const state = { ...found, fires: found.fires.map(markInterrupted) };
+  const step = scheduledStep(state, context, control);
+  const [trigger] = pendingTriggers(control);
+  if (trigger === undefined) return step;
+  // A due run goes first. But a schedule that is always behind must not starve the trigger.
+  const hasWaited = last?.trigger === undefined && (last?.startedAt?.getTime() ?? 0) > trigger.at;
+  if (step.kind === "run" && !hasWaited) return step;
+  return runStep({ at: instant(trigger.at), trigger: trigger.id }, step.kind === "note" ? step.state : state, context);
+}
+
+function rerunStep(last: StoredRun, found: ScheduleState, context: StepContext, control: Control): Step {
+  const { maxReruns = Number.POSITIVE_INFINITY } = context;
+  const { at, trigger } = last;
+  // The history may be too short to show all attempts, and earlier releases do not count them.
+  const reruns = Math.max(last.reruns ?? 0, found.fires.filter((record) => keyOf(record) === keyOf(last)).length - 1);
+  if (reruns >= maxReruns) {
+    const error = `not repeated after ${reruns + 1} interrupted attempt(s), because maxReruns is ${maxReruns}`;
+    const fires = found.fires.map((record) => markInterrupted(record === last ? { ...record, error } : record));
+    return { kind: "note", state: { ...found, fires }, warning: `the run of ${at.toISOString()} is ${error}` };
+  }
+  const pausedAt = pausedSince(control);
+  // A pause also stops a run that keeps killing its process, unless the run was triggered during that pause.
+  const isDeferred = pausedAt !== undefined && (trigger === undefined || at.getTime() < pausedAt);
+  if (isDeferred && pendingTriggers(control).length === 0) return { kind: "wait", until: Number.POSITIVE_INFINITY };
+  return runStep({ at, trigger, reruns: reruns + 1 }, { ...found, fires: found.fires.map(markInterrupted) }, context);
+}
+
+function scheduledStep(state: ScheduleState, context: StepContext, control: KnownControl): Step {
+  const settled = state.settledUntil.getTime();
+  const isSameSpec = JSON.stringify(state.timetable) === JSON.stringify(context.timetable);
+  // A run that is due after `asOf` may fall into a pause that this process has not seen yet. A different stored spec
+  // applies up to the time at which a process with the new spec joined.
+  const end = Math.min(context.now, control.asOf, isSameSpec ? Number.POSITIVE_INFINITY : context.since);
+  const times = pendingTimes(state);
   const first = times?.after(settled);
   if (times === undefined || first === undefined || first > end) {
     if (isSameSpec) return { kind: "wait", until: first ?? Number.POSITIVE_INFINITY };
@@ -82,22 +127,32 @@ export function nextStep(found: ScheduleState, context: StepContext): Step {
     return { kind: "note", state: { ...state, timetable: context.timetable, settledUntil } };
   }
 
-  const at = chooseRun({ times, first, end, fires: found.fires }, context);
+  const unpaused = without(times, pauseRanges(control, context));
+  const oldest = unpaused.after(settled) ?? Number.POSITIVE_INFINITY;
+  const at = oldest > end ? undefined : chooseRun({ times: unpaused, first: oldest, end, fires: state.fires }, context);
+  // A run that was missed before the pause waits for its end.
+  if (at !== undefined && pausedSince(control) !== undefined) return { kind: "wait", until: Number.POSITIVE_INFINITY };
   const missed = skippedRuns(times, { after: settled, before: at ?? end + 1 }, context);
   const next = { ...state, settledUntil: instant(at ?? end), fires: trimHistory([...state.fires, ...missed], context) };
   if (at === undefined) return { kind: "note", state: next };
-  return runStep(instant(at), { ...next, started: withStart(found.started ?? [], times.all, at) }, context);
+  return runStep({ at: instant(at) }, { ...next, started: withStart(state.started ?? [], times.all, at) }, context);
 }
 
-function runStep(at: Date, state: ScheduleState, context: StepContext): Step {
+/** The times that the pauses cover. A wrong server clock must not extend a pause that has ended into the future. */
+function pauseRanges({ pauses }: Control, { now, since }: StepContext): TimeRange[] {
+  return pauses.map(({ from, to = now }) => [from, to > now + maxAheadMs ? since : to]);
+}
+
+function runStep(run: Pick<StoredRun, "at" | "trigger" | "reruns">, state: ScheduleState, context: StepContext): Step {
   const record: StoredRun = {
-    at,
+    ...run,
     by: context.by,
     startedAt: instant(context.now),
     outcome: "running",
     run: context.run,
   };
-  return { kind: "run", at, state: { ...state, fires: trimHistory([...state.fires, record], context) } };
+  const fires = trimHistory([...state.fires, record], context);
+  return { kind: "run", at: run.at, trigger: run.trigger, state: { ...state, fires } };
 }
 
 function trimHistory(fires: readonly StoredRun[], { historyLimit }: StepContext): StoredRun[] {
@@ -107,7 +162,7 @@ function trimHistory(fires: readonly StoredRun[], { historyLimit }: StepContext)
 /** The times of the stored spec that have not started, and `all` its times. Undefined if there is no readable spec. */
 export function pendingTimes({ timetable, started = [] }: ScheduleState): (Times & { all: Times }) | undefined {
   const all = timetable && tryTimesOf(timetable);
-  return all && { ...notStarted(all, started), all };
+  return all && { ...without(all, started), all };
 }
 
 interface DueRuns {
@@ -123,15 +178,19 @@ function chooseRun(
   { times, first, end, fires }: DueRuns,
   { catchUp, onOverlap, since, now }: StepContext,
 ): number | undefined {
-  const endOfOther = (at: number): number | undefined =>
-    fires
-      .find(({ startedAt, endedAt }) => startedAt && endedAt && startedAt.getTime() < at && at <= endedAt.getTime())
-      ?.endedAt?.getTime();
+  const runDuring = (at: number): StoredRun | undefined =>
+    fires.find(({ startedAt, endedAt }) => startedAt && endedAt && startedAt.getTime() < at && at <= endedAt.getTime());
+  // A triggered run only delays a scheduled one, so it does not count as an overlap.
+  const endOfOther = (at: number): number | undefined => {
+    const other = runDuring(at);
+    return other?.trigger === undefined ? other?.endedAt?.getTime() : undefined;
+  };
   if (catchUp !== "all") {
     const latest = times.upTo(end) ?? first;
     const isOverlap = endOfOther(latest) !== undefined;
     if (catchUp === "latest") return isOverlap && onOverlap === "skip" ? undefined : latest;
-    return isOverlap || latest < since || now - latest > graceMs ? undefined : latest;
+    const startableAt = runDuring(latest)?.endedAt?.getTime() ?? latest;
+    return isOverlap || latest < since || now - startableAt > graceMs ? undefined : latest;
   }
   let at: number | undefined = first;
   while (onOverlap === "skip" && at !== undefined) {

@@ -1,4 +1,4 @@
-import type { Client, Data, Session, Stat } from "@quorate/core";
+import type { Client, Session, Stat } from "@quorate/core";
 import {
   cleanupTimeoutMs,
   elapsedSince,
@@ -17,12 +17,16 @@ import {
   retryTransient,
   withDeadline,
 } from "@quorate/core/recipe";
+import { pausedSince } from "./control.ts";
+import { ControlWatch } from "./control-watch.ts";
 import { nextStep, type ScheduleSettings } from "./next-step.ts";
+import { describeError } from "./run-details.ts";
+import { RunTimeout } from "./run-timeout.ts";
 import { type CallbackResult, invoke, type ScheduledRun } from "./scheduled-run.ts";
 import { marker, Seniority } from "./seniority.ts";
 import { timesOf } from "./spec.ts";
-import type { RunOutcome } from "./state.ts";
-import { StateStore } from "./state-store.ts";
+import type { RunOutcome, StoredRun } from "./state.ts";
+import { StateStore, type VersionedWrite } from "./state-store.ts";
 import { recheckMs, superviseHolder } from "./takeover.ts";
 import { instant } from "./wall-clock.ts";
 
@@ -35,10 +39,13 @@ interface Job {
   readonly signal: AbortSignal | undefined;
 }
 
+type ClaimedRun = Pick<StoredRun, "at" | "trigger">;
+
 /** One call of `run()`. It uses server time and monotonic time, never the local wall clock. */
 export class Participant {
   readonly #job: Job;
   readonly #store: StateStore;
+  readonly #watch: ControlWatch;
   readonly #clock = new ServerClock();
   readonly #seniority = new Seniority();
   /** The scheduled time of the last callback that lost the lease by blocking the event loop. */
@@ -48,6 +55,11 @@ export class Participant {
   constructor(job: Job) {
     this.#job = job;
     this.#store = new StateStore(job.client, job.path, job.settings.timetable);
+    this.#watch = new ControlWatch(job.path);
+  }
+
+  close(): void {
+    this.#watch.stop();
   }
 
   /**
@@ -63,8 +75,8 @@ export class Participant {
       (late) => late[Symbol.asyncDispose](),
       cleanupTimeoutMs(client),
     );
-    const at = await this.#claim(lease);
-    if (at !== undefined) await this.#run(lease, at);
+    const claimed = await this.#claim(lease);
+    if (claimed !== undefined) await this.#run(lease, claimed);
   }
 
   async #acquire(session: Session, signal: AbortSignal | undefined): Promise<NodeLease | undefined> {
@@ -89,7 +101,7 @@ export class Participant {
             const times = timesOf(settings.timetable, { op: "run", path });
             void superviseHolder(
               contender,
-              { store: this.#store, times, logger, isNew: () => this.#seniority.isNew(session) },
+              { store: this.#store, watch: this.#watch, times, logger, isNew: () => this.#seniority.isNew(session) },
               waiting.signal,
             );
           },
@@ -101,10 +113,10 @@ export class Participant {
   }
 
   /**
-   * Waits for the next scheduled time and claims it. Returns undefined if the caller's signal aborts first, or if this
+   * Waits for the next scheduled or triggered run and claims it. Returns undefined if the caller's signal aborts first, or if this
    * process yields to an older one.
    */
-  async #claim(lease: NodeLease): Promise<Date | undefined> {
+  async #claim(lease: NodeLease): Promise<ClaimedRun | undefined> {
     const { client, path, id, settings, signal } = this.#job;
     const clock = this.#clock;
     const acquiredAt = timers.performance.now();
@@ -121,36 +133,50 @@ export class Participant {
         signal: lease.signal,
         since: clock.latestMs - elapsedSince(acquiredAt),
         now: () => clock.earliestMs,
-        set: async (data: Data, version: number, callOptions: CallOptions) =>
-          statAt(
-            await lease.transaction().set(this.#store.path, data, { version }).set(lease.path, id).commit(callOptions),
-            0,
-          ),
+        commit: async (writes: readonly VersionedWrite[], callOptions: CallOptions) => {
+          const transaction = lease.transaction();
+          for (const write of writes) transaction.set(write.path, write.data, { version: write.version });
+          return statAt(await transaction.set(lease.path, id).commit(callOptions), 0);
+        },
       };
-      const step = await this.#store.update(holder, (state) => {
+      const changed = this.#watch.nextChange(client.session);
+      let isPaused = false;
+      const step = await this.#store.update(holder, (state, control) => {
         const now = clock.earliestMs;
-        return nextStep(state, { ...settings, since: Math.floor(now - this.#seniority.ageMs), now, by: id, run });
+        isPaused = pausedSince(control) !== undefined;
+        const since = Math.floor(now - this.#seniority.ageMs);
+        return nextStep(state, { ...settings, since, now, by: id, run }, control);
       });
-      if (step?.kind === "run") return step.at;
-      if (step?.kind === "wait") await this.#waitUntil(step.until, lease);
+      if (step?.kind === "run") return { at: step.at, trigger: step.trigger };
+      if (step?.kind === "note" && step.warning !== undefined) client.logger.warn(`schedule ${path}: ${step.warning}`);
+      if (step?.kind === "wait") {
+        if (step.until === Number.POSITIVE_INFINITY && !isPaused) this.#warnOfExhaustion();
+        await this.#waitUntil(step.until, lease, changed);
+      }
       lease.assertHeld();
       if (step?.kind === "wait" && (await shouldYield())) break;
     }
     return undefined;
   }
 
-  /** Waits until this server time, but at most `recheckMs`, because the server clock may be corrected meanwhile. */
-  async #waitUntil(time: number, lease: NodeLease): Promise<void> {
-    const { client, path, signal } = this.#job;
-    if (time === Number.POSITIVE_INFINITY && !this.#isExhausted) {
-      this.#isExhausted = true;
-      client.logger.warn(`schedule ${path}: the cron expression has no future time, so nothing will run`);
-    }
+  #warnOfExhaustion(): void {
+    const { client, path } = this.#job;
+    if (this.#isExhausted) return;
+    this.#isExhausted = true;
+    client.logger.warn(`schedule ${path}: the cron expression has no future time, so nothing will run`);
+  }
+
+  /**
+   * Waits until this server time or until `changed` aborts, but at most `recheckMs`, because the server clock may be
+   * corrected meanwhile.
+   */
+  async #waitUntil(time: number, lease: NodeLease, changed: AbortSignal): Promise<void> {
+    const { signal } = this.#job;
     const endsAt = timers.performance.now() + recheckMs;
     for (;;) {
       const leftMs = Math.min(time - this.#clock.earliestMs, endsAt - timers.performance.now());
-      if (leftMs <= 0) return;
-      await pause(Math.ceil(leftMs), signal, lease.signal);
+      if (leftMs <= 0 || changed.aborted) return;
+      await pause(Math.ceil(leftMs), signal, lease.signal, changed);
       if (signal?.aborted === true || lease.signal.aborted) return;
       await retryOnConnectionLoss(() => this.#clock.refresh(() => this.#touch(lease)));
     }
@@ -160,24 +186,82 @@ export class Participant {
     return statAt(await lease.transaction().set(lease.path, this.#job.id).commit(), 0);
   }
 
-  async #run(lease: NodeLease, at: Date): Promise<void> {
-    const { client, path, callback, signal } = this.#job;
+  async #run(lease: NodeLease, run: ClaimedRun): Promise<void> {
+    const { path, callback, settings } = this.#job;
+    const { runTimeoutMs } = settings;
     lease.assertHeld();
-    const result = await invoke(callback, lease, at);
-    const logPrefix = `schedule ${path}: the run of ${at.toISOString()}`;
+    const timeout = runTimeoutMs === undefined ? undefined : new RunTimeout(runTimeoutMs, lease.signal, path);
+    const running = invoke(callback, lease, { at: run.at, triggered: run.trigger !== undefined }, timeout);
+    if (timeout !== undefined) {
+      await Promise.race([running, timeout.expired]);
+      timeout.stop();
+      if (timeout.error !== undefined) return this.#endTimedOut(lease, run, running, timeout);
+    }
+    return this.#end(lease, run, await running);
+  }
+
+  /**
+   * Records the failure immediately, and keeps the lease while the callback stops, so that the next run does not overlap
+   * it. A callback that hangs gets as much time as a frozen process: one session timeout.
+   */
+  async #endTimedOut(lease: NodeLease, run: ClaimedRun, running: Promise<unknown>, timeout: RunTimeout): Promise<void> {
+    const { client } = this.#job;
+    const { error } = timeout;
+    const ended = new AbortController();
+    void running.then(() => ended.abort());
+    const graceMs = client.session.negotiatedTimeoutMs;
+    const stopping = pause(graceMs, ended.signal);
+    // If the lease was lost before the timeout, the next holder treats the run as interrupted.
+    const isFailed = timeout.signal.reason === error;
+    client.logger.error(`${this.#describe(run)} timed out`, { error });
+    try {
+      if (isFailed) await this.#record(lease, run, "failed", { error });
+    } finally {
+      // Without this wait, an error would release the lease while the callback is still running.
+      const wasRunning = !ended.signal.aborted;
+      await stopping;
+      if (!ended.signal.aborted) {
+        client.logger.error(
+          `${this.#describe(run)} has ignored its signal for ${graceMs} ms; later runs may overlap it`,
+        );
+      }
+      // `onOverlap` needs the real end.
+      if (isFailed && wasRunning) await this.#record(lease, run, "failed", { error });
+    }
+    lease.assertHeld();
+  }
+
+  #describe({ at }: ClaimedRun): string {
+    return `schedule ${this.#job.path}: the run of ${at.toISOString()}`;
+  }
+
+  async #end(lease: NodeLease, run: ClaimedRun, result: CallbackResult): Promise<void> {
+    const { client, signal } = this.#job;
+    const logPrefix = this.#describe(run);
     if (result.failure !== undefined) {
       // The shutdown of this process interrupted the callback. As after a crash, the next lease holder decides whether
       // to repeat the run.
       if (signal?.aborted === true) return;
       client.logger.error(`${logPrefix} failed`, result.failure);
     }
-    const outcome = this.#outcomeOf(result, at);
+    const outcome = this.#outcomeOf(result, run.at);
     if (outcome === "interrupted") return lease.assertHeld();
     if (result.loss !== undefined) {
       client.logger.warn(`${logPrefix} finished after its lease was lost; another run may have overlapped it`);
     }
+    await this.#record(lease, run, outcome, result.failure);
+  }
+
+  async #record(
+    lease: NodeLease,
+    run: ClaimedRun,
+    outcome: RunOutcome,
+    failure: CallbackResult["failure"],
+  ): Promise<void> {
+    const { client, path, signal } = this.#job;
     const now = (): number => this.#clock.earliestMs;
-    const end = { run: nodeName(lease.path), at, outcome, endedAt: instant(now()) };
+    const error = failure && describeError(failure.error);
+    const end = { ...run, run: nodeName(lease.path), outcome, endedAt: instant(now()), error };
     await retryTransient(() => this.#store.recordEnd(end, now), {
       client,
       action: `record the end of a run of schedule ${path}`,

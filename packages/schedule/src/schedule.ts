@@ -2,6 +2,7 @@ import { type Client, ClosedError } from "@quorate/core";
 import {
   checkClient,
   checkInteger,
+  checkNumber,
   checkOptions,
   defaultParticipantId,
   defineOptions,
@@ -11,8 +12,9 @@ import {
   signalOptionNames,
   validatePath,
 } from "@quorate/core/internal";
-import { type CallOptions, retryTransient } from "@quorate/core/recipe";
+import { type CallOptions, type ErrorContext, retryTransient } from "@quorate/core/recipe";
 import type { MisfirePolicy, ScheduleSettings } from "./next-step.ts";
+import { ScheduleOperations } from "./operations.ts";
 import { Participant } from "./participant.ts";
 import type { ScheduledRun } from "./scheduled-run.ts";
 import { nextRuns, normalizeSpec, type ScheduleSpec } from "./spec.ts";
@@ -26,6 +28,17 @@ export interface ScheduleOptions extends ScheduleSpec, Partial<MisfirePolicy> {
    * twice per run. Default 50.
    */
   readonly historyLimit?: number | undefined;
+  /**
+   * After this many milliseconds, at most 2^31 - 1, the run's `signal` aborts with a TimeoutError and the run is recorded
+   * as `failed`. Later runs wait until the callback has stopped, but at most for one session timeout: after that, they
+   * may overlap it. Default: no timeout.
+   */
+  readonly runTimeoutMs?: number | undefined;
+  /**
+   * How many times an interrupted run is repeated, so that a run that kills its process does not block the schedule
+   * forever. Setting it makes `rerun` the default of `onInterrupted`. Default: no limit.
+   */
+  readonly maxReruns?: number | undefined;
 }
 
 const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
@@ -37,6 +50,8 @@ const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
   onInterrupted: true,
   id: true,
   historyLimit: true,
+  runTimeoutMs: true,
+  maxReruns: true,
 });
 
 /**
@@ -45,8 +60,8 @@ const scheduleOptions: OptionNames<ScheduleOptions> = defineOptions({
  * The processes share a wait queue. The first one holds the lease: it waits for the next scheduled time, claims the run
  * in the schedule's state, executes it, records the outcome and moves to the end of the queue.
  *
- * `<path>/state` holds the spec and the recent runs. Each process has an ephemeral znode
- * `<path>/_c_<uuid>-turn-<sequence>`.
+ * `<path>/state` holds the spec and the recent runs, and `<path>/control` the pauses and triggers. Each process has an
+ * ephemeral znode `<path>/_c_<uuid>-turn-<sequence>`.
  *
  * @example
  * ```ts
@@ -59,6 +74,7 @@ export class Schedule {
   readonly id: string;
   readonly #client: Client;
   readonly #settings: ScheduleSettings;
+  readonly #operations: ScheduleOperations;
 
   /** @throws InvalidArgumentError if the path or an option is invalid */
   constructor(client: Client, path: string, options: ScheduleOptions) {
@@ -76,12 +92,14 @@ export class Schedule {
     this.#settings = {
       timetable: normalizeSpec(options, context),
       historyLimit,
+      ...resolveLimits(options, context),
       ...resolveMisfirePolicy(options, context),
     };
     checkClient(client, context);
+    this.#operations = new ScheduleOperations(client, path, { mustExist: false });
   }
 
-  /** The next `count` scheduled times, starting from the local clock's current time. */
+  /** The next `count` scheduled times, starting from the local clock's current time. It ignores pauses. */
   next(count = 1): Date[] {
     return nextRuns(this.#settings.timetable, count);
   }
@@ -93,7 +111,8 @@ export class Schedule {
    *
    * Resolves after `signal` aborts. The process then claims no more runs, but waits for a running callback and records
    * its outcome. If the callback throws at that point, the run counts as interrupted, and with `onInterrupted: "rerun"`
-   * another process repeats it. The run's own `signal` aborts only if this process may have lost the lease.
+   * another process repeats it. The run's own `signal` aborts only if this process may have lost the lease, or after
+   * `runTimeoutMs`.
    *
    * @throws UnsupportedError if the driver has no transactions, like the native driver; a permanent error such as
    *   NoAuthError; ClosedError if the client is closed
@@ -125,7 +144,47 @@ export class Schedule {
       if (isAborted()) return;
       if (client.state !== "closed") throw error;
       throw new ClosedError(`run ${path}: the client was closed`, { ...context, cause: error });
+    } finally {
+      participant.close();
     }
+  }
+
+  /**
+   * Pauses the schedule for all processes until `resume()`, even if none has called `run()` yet. Runs that become due
+   * during the pause are skipped, whatever `catchUp` is. A run in progress continues. Does nothing if the schedule is
+   * already paused.
+   *
+   * @throws the errors of any write. It is safe to call again
+   */
+  pause(options: CallOptions = {}): Promise<void> {
+    return this.#operations.pause(options);
+  }
+
+  /**
+   * Ends the pause for all processes. Does nothing if the schedule is not paused.
+   *
+   * @throws the errors of any write. It is safe to call again
+   */
+  resume(options: CallOptions = {}): Promise<void> {
+    return this.#operations.resume(options);
+  }
+
+  /** Whether the schedule is paused. `readSchedule()` also returns the time at which the pause began. */
+  async isPaused(options: CallOptions = {}): Promise<boolean> {
+    return (await readSchedule(this.#client, this.path, options))?.pausedAt !== undefined;
+  }
+
+  /**
+   * Requests one extra run, even during a pause. One of the processes that call `run()` executes it as soon as no other
+   * run is in progress. If there is no such process, the request waits for one. The scheduled times do not change.
+   *
+   * Resolves when the request is stored, with the run's `at`. Each call adds exactly one run, even if a response is lost.
+   *
+   * @throws TriggerLimitError if 100 triggered runs are waiting; the errors of any write. After an error with
+   *   `outcome: "unknown"`, the run may have been requested
+   */
+  trigger(options: CallOptions = {}): Promise<Date> {
+    return this.#operations.trigger(options);
   }
 
   /** The recent runs, newest first, including running and skipped ones. */
@@ -136,11 +195,29 @@ export class Schedule {
 
 const maxIdLength = 100;
 
+/** The longest delay of a timer. */
+const maxTimeoutMs = 2 ** 31 - 1;
+
+/** Infinity is the same as no limit. @throws InvalidArgumentError */
+function resolveLimits(
+  options: ScheduleOptions,
+  context: ErrorContext,
+): Pick<ScheduleSettings, "runTimeoutMs" | "maxReruns"> {
+  const [runTimeoutMs, maxReruns] = [options.runTimeoutMs, options.maxReruns].map((limit) =>
+    limit === Number.POSITIVE_INFINITY ? undefined : limit,
+  );
+  if (runTimeoutMs !== undefined) checkNumber("runTimeoutMs", runTimeoutMs, { above: 0, max: maxTimeoutMs }, context);
+  if (maxReruns !== undefined) checkInteger("maxReruns", maxReruns, { min: 0 }, context);
+  if (options.onInterrupted === "skip" && (maxReruns ?? 0) > 0) {
+    throw invalidArgument("maxReruns", '0 or omitted if onInterrupted is "skip"', maxReruns, context);
+  }
+  return { runTimeoutMs, maxReruns };
+}
+
 /** @throws InvalidArgumentError */
-function resolveMisfirePolicy(
-  { catchUp = "latest", onOverlap = "wait", onInterrupted = "skip" }: Partial<MisfirePolicy>,
-  context: { readonly op: string; readonly path: string },
-): MisfirePolicy {
+function resolveMisfirePolicy(options: ScheduleOptions, context: ErrorContext): MisfirePolicy {
+  const { catchUp = "latest", onOverlap = "wait", maxReruns } = options;
+  const { onInterrupted = maxReruns === undefined ? "skip" : "rerun" } = options;
   const check = (name: string, value: string, values: readonly string[]): void => {
     if (values.includes(value)) return;
     throw invalidArgument(name, `one of ${values.map((allowed) => `"${allowed}"`).join(", ")}`, value, context);

@@ -1,11 +1,14 @@
 import type { Lease } from "@quorate/core";
 import { type NodeLease, onAbort, timers } from "@quorate/core/internal";
+import type { RunTimeout } from "./run-timeout.ts";
 
 /** One run of a scheduled job, with the lease that entitles this process to execute it. */
 export interface ScheduledRun
   extends Pick<Lease, "fencingToken" | "signal" | "validUntil" | "assertHeld" | "transaction"> {
-  /** The scheduled time. It stays the same if the run is late or is repeated. */
+  /** The scheduled time, or the server time of the `trigger()` call. It stays the same if the run is late or is repeated. */
   readonly at: Date;
+  /** Whether `trigger()` requested this run. `Schedule` always sets it. */
+  readonly triggered?: boolean;
 }
 
 /** If the loss of a lease is reported this long after its deadline, the event loop was blocked. */
@@ -26,11 +29,12 @@ export interface CallbackResult {
     | undefined;
 }
 
-/** Calls the callback for one scheduled time. Never rejects. */
+/** Calls the callback for one run. Never rejects. */
 export async function invoke(
   callback: (run: ScheduledRun) => unknown,
   lease: NodeLease,
-  at: Date,
+  { at, triggered }: { readonly at: Date; readonly triggered: boolean },
+  timeout: RunTimeout | undefined,
 ): Promise<CallbackResult> {
   const overdueMs = (): number => timers.performance.now() - lease.validUntil;
   let reportedAfterMs: number | undefined;
@@ -45,21 +49,24 @@ export async function invoke(
   };
   const run: ScheduledRun = {
     at,
+    triggered,
     fencingToken: lease.fencingToken,
     get signal() {
       isObserved = true;
-      return lease.signal;
+      return timeout?.signal ?? lease.signal;
     },
     get validUntil() {
       observe();
-      return lease.validUntil;
+      return Math.min(lease.validUntil, timeout?.deadline ?? Number.POSITIVE_INFINITY);
     },
     assertHeld() {
       check();
       lease.assertHeld();
+      timeout?.assertNotExpired();
     },
     transaction() {
       observe();
+      timeout?.assertNotExpired();
       return lease.transaction();
     },
   };

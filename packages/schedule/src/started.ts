@@ -42,16 +42,16 @@ export function withStart(started: Started, times: Times, at: number): Started {
   return union([...started, [from, at]]);
 }
 
-/** The times that have not started. */
-export function notStarted(times: Times, started: Started): Times {
+/** The times that are in none of the ranges. */
+export function without(times: Times, ranges: readonly TimeRange[]): Times {
   const after = (time: number): number | undefined => {
     const at = times.after(time);
-    const range = rangeOf(started, at);
+    const range = rangeOf(ranges, at);
     return range === undefined ? at : after(range[1]);
   };
   const upTo = (time: number): number | undefined => {
     const at = times.upTo(time);
-    const range = rangeOf(started, at);
+    const range = rangeOf(ranges, at);
     return range === undefined ? at : upTo(range[0] - 1);
   };
   return { after, upTo };

@@ -1,20 +1,32 @@
 import type { Client, Stat, Znode } from "@quorate/core";
-import { readNewest } from "@quorate/core/recipe";
+import { type CompareAndSetTransaction, isSameWrite, readBase } from "@quorate/core/internal";
+import { type CallOptions, ignoreNoNode, readNewest } from "@quorate/core/recipe";
+import {
+  type Control,
+  controlPath,
+  decodeControl,
+  encodeControl,
+  noControl,
+  pendingTriggers,
+  withTriggerStarted,
+} from "./control.ts";
+import { type KnownControl, maxAheadMs, type Step } from "./next-step.ts";
+import { packDetails } from "./run-details.ts";
 import { type ScheduleSpec, tryTimesOf } from "./spec.ts";
 import { rangeOf, type Started, union } from "./started.ts";
 import {
+  keyOf,
   markInterrupted,
   runWrite,
   type ScheduleState,
   type StateValue,
-  type StateWrite,
   type StoredRun,
   stateAt,
 } from "./state.ts";
 import { instant } from "./wall-clock.ts";
 
-/** A state that is further ahead of the server clock than this was written with a wrong clock. */
-const maxAheadMs = 5_000;
+/** The number of started triggers that a process remembers. */
+const knownTriggersLimit = 1000;
 
 export function isInFuture({ settledUntil }: ScheduleState, now: number): boolean {
   return settledUntil.getTime() > now + maxAheadMs;
@@ -28,8 +40,14 @@ interface Holder {
   /** When the lease was acquired. No other process has started a run since then. */
   readonly since: number;
   now(): number;
-  /** Overwrites the given version of the state, only while the lease is held. */
-  readonly set: StateWrite;
+  /** Applies the writes atomically, and only while the lease is held. Resolves with the stat of the first one. */
+  commit(writes: readonly VersionedWrite[], callOptions: CallOptions): Promise<Stat>;
+}
+
+export interface VersionedWrite {
+  readonly path: string;
+  readonly data: Uint8Array;
+  readonly version: number;
 }
 
 interface Recovered {
@@ -51,8 +69,12 @@ export class StateStore {
   readonly #value: StateValue;
   #started: Started = [];
   #settledUntil: number | undefined;
-  /** The scheduled time of the last run whose callback is known to have finished. */
-  #finishedAt: number | undefined;
+  /** The key of the last run whose callback is known to have finished. */
+  #finished: string | number | undefined;
+  /** A restore can bring back a trigger whose run has started. */
+  readonly #startedTriggers = new Set<string>();
+  /** The mzxid of the invalid `control` znode that was last reported. */
+  #invalidControl: bigint | undefined;
 
   constructor(client: Client, path: string, timetable: ScheduleSpec) {
     this.#client = client;
@@ -74,27 +96,75 @@ export class StateStore {
   }
 
   /**
-   * Passes the newest state to `decide`, and writes the state of its result, if there is one.
+   * Passes the newest state and control to `decide`, and writes the state of its step, if there is one. The same
+   * transaction marks the step's trigger as started.
    *
    * @returns undefined if the state was repaired instead: call again
    */
-  async update<Decision extends { readonly kind: string; readonly state?: ScheduleState }>(
+  async update(
     holder: Holder,
-    decide: (state: ScheduleState) => Decision,
-  ): Promise<Decision | undefined> {
-    const { run, signal, set } = holder;
-    const result = await this.#value.change("run", { signal }, async (write, callOptions) => {
-      const base = await readNewest(this.#client, this.path, callOptions);
+    decide: (state: ScheduleState, control: KnownControl) => Step,
+  ): Promise<Step | undefined> {
+    const client = this.#client;
+    const result = await this.#value.change("run", { signal: holder.signal }, async (write, callOptions) => {
+      const asOf = holder.now();
+      // The quorum sync covers both reads. The state is read last, so that it is still fresh when it is written.
+      await client.sync(this.path, { ...callOptions, quorum: true });
+      const [controlNode, base] = await Promise.all([
+        ignoreNoNode(client.get(controlPath(this.#path), callOptions)),
+        readBase(client, this.path, callOptions),
+      ]);
       const recovered = await this.#recover(base, holder.now(), holder.since);
-      const decision = recovered.isRepaired ? undefined : decide(this.#withoutFinished(recovered.state));
-      const next = decision === undefined ? recovered.state : decision.state;
-      if (next === undefined) return { decision };
-      const transaction = runWrite(this.#client, this.#value, { base, run, callOptions }, set);
+      const control = this.#controlIn(controlNode);
+      const pending = pendingTriggers(control);
+      const restored = pending.find(({ id }) => this.#startedTriggers.has(id));
+      const isRepair = recovered.isRepaired || restored !== undefined;
+      const step = isRepair ? undefined : decide(this.#withoutFinished(recovered.state), { ...control, asOf });
+      if (step?.kind === "wait") return { step };
+      const next = step?.state ?? recovered.state;
+      const trigger = restored ?? pending.find(({ id }) => step?.kind === "run" && id === step.trigger);
+      const claimed = controlNode && trigger && { base: controlNode, next: withTriggerStarted(control, trigger.id) };
+      const transaction = this.#transaction(holder, base, claimed, callOptions);
       if (!(await write(base, await this.#encode(next, base), { transaction }))) return undefined;
       this.#wrote(next, recovered);
-      return { decision };
+      return { step };
     });
-    return result.decision;
+    return result.step;
+  }
+
+  #transaction(
+    holder: Holder,
+    base: Znode | undefined,
+    control: { readonly base: Znode; readonly next: Control } | undefined,
+    callOptions: CallOptions,
+  ): CompareAndSetTransaction {
+    const path = controlPath(this.#path);
+    const others = control ? [{ path, data: encodeControl(control.next), version: control.base.stat.version }] : [];
+    const transaction = runWrite(
+      this.#client,
+      this.#value,
+      { base, run: holder.run, callOptions },
+      (data, version, writing) => holder.commit([{ path: this.path, data, version }, ...others], writing),
+    );
+    if (control === undefined) return transaction;
+    const fate: CompareAndSetTransaction["fate"] = async () => {
+      const stat = await this.#client.exists(path, callOptions);
+      const outcome = await transaction.fate();
+      // After another write to `control`, the same transaction can never succeed.
+      return outcome.kind === "not-applied" && !isSameWrite(stat, control.base.stat) ? { kind: "overtaken" } : outcome;
+    };
+    return { ...transaction, fate };
+  }
+
+  #controlIn(node: Znode | undefined): Control {
+    const control = decodeControl(node);
+    if (control === undefined && this.#invalidControl !== node?.stat.mzxid) {
+      this.#invalidControl = node?.stat.mzxid;
+      this.#client.logger.warn(
+        `schedule ${this.#path}: ignoring a control znode that cannot be read; it is not paused`,
+      );
+    }
+    return control ?? noControl;
   }
 
   /**
@@ -102,24 +172,25 @@ export class StateStore {
    * interrupted.
    */
   async recordEnd(
-    { run, at, outcome, endedAt }: Pick<StoredRun, "run" | "at" | "outcome" | "endedAt">,
+    { run, at, trigger, outcome, endedAt, error }: Omit<StoredRun, "by">,
     now: () => number,
   ): Promise<void> {
-    const isOpen = (record: StoredRun): boolean => record.run === run && !isFinished(record);
+    const isOpen = (record: StoredRun): boolean =>
+      record.run === run && !(isFinished(record) && record.endedAt?.getTime() === endedAt?.getTime());
     try {
       await this.#value.change("record", {}, async (write, callOptions) => {
         const base = await readNewest(this.#client, this.path, callOptions);
         const recovered = await this.#recover(base, now(), now());
         const { state, isRepaired } = recovered;
         if (!isRepaired && !state.fires.some(isOpen)) return true;
-        const fires = state.fires.map((record) => (isOpen(record) ? { ...record, outcome, endedAt } : record));
+        const fires = state.fires.map((record) => (isOpen(record) ? { ...record, outcome, endedAt, error } : record));
         const next = { ...state, fires };
         if (!(await write(base, await this.#encode(next, base), { isIdempotent: true }))) return undefined;
         this.#wrote(next, recovered);
         return true;
       });
     } finally {
-      this.#finishedAt = at.getTime();
+      this.#finished = keyOf({ at, trigger });
     }
   }
 
@@ -132,7 +203,7 @@ export class StateStore {
     if (node === undefined || found === undefined) {
       if (node !== undefined) warnings.push("replaced a state that cannot be read; runs that were due are skipped");
       else if (known !== undefined) warnings.push("the state was deleted; continuing with the next run");
-      state = { timetable: this.#spec, settledUntil: instant(undecidedFrom), fires: [] };
+      state = { timetable: this.#spec, settledUntil: instant(Math.max(undecidedFrom, known ?? 0)), fires: [] };
     } else {
       state = found;
       // A restored copy does not show which runs started between the backup and the restore.
@@ -166,18 +237,22 @@ export class StateStore {
 
   /** An interrupted run is not repeated once another attempt for the same time has finished. */
   #withoutFinished(state: ScheduleState): ScheduleState {
-    const fires = state.fires.map((record) =>
-      record.at.getTime() === this.#finishedAt ? markInterrupted(record) : record,
-    );
+    const fires = state.fires.map((record) => (keyOf(record) === this.#finished ? markInterrupted(record) : record));
     return { ...state, fires };
   }
 
   #remember(state: ScheduleState): void {
     this.#started = union([...this.#started, ...startedBy(state)]);
+    for (const { trigger } of state.fires) if (trigger !== undefined) this.#startedTriggers.add(trigger);
+    for (const id of this.#startedTriggers) {
+      if (this.#startedTriggers.size <= knownTriggersLimit) break;
+      this.#startedTriggers.delete(id);
+    }
     if (this.#isOutdated(state)) return;
     this.#settledUntil = state.settledUntil.getTime();
-    const last = state.fires.findLast(({ outcome }) => outcome !== "skipped")?.at.getTime();
-    if (state.fires.some((record) => record.at.getTime() === last && isFinished(record))) this.#finishedAt = last;
+    const last = state.fires.findLast(({ outcome }) => outcome !== "skipped");
+    const key = last && keyOf(last);
+    if (state.fires.some((record) => keyOf(record) === key && isFinished(record))) this.#finished = key;
   }
 
   #wrote(state: ScheduleState, { warnings }: Recovered): void {
@@ -187,7 +262,7 @@ export class StateStore {
 
   async #encode(state: ScheduleState, base: Znode | undefined): Promise<Uint8Array> {
     const revision = base && revisionOf({ czxid: base.stat.czxid, version: (base.stat.version + 1) | 0 });
-    return (await this.#value.encode({ ...state, revision }, "run")).data;
+    return (await this.#value.encode({ ...state, fires: packDetails(state.fires), revision }, "run")).data;
   }
 }
 
@@ -201,6 +276,8 @@ function isFinished({ outcome }: StoredRun): boolean {
 
 /** Earlier releases do not write `started`, so the history counts too. */
 function startedBy({ started = [], fires }: ScheduleState): Started {
-  const times = fires.filter(({ outcome }) => outcome !== "skipped").map(({ at }) => at.getTime());
+  const times = fires
+    .filter(({ outcome, trigger }) => outcome !== "skipped" && trigger === undefined)
+    .map(({ at }) => at.getTime());
   return union([...started, ...times.map((at) => [at, at] as const)]);
 }

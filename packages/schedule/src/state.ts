@@ -7,7 +7,6 @@ import {
   Format,
   isSameWrite,
   joinPath,
-  parseJson,
   type Schema,
   validatePath,
 } from "@quorate/core/internal";
@@ -19,27 +18,30 @@ import {
   TypedValue,
   withDeadline,
 } from "@quorate/core/recipe";
+import { type Control, controlPath, decodeControl, noControl, pausedSince, pendingTriggers } from "./control.ts";
+import { tryParseJson } from "./json.ts";
+import { type RunDetails, unpackDetails } from "./run-details.ts";
 import type { ScheduleSpec } from "./spec.ts";
 import { parseStarted, type Started } from "./started.ts";
-import { parseInstant } from "./wall-clock.ts";
+import { instant, parseInstant } from "./wall-clock.ts";
 
 /**
  * The outcome of a run.
  *
  * - `running`: the run has not ended yet.
  * - `done`: the callback returned.
- * - `failed`: the callback threw an error.
+ * - `failed`: the callback threw an error, or exceeded `runTimeoutMs`.
  * - `ended`: the run ended with an unknown result. Either node-cron ran it, which reports no result, or the callback
  *   returned after losing its lease for the second time by blocking the event loop.
  * - `interrupted`: the process died or lost its lease before the callback finished. The callback may have done all of
  *   its work, or none.
- * - `skipped`: the schedule's misfire policy skipped the run.
+ * - `skipped`: the run fell into a pause, or the schedule's misfire policy skipped it.
  */
 export type RunOutcome = "running" | "done" | "failed" | "ended" | "interrupted" | "skipped";
 
 /** One run in a schedule's history. */
 export interface RunRecord {
-  /** The scheduled time. */
+  /** The scheduled time, or the server time of the `trigger()` call. */
   readonly at: Date;
   /** The id of the process that executed or skipped the run. */
   readonly by: string;
@@ -50,10 +52,17 @@ export interface RunRecord {
    */
   readonly endedAt?: Date | undefined;
   readonly outcome: RunOutcome;
+  /**
+   * The error message of a failed run, or the reason why an interrupted run was not repeated. At most 1000 bytes. Once
+   * the newer errors of the history add up to 50,000 bytes, at most 64 bytes.
+   */
+  readonly error?: string | undefined;
+  /** True if `trigger()` requested the run. Missing otherwise. */
+  readonly triggered?: boolean | undefined;
 }
 
 /** The stored form of a record. */
-export interface StoredRun extends RunRecord {
+export interface StoredRun extends Omit<RunRecord, "triggered" | "error">, RunDetails {
   /** The name of the ephemeral znode, under the schedule's path, that exists while the run may be in progress. */
   readonly run?: string | undefined;
 }
@@ -121,12 +130,14 @@ function isName(value: unknown): value is string {
 }
 
 function parseRecord(value: unknown): StoredRun | undefined {
-  const { at, by, startedAt, endedAt, outcome, run } = (value ?? {}) as Stored<StoredRun>;
+  const stored = (value ?? {}) as Stored<StoredRun>;
+  const { at, by, startedAt, endedAt, outcome } = stored;
+  const { run, ...details } = unpackDetails(stored);
   const time = parseInstant(at);
   if (time === undefined || !isName(by) || !outcomes.has(outcome)) return undefined;
   if (run !== undefined && !isName(run)) return undefined;
   const [start, end] = [startedAt, endedAt].map(parseInstant);
-  return { at: time, by, startedAt: start, endedAt: end, outcome: outcome as RunOutcome, run };
+  return { at: time, by, startedAt: start, endedAt: end, outcome: outcome as RunOutcome, run, ...details };
 }
 
 /** A schedule's `state` znode does not hold a valid schedule state. */
@@ -169,6 +180,11 @@ async function readState(client: Client, path: string, callOptions: CallOptions)
 
 export function isRunning({ outcome }: RunRecord): boolean {
   return outcome === "running";
+}
+
+/** The same for all attempts of a run. A triggered run may have the same time as a scheduled one. */
+export function keyOf({ at, trigger }: Pick<StoredRun, "at" | "trigger">): string | number {
+  return trigger ?? at.getTime();
 }
 
 /** Marks a run as interrupted unless it has ended. Call it when the run's process is gone. */
@@ -216,33 +232,46 @@ export function runWrite(
  * schedule.
  *
  * @param names the children of the schedule's path, which show whether a run is still in progress
+ * @param control the znode `<path>/control`, if it exists. Without it, the result shows no pause and no waiting triggers
  */
-export function decodeSchedule(data: Uint8Array | null, names: readonly string[]): StoredSchedule | undefined {
+export function decodeSchedule(
+  data: Uint8Array | null,
+  names: readonly string[],
+  control?: { readonly data: Uint8Array | null; readonly stat: Pick<Stat, "mtime"> },
+): StoredSchedule | undefined {
   const state = parseState(tryParseJson(data));
   if (state === undefined) return undefined;
   const present = new Set(names);
   const fires = state.fires.map((record) => (present.has(record.run ?? "") ? record : markInterrupted(record)));
-  return { timetable: state.timetable, history: fires.map(publicRecord).toReversed() };
+  return publicSchedule({ ...state, fires }, decodeControl(control) ?? noControl);
 }
 
-function tryParseJson(data: Uint8Array | null): unknown {
-  try {
-    return parseJson(Buffer.from(data ?? []).toString());
-  } catch {
-    return undefined;
-  }
+function publicSchedule(state: ScheduleState | undefined, control: Control): StoredSchedule {
+  const pausedAt = pausedSince(control);
+  const triggers = pendingTriggers(control).map(({ at }) => instant(at));
+  return {
+    timetable: state?.timetable,
+    history: state?.fires.map(publicRecord).toReversed() ?? [],
+    ...(pausedAt !== undefined && { pausedAt: instant(pausedAt) }),
+    ...(triggers.length > 0 && { pendingTriggers: triggers }),
+  };
 }
 
-function publicRecord({ at, by, startedAt, endedAt, outcome }: StoredRun): RunRecord {
-  return { at, by, startedAt, endedAt, outcome };
+function publicRecord({ at, by, startedAt, endedAt, outcome, error, trigger }: StoredRun): RunRecord {
+  const details = { ...(error !== undefined && { error }), ...(trigger !== undefined && { triggered: true }) };
+  return { at, by, startedAt, endedAt, outcome, ...details };
 }
 
 /** A schedule as it is stored on the servers. */
 export interface StoredSchedule {
-  /** Undefined if another scheduler, such as node-cron, determines the times. */
+  /** Undefined if another scheduler, such as node-cron, determines the times, or if no process has called `run()` yet. */
   readonly timetable: ScheduleSpec | undefined;
   /** The recent runs, newest first. */
   readonly history: RunRecord[];
+  /** The server time at which the current pause began. Missing unless the schedule is paused. */
+  readonly pausedAt?: Date | undefined;
+  /** The times of the triggered runs that have not started, oldest first. Missing if there are none. */
+  readonly pendingTriggers?: Date[] | undefined;
 }
 
 /**
@@ -259,6 +288,9 @@ export function readSchedule(
   return withDeadline(options, { op: "history", path, options: callOptionNames }, async (inner) => {
     checkClient(client, { op: "history", path });
     const state = await readState(client, path, inner);
-    return state && { timetable: state.timetable, history: state.fires.map(publicRecord).toReversed() };
+    // The quorum sync for the state covers this read too.
+    const node = await ignoreNoNode(client.get(controlPath(path), inner));
+    const control = node && decodeControl(node);
+    return (state ?? control) && publicSchedule(state, control ?? noControl);
   });
 }

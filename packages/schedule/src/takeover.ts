@@ -1,10 +1,12 @@
 import type { Logger } from "@quorate/core";
 import { type ContenderNode, elapsedSince, joinPath, pause, ServerClock, timers } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, retryOnConnectionLoss, sortContenders } from "@quorate/core/recipe";
+import { type Control, controlPath, decodeControl, noControl, pausedSince, pendingTriggers } from "./control.ts";
+import type { ControlWatch } from "./control-watch.ts";
 import { pendingTimes } from "./next-step.ts";
 import { isOfNewProcess } from "./seniority.ts";
 import type { Times } from "./spec.ts";
-import { isRunning } from "./state.ts";
+import { isRunning, type StoredRun } from "./state.ts";
 import { isInFuture, type StateStore } from "./state-store.ts";
 
 /** How long the lease holder has to claim a due run, both before and after a waiter's check. */
@@ -16,7 +18,11 @@ const maxEvicted = 100;
 /** The longest time between two checks of the state and the server clock. */
 export const recheckMs = 60_000;
 
+/** The time between two checks while a triggered run is waiting. */
+const triggerRecheckMs = 2_000;
+
 export interface Waiter {
+  readonly watch: ControlWatch;
   readonly store: StateStore;
   /** The times of this process's schedule. */
   readonly times: Times;
@@ -26,14 +32,15 @@ export interface Waiter {
 }
 
 /**
- * Checks after each scheduled time that the lease holder has claimed the run, until `signal` aborts. Never rejects.
+ * Checks after each scheduled time and each trigger that the lease holder has claimed the run, until `signal` aborts.
+ * Never rejects.
  *
  * The znode of a dead process stays in the wait queue until its session expires. A crash loop adds such znodes as fast
  * as they expire, and each of them would hold the lease for a while. A waiter therefore evicts predecessors that leave
  * a run unclaimed. This is safe, because a claim is fenced by the lease's znode.
  */
 export async function superviseHolder(own: ContenderNode, waiter: Waiter, signal: AbortSignal): Promise<void> {
-  const { session, path } = own;
+  const { session, path, queue } = own;
   // A write would count as a sign of life. The znode's creation time gives a lower bound, which is enough here.
   const clock = new ServerClock();
   try {
@@ -41,14 +48,18 @@ export async function superviseHolder(own: ContenderNode, waiter: Waiter, signal
   } catch (error) {
     return waiter.logger.debug(`could not read ${path}`, { error });
   }
-  for (let delayMs = claimMs; ; ) {
-    await pause(Math.min(delayMs, recheckMs), signal);
+  for (let delayMs = claimMs, changed: AbortSignal | undefined; ; ) {
+    await pause(Math.min(delayMs, recheckMs), signal, changed);
+    if (changed?.aborted === true) await pause(claimMs, signal);
     if (signal.aborted) return;
     try {
+      changed = waiter.watch.nextChange(session);
       const checkedAt = clock.earliestMs;
-      await evictIdle(own, waiter, checkedAt, signal);
+      const control = decodeControl(await ignoreNoNode(session.get(controlPath(queue.directory)))) ?? noControl;
+      await evictIdle(own, waiter, { now: checkedAt, control }, signal);
       const nextAt = waiter.times.after(checkedAt - claimMs) ?? Number.POSITIVE_INFINITY;
       delayMs = Math.max(nextAt + claimMs - clock.earliestMs, claimMs);
+      if (pendingTriggers(control).length > 0) delayMs = Math.min(delayMs, triggerRecheckMs);
     } catch (error) {
       if (session.signal.aborted) return;
       waiter.logger.debug(`could not check the predecessors of ${path}`, { error });
@@ -58,10 +69,15 @@ export async function superviseHolder(own: ContenderNode, waiter: Waiter, signal
   }
 }
 
+/** A run that has timed out is recorded as failed while its callback may still be running. */
+function mayBeActive(record: StoredRun): boolean {
+  return isRunning(record) || record.outcome === "failed";
+}
+
 async function evictIdle(
   own: ContenderNode,
   { store, logger, isNew }: Waiter,
-  now: number,
+  { now, control }: { readonly now: number; readonly control: Control },
   signal: AbortSignal,
 ): Promise<void> {
   const { session, queue, name } = own;
@@ -69,14 +85,17 @@ async function evictIdle(
   const node = await ignoreNoNode(session.get(store.path));
   const state = await store.observe(node);
   if (node === undefined || state === undefined) return;
-  const dueAt = pendingTimes(state)?.after(state.settledUntil.getTime()) ?? Number.POSITIVE_INFINITY;
-  if (dueAt > now && !isInFuture(state, now)) return;
+  const isPaused = pausedSince(control) !== undefined;
+  const scheduledAt = isPaused ? undefined : pendingTimes(state)?.after(state.settledUntil.getTime());
+  const triggeredAt = pendingTriggers(control)[0]?.at;
+  const dueAt = Math.min(scheduledAt ?? Number.POSITIVE_INFINITY, triggeredAt ?? Number.POSITIVE_INFINITY);
+  if (dueAt > now && triggeredAt === undefined && !isInFuture(state, now)) return;
 
   const names = sortContenders(await session.children(queue.directory), queue.marker).map(
     (contender) => contender.name,
   );
   const [holder, ...others] = names.slice(0, Math.min(Math.max(0, names.indexOf(name)), maxEvicted));
-  if (holder === undefined || state.fires.some((record) => record.run === holder && isRunning(record))) return;
+  if (holder === undefined || state.fires.some((record) => record.run === holder && mayBeActive(record))) return;
   const holderPath = joinPath(queue.directory, holder);
   const stat = await session.exists(holderPath);
   // A claim also writes the holder's znode, so a restored state cannot hide a running callback.

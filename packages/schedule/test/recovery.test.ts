@@ -1,83 +1,8 @@
-import { type Client, connect } from "@quorate/core";
-import { type SimulatedEnsemble, type SimulatedProcess, simulate, type World } from "@quorate/testing/simulation";
-import { describe, expect, it } from "vitest";
-import { readSchedule, runCoordinator, Schedule, type ScheduledRun, type ScheduleOptions } from "../src/index.ts";
+import type { SimulatedProcess } from "@quorate/testing/simulation";
+import { describe, expect } from "vitest";
+import { runCoordinator, type ScheduledRun } from "../src/index.ts";
 
-const path = "/schedules/report";
-const statePath = `${path}/state`;
-const minuteMs = 60_000;
-const dayMs = 86_400_000;
-
-/**
- * Processes and one server in virtual time. Times are in seconds since the midnight just before the simulation starts.
- */
-class Cluster {
-  readonly world: World;
-  readonly zookeeper: SimulatedEnsemble;
-  readonly runs: { readonly at: number; readonly lateMs: number }[] = [];
-  readonly warnings: string[] = [];
-  readonly #startedAt = Date.now();
-  readonly #epoch = this.#startedAt - (this.#startedAt % dayMs);
-
-  constructor(world: World) {
-    this.world = world;
-    this.zookeeper = world.ensemble({ members: 1 });
-  }
-
-  get times(): number[] {
-    return this.runs.map(({ at }) => at);
-  }
-
-  iso(seconds: number): string {
-    return new Date(this.#epoch + seconds * 1000).toISOString();
-  }
-
-  connect(): Promise<Client> {
-    const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void this.warnings.push(message) };
-    return connect(this.zookeeper.connectString, { logger, sessionTimeoutMs: 20_000 });
-  }
-
-  start(name: string, options: ScheduleOptions, work: (run: ScheduledRun) => unknown = () => {}): SimulatedProcess {
-    return this.world.process(name, async () => {
-      await new Schedule(await this.connect(), path, options).run((run) => {
-        const atMs = run.at.getTime() - this.#epoch;
-        this.runs.push({ at: atMs / 1000, lateMs: this.#startedAt + this.world.now - run.at.getTime() });
-        return work(run);
-      });
-    });
-  }
-
-  async operate<T>(action: (client: Client) => Promise<T>): Promise<T> {
-    const results: T[] = [];
-    this.world.process("operator", async () => {
-      await using client = await this.connect();
-      results.push(await action(client));
-    });
-    while (results.length === 0) await this.world.run("100ms");
-    return results[0] as T;
-  }
-
-  async outcomes(): Promise<string[]> {
-    const { history = [] } = (await this.operate((client) => readSchedule(client, path))) ?? {};
-    return history.toReversed().map(({ outcome }) => outcome);
-  }
-
-  expectWarning(part: string): void {
-    expect(this.warnings).toContainEqual(expect.stringContaining(part));
-  }
-}
-
-function scenario(title: string, play: (cluster: Cluster, world: World) => Promise<void>): void {
-  it(title, () => simulate({ runs: 2 }, (world) => play(new Cluster(world), world)));
-}
-
-function range(from: number, to: number, step: number): number[] {
-  return Array.from({ length: (to - from) / step + 1 }, (_, index) => from + index * step);
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
+import { Cluster, dayMs, minuteMs, path, range, scenario, sleep, statePath } from "./cluster.ts";
 
 describe("Schedule with a wrong clock", () => {
   for (const offsetMs of [-dayMs, -20 * minuteMs, 20 * minuteMs, dayMs]) {

@@ -230,6 +230,7 @@ export const scenes: Readonly<Record<string, Scene>> = {
       running.kill("SIGTERM");
     },
   },
+  "docs/recipes/schedule.md#pause-resume-and-trigger": { shows: /^true\nundefined 1\n$/ },
   "docs/recipes/schedule.md#with-node-cron": { shows: /^sends mail\n/, isEndless: true },
   "docs/operating/inspector.md#behind-your-own-login": {
     meanwhile: async (_, running) => {

@@ -2,8 +2,8 @@ import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
 import { nodeName } from "@quorate/core/internal";
 
-/** A schedule with a history of up to 1,000 runs. */
-const maxScheduleBytes = 256 * 1024;
+/** A schedule with a history of up to 1,000 runs and their errors. */
+const maxScheduleBytes = 512 * 1024;
 /** A service entry, after decompression. */
 const maxEntryBytes = 16 * 1024;
 /** A participant's id, which is the data of an ephemeral znode. */
@@ -12,7 +12,7 @@ const maxIdBytes = 4 * 1024;
 const maxProclamationBytes = 1024;
 
 /**
- * The part of a znode's data that the layouts need: up to 256 KB of a schedule, 16 KB of a service entry, 4 KB of other
+ * The part of a znode's data that the layouts need: up to 512 KB of a schedule, 16 KB of a service entry, 4 KB of other
  * ephemeral znodes and 1 KB of a proclamation. For all other znodes only names and stats are cached, so that a tree
  * with gigabytes of data fits in memory.
  */
@@ -20,6 +20,7 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   if (data === null || data.length > maxScheduleBytes) return null;
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
+  if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;
   const text = unpacked(data);
   if (text === undefined || text.length > maxEntryBytes) return null;
   const isName = stat.ephemeralOwner !== 0n && text.length <= maxIdBytes;

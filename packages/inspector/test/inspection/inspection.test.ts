@@ -153,6 +153,17 @@ test("updates() reports a schedule's past and upcoming runs", async () => {
   await running.catch(() => {});
 });
 
+test("updates() reports no upcoming runs while a schedule is paused", async () => {
+  const schedule = new Schedule(client, "/paused", { every: "1d" });
+  const stop = new AbortController();
+  await schedule.trigger();
+  await schedule.run(() => stop.abort(), { signal: stop.signal });
+  await schedule.pause();
+  await eventually(() => expect(reader.item("schedule", "/paused")).toMatchObject({ nextMs: [] }));
+  await schedule.resume();
+  await eventually(() => expect(reader.item("schedule", "/paused")).toMatchObject({ nextMs: { length: 5 } }));
+});
+
 test("updates() reports the owner of each shard, with one hold record per shard", async () => {
   const stop = new AbortController();
   const running = new Shards(client, "/shards", { count: 3, id: "me" }).run(() => {}, { signal: stop.signal });

@@ -90,11 +90,12 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   const { nextRuns, readSchedule } = await import("@quorate/schedule");
   const stored = await readSchedule(client, path, { signal });
   if (stored === undefined) throw new CommandError(`no schedule at ${safeLine(path)}`, ExitStatus.noNode);
-  const { timetable, history } = stored;
-  const next = timetable === undefined ? [] : nextRuns(timetable, upcomingRuns);
-  if (out.isJson) return out.result({ path, timetable, next, history }, () => {});
+  const { timetable, history, pausedAt } = stored;
+  const next = timetable === undefined || pausedAt !== undefined ? [] : nextRuns(timetable, upcomingRuns);
+  if (out.isJson) return out.result({ path, timetable, pausedAt, next, history }, () => {});
   const { cron, timeZone, every } = timetable ?? {};
   if (timetable !== undefined) out.line(cron === undefined ? `every ${every}` : `${safeLine(cron)}, ${timeZone}`);
+  if (pausedAt !== undefined) out.line(`paused since ${pausedAt.toISOString()}`);
   const upcoming = next.toReversed().map((at) => [at.toISOString(), "upcoming"]);
   const past = history.map(({ at, outcome, by, startedAt, endedAt }) => {
     const took = startedAt && endedAt ? formatDuration(endedAt.getTime() - startedAt.getTime()) : "";

@@ -1,6 +1,8 @@
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "@quorate/core";
+import { Schedule } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
@@ -44,6 +46,17 @@ test("schedule runs the command with QUORATE_FIRE set until Ctrl-C, and records 
   expect(stdout).toMatch(
     /^every 200ms\nSCHEDULED +STATE +BY +DURATION\n(\S+Z +upcoming\n){3}(\S+Z +\w+ +a( +[\d.]+ m?s)?\n)+$/,
   );
+});
+
+test("schedule shows no upcoming runs while the schedule is paused", async () => {
+  await using client = await connect(server.connectString);
+  const schedule = new Schedule(client, "/paused", { every: "100ms" });
+  const stop = new AbortController();
+  await schedule.run(() => stop.abort(), { signal: stop.signal });
+  await schedule.pause();
+  const { stdout } = await call(["schedule", "/paused"], server);
+  expect(stdout).toMatch(/^every 100ms\npaused since \S+Z\nSCHEDULED/);
+  expect(stdout).not.toContain("upcoming");
 });
 
 test("schedule exits with status 127 on the first run if the command is not found", async () => {

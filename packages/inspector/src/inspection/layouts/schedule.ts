@@ -20,20 +20,21 @@ export const scheduleLayout: Layout<ScheduleItem> = {
 
   itemPathsOf({ path, data }) {
     const name = nodeName(path);
-    const isState = name === "state" && data !== null;
+    const isState = (name === "state" || name === "control") && data !== null;
     return isState || run.test(name) || sortContenders([name], marker).length > 0 ? [parentPath(path)] : [];
   },
 
   itemAt(path, tree) {
     const names = tree.children(path);
-    const stored = decodeSchedule(tree.get(joinPath(path, "state"))?.data ?? null, names);
+    const control = tree.get(joinPath(path, "control"));
+    const stored = decodeSchedule(tree.get(joinPath(path, "state"))?.data ?? null, names, control);
     if (stored === undefined) return undefined;
     const contenders = sortContenders(names, marker);
     const participants = listParticipants(contenders, ({ name }) => {
       const znode = tree.get(joinPath(path, name));
       return znode && participantOf(znode, textIn(znode.data));
     });
-    const nextMs = nextIn(stored);
+    const nextMs = stored.pausedAt === undefined ? nextIn(stored) : [];
     const item: ScheduleItem = {
       kind: "schedule",
       path,
