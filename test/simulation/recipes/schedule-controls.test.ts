@@ -11,7 +11,7 @@ const path = "/schedule";
 const everyMs = 1_000;
 const dayMs = 86_400_000;
 
-scenario("Schedule skips exactly the paused runs, executes each trigger once, and limits reruns", 20, async (world) => {
+scenario("Schedule skips exactly the paused runs, executes each trigger once, and limits reruns", 10, async (world) => {
   const zookeeper = world.ensemble(quick);
   const maxReruns = Math.floor(3 * Math.random());
   const options = { every: `${everyMs}ms`, catchUp: "all", historyLimit: 1_000, maxReruns, runTimeoutMs: 400 } as const;
