@@ -52,6 +52,7 @@ test.each(["before", "after"] as const)("trigger() adds one run if the connectio
     times.push(await schedule.trigger());
     expect(failure.state).toBe("dropped");
   }
+  expect((await readSchedule(client, path))?.pendingTriggers).toEqual(times);
   expect(await runTriggers()).toEqual(times);
 });
 
