@@ -125,6 +125,7 @@ scenario(
     const holds = upTo(count).map(() => new Holds(world));
     /** The latest call of each shard's callback, by member. */
     const calls = new Map(names.map((name) => [name, new Map<number, Shard>()]));
+    const gone = new Set<string>();
     let overlaps = 0;
     let isOver = false;
     const stopsForever = Math.random() < 0.5 ? "c" : undefined;
@@ -132,6 +133,7 @@ scenario(
       world.process(name, async () => {
         // A fault may have killed the previous process.
         calls.get(name)?.clear();
+        gone.delete(name);
         await using client = await connected(zookeeper);
         const callback = async (shard: Shard): Promise<void> => {
           if (calls.get(name)?.get(shard.id)?.signal.aborted === false) overlaps++;
@@ -150,7 +152,10 @@ scenario(
           while (!isOver && world.now < leavesAt) await pause(200);
           leaving.abort();
           await running;
-          if (name === stopsForever) return;
+          if (name === stopsForever) {
+            gone.add(name);
+            return;
+          }
           await pause(4_000 * Math.random());
         }
       });
@@ -160,7 +165,7 @@ scenario(
     await eventually(world, () => {
       const active = [...calls.values()].map((own) => [...own.values()].filter(({ signal }) => !signal.aborted));
       assert.deepEqual(inOrder(active.flat().map(({ id }) => id)), upTo(count), "each shard must have one callback");
-      assert.deepEqual(inOrder(active.map(({ length }) => length)), stopsForever === undefined ? [2, 2, 3] : [0, 3, 4]);
+      assert.deepEqual(inOrder(active.map(({ length }) => length)), gone.size === 0 ? [2, 2, 3] : [0, 3, 4]);
     });
     isOver = true;
     await leavesBehind(world, zookeeper);
