@@ -49,8 +49,8 @@ export interface NewItem {
 const recordSuffix = "x";
 
 /**
- * The token, if the item has a record: a znode in another directory with the item's key or reason. Earlier releases
- * could neither decode an item with these in its data, nor delete an item with a child.
+ * The token, if the item has a record: a znode in another directory with the item's key or reason. The item's
+ * own data stays the encoded value, and other items need no second read.
  */
 export function recordToken({ token }: ItemName): string | undefined {
   return token?.endsWith(recordSuffix) === true ? token : undefined;

@@ -5,7 +5,7 @@
  * - `keys/<token>`, the item's record, holds the key. Its name never repeats, so a transaction that deletes both znodes
  *   cannot free the key of a later item.
  *
- * A delayed item keeps its token. Operators and earlier releases delete only the item, so a key counts as taken only
+ * A delayed item keeps its token. An operator may delete only the item, so a key counts as taken only
  * while an item with its token exists.
  */
 

@@ -10,7 +10,7 @@ type Records = "keys" | "details";
 const sweepIntervalMs = 60_000;
 const concurrentDeletions = 64;
 
-/** Deletes the keys and reasons of items that an operator or an earlier release has deleted. */
+/** Deletes the keys and reasons of items that an operator has deleted. */
 export class Sweeper {
   readonly #layout: Layout;
   readonly #logger: Logger;

@@ -10,7 +10,7 @@ const path = "/jobs";
 const key = "tenant/17";
 const [added, duplicate] = [{ added: true }, { added: false }];
 
-/** Deletes the children of a directory, as an operator or an earlier release would. */
+/** Deletes the children of a directory, as an operator would. */
 async function deleteIn(client: Client, directory: string, pattern = /^/): Promise<void> {
   for (const name of await client.children(`${path}/${directory}`)) {
     if (pattern.test(name)) await client.delete(`${path}/${directory}/${name}`);
