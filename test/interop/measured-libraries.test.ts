@@ -12,10 +12,14 @@ const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   fanOut: [3, 2],
   increments: [2, 4, 8],
   queued: [2, 2, 4, 8, 1],
+  drained: [2, 8, 1],
 };
 
 /** The commands that the bare-socket host also implements. */
 const withFloor = new Set(scenarios.filter(({ hasFloor }) => hasFloor).map(({ command }): string => command));
+
+/** The hosts that implement `drained`, which is the only command of the hand-made host. */
+const drainers = new Set(["quorate", "hand-made"]);
 
 // Runs a few operations of each command, so that the benchmarks keep working. `npm run bench:recipes` does the
 // measuring.
@@ -30,6 +34,7 @@ describe("benchmark hosts", () => {
       await client.create(`${directory}/orders`, null, { parents: true });
       for (const [command, numbers] of Object.entries(few)) {
         if (host.name === "bare socket" && !withFloor.has(command)) continue;
+        if (command === "drained" ? !drainers.has(host.name) : host.name === "hand-made") continue;
         const sample = await host.measure(command, connectString, directory, numbers);
         expect(sample.opsPerSecond).toBeGreaterThan(0);
       }

@@ -56,7 +56,8 @@ public final class CuratorHost {
             case "arrivals" -> CuratorViews.arrivals(servers, base, numbers[0]);
             case "fanOut" -> CuratorViews.fanOut(servers, base, numbers[0], numbers[1]);
             case "increments" -> CuratorSync.increments(servers, base, numbers[0], numbers[1], numbers[2]);
-            case "queued" -> CuratorSync.queued(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4] == 1);
+            case "queued" -> CuratorSync.queued(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4] == 1,
+                numbers.length > 5 ? numbers[5] : 1);
             default -> throw new IllegalArgumentException("no command " + words[0]);
         };
     }

@@ -4,6 +4,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
@@ -59,8 +61,8 @@ final class CuratorSync {
         });
     }
 
-    static String queued(String servers, String base, int producers, int consumers, int lanes, int count, boolean isLeased)
-        throws Exception {
+    static String queued(String servers, String base, int producers, int consumers, int lanes, int count, boolean isLeased,
+        int concurrency) throws Exception {
         Items items = new Items(count);
         List<Putting> putting = new ArrayList<>();
         List<AutoCloseable> open = new ArrayList<>();
@@ -68,13 +70,18 @@ final class CuratorSync {
             CuratorFramework client = CuratorHost.client(servers, index);
             boolean isProducer = index < producers;
             if (isLeased) {
-                DistributedQueue<Integer> queue = QueueBuilder
+                QueueBuilder<Integer> builder = QueueBuilder
                     .builder(client, isProducer ? null : items, items, base + "/queue")
                     .lockPath(base + "/locks")
-                    .putInBackground(false)
-                    .buildQueue();
+                    .putInBackground(false);
+                ExecutorService threads = Executors.newFixedThreadPool(concurrency);
+                DistributedQueue<Integer> queue = (concurrency > 1 ? builder.executor(threads) : builder).buildQueue();
                 queue.start();
                 open.add(queue);
+                open.add(() -> {
+                    threads.shutdown();
+                    threads.awaitTermination(30, TimeUnit.SECONDS);
+                });
                 if (isProducer) putting.add(queue::put);
             } else {
                 SimpleDistributedQueue queue = new SimpleDistributedQueue(client, base + "/simple");

@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { markdownTable } from "markdown-table";
 import { measure, medianOf, type Sample } from "../measure.ts";
 import { entryOf } from "./entry.ts";
-import { type LibraryName, libraryNames, nodeHost, startHosts } from "./hosts.ts";
+import { type LibraryName, nodeHost, startHosts } from "./hosts.ts";
 import type { Scenario, Target } from "./scenarios.ts";
 
 export interface Result {
@@ -41,11 +41,21 @@ export async function compare(scenarios: readonly Scenario[], options: CompareOp
 }
 
 async function compareOne(
-  { name, command, numbers, delayMs, hasFloor, instances = 0, warmUpRounds = usualWarmUp }: Scenario,
+  {
+    name,
+    command,
+    numbers,
+    numbersOf,
+    rivals = ["curator", "kazoo"],
+    delayMs,
+    hasFloor,
+    instances = 0,
+    warmUpRounds = usualWarmUp,
+  }: Scenario,
   { servers, rounds, base }: CompareOptions,
   client: Client,
 ): Promise<Result[]> {
-  await using started = await startHosts(libraryNames.filter((library) => library !== "bare socket" || hasFloor));
+  await using started = await startHosts(["quorate", ...rivals, ...(hasFloor ? (["bare socket"] as const) : [])]);
   const hosts = started.all;
   await using proxy = delayMs === undefined ? undefined : nodeHost("delay-proxy", "delay-proxy.ts");
   const target =
@@ -58,7 +68,7 @@ async function compareOne(
   }
   for (let round = 0; round < warmUpRounds + rounds; round++) {
     for (const [index, host] of hosts.entries()) {
-      const sample = await host.measure(command, target, directories[index] ?? base, numbers);
+      const sample = await host.measure(command, target, directories[index] ?? base, numbersOf?.[host.name] ?? numbers);
       if (round >= warmUpRounds) samples[index]?.push(sample);
     }
   }

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { type PeerName as InteropName, missing } from "../../interop/support/peers.ts";
 import { Host } from "./host.ts";
 
-export const libraryNames = ["quorate", "curator", "kazoo", "bare socket"] as const;
+const libraryNames = ["quorate", "curator", "kazoo", "bare socket", "hand-made"] as const;
 export type LibraryName = (typeof libraryNames)[number];
 
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
@@ -42,6 +42,7 @@ const starts: Readonly<Record<LibraryName, () => Promise<Host<LibraryName>>>> = 
   },
   kazoo: async () => new Host("kazoo", "/usr/bin/python3", ["-B", here("../python/kazoo_host.py")]),
   "bare socket": async () => nodeHost("bare socket", "socket-host.ts"),
+  "hand-made": async () => nodeHost("hand-made", "hand-made-host.ts"),
 };
 
 const packaged: Readonly<Partial<Record<LibraryName, InteropName>>> = { curator: "Apache Curator", kazoo: "kazoo" };

@@ -1,8 +1,14 @@
+import type { LibraryName } from "./hosts.ts";
+
 /** A scenario, which every host runs in the same way. */
 export interface Scenario {
   readonly name: string;
-  readonly command: "cycles" | "handOvers" | "views" | "arrivals" | "fanOut" | "increments" | "queued";
+  readonly command: "cycles" | "handOvers" | "views" | "arrivals" | "fanOut" | "increments" | "queued" | "drained";
   readonly numbers: readonly number[];
+  /** Overrides `numbers`, so that a much slower library runs fewer operations. */
+  readonly numbersOf?: Readonly<Partial<Record<LibraryName, readonly number[]>>>;
+  /** The libraries that Quorate is compared with. Default: Curator and kazoo. */
+  readonly rivals?: readonly LibraryName[];
   /** The number of registered instances. */
   readonly instances?: number;
   /** The latency that a proxy adds to each round trip. */
@@ -17,7 +23,7 @@ export interface Scenario {
 /** A bound on Quorate's figure, relative to another library's: a minimum for `rate`, a maximum for the others. */
 export interface Target {
   readonly figure: "rate" | "p50" | "p99" | "cpu";
-  readonly library: "curator" | "kazoo";
+  readonly library: LibraryName;
   readonly ratio: number;
 }
 
@@ -55,6 +61,34 @@ interface Queued {
 
 function queued({ producers, consumers, inFlight, count, isLeased }: Queued): Pick<Scenario, "command" | "numbers"> {
   return { command: "queued", numbers: [producers, consumers, inFlight, count, isLeased ? 1 : 0] };
+}
+
+/** The numbers of `queued` for 4 producers and 4 consumers, with 400 leased items in flight. */
+function contended(count: number, concurrency: number, usesRun = 0): number[] {
+  return [4, 4, 400, count, 1, concurrency, usesRun];
+}
+
+function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
+  const usesRun = api === "run()" ? 1 : 0;
+  return [
+    {
+      name: `queue, backlog, 50 concurrent, ${api}`,
+      command: "drained",
+      numbers: [50, 2000, usesRun],
+      rivals: ["hand-made"],
+      targets: [{ figure: "rate", library: "hand-made", ratio: 0.7 }],
+    },
+    {
+      name: `queue, 4 producers, 4 consumers, 50 concurrent, ${api}`,
+      command: "queued",
+      numbers: contended(3000, 50, usesRun),
+      // By default, Curator's consumer processes one item at a time.
+      numbersOf: { curator: contended(500, 1) },
+      rivals: ["curator"],
+      warmUpRounds: 2,
+      targets: [{ figure: "rate", library: "curator", ratio: 10 }],
+    },
+  ];
 }
 
 const noSlowerThanCurator: readonly Target[] = [{ figure: "rate", library: "curator", ratio: 1 }];
@@ -178,5 +212,16 @@ export const scenarios: readonly Scenario[] = [
     name: "queue, 4 and 4, theirs at most once",
     ...queued({ producers: 4, consumers: 4, inFlight: 100, count: 1000, isLeased: false }),
     targets: [],
+  },
+  ...concurrentConsumers("run()"),
+  ...concurrentConsumers("consume() loops"),
+  {
+    name: "queue, 4 and 4, theirs with 50 threads",
+    command: "queued",
+    numbers: contended(3000, 50, 1),
+    numbersOf: { curator: contended(600, 50) },
+    rivals: ["curator"],
+    warmUpRounds: 2,
+    targets: noSlowerThanCurator,
   },
 ];
