@@ -1,5 +1,5 @@
 import { type Client, ClosedError, type Session, type Watch, type ZnodeChange } from "@quorate/core";
-import { LinkedQueue, nodeName, onAbort, parentPath, pause, timers } from "@quorate/core/internal";
+import { LinkedQueue, onAbort, pause, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
 import { ItemIndex } from "./item-index.ts";
@@ -180,13 +180,13 @@ export class ItemsView {
     signal: AbortSignal,
     apply: (type: ZnodeChange["type"], name: string) => void,
   ): Promise<void> {
-    for await (const event of watch) {
-      if (event.type === "resync") await this.#list(signal);
-      else if ((event.type === "created" || event.type === "deleted") && parentPath(event.path) === watch.path) {
-        const change = (): void => apply(event.type, nodeName(event.path));
-        if (this.#afterListing !== undefined) this.#afterListing.push(change);
+    for await (const { type, path } of watch) {
+      if (type === "resync") await this.#list(signal);
+      else if ((type === "created" || type === "deleted") && path.lastIndexOf("/") === watch.path.length) {
+        const name = path.slice(watch.path.length + 1);
+        if (this.#afterListing !== undefined) this.#afterListing.push(() => apply(type, name));
         else {
-          change();
+          apply(type, name);
           this.#scheduleDispatch();
         }
       }
