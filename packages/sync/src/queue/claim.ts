@@ -194,7 +194,10 @@ export class EphemeralClaim implements Claim {
     const create = (writes: RecordedWrites): RecordedWrites =>
       writes.create(this.#path, this.#data, { mode: "ephemeral" });
     // Counting writes the item's data back. That is safe in one step only if no other item can have this name.
-    if (counts && item.token !== undefined && (await this.#count(create, isWanted))) return true;
+    if (counts && item.token !== undefined) {
+      const result = await this.#count(create, isWanted);
+      if (result !== "too-large") return result === "counted";
+    }
 
     const writes = create(new RecordedWrites().check(path, znode.stat.version));
     const created = await this.#batcher.commit({ writes, isWanted, repair: this.#repair });
@@ -206,12 +209,11 @@ export class EphemeralClaim implements Claim {
     return true;
   }
 
-  /**
-   * Increments the item's version, together with the operation that `add` adds.
-   *
-   * @returns false if the request is too large or was withdrawn
-   */
-  async #count(add: (writes: RecordedWrites) => RecordedWrites, isWanted?: Step["isWanted"]): Promise<boolean> {
+  /** Increments the item's version, together with the operation that `add` adds. */
+  async #count(
+    add: (writes: RecordedWrites) => RecordedWrites,
+    isWanted?: Step["isWanted"],
+  ): Promise<"counted" | "withdrawn" | "too-large"> {
     const { session, path, znode } = this.#read;
     const { version } = znode.stat;
     const step: Step = {
@@ -231,7 +233,7 @@ export class EphemeralClaim implements Claim {
       const committed = await this.#batcher.commit(step);
       if (committed === undefined) {
         this.#cancelRefundOnClose();
-        return false;
+        return "withdrawn";
       }
       const { zxid, results } = committed;
       this.#czxid ??= zxid;
@@ -239,10 +241,10 @@ export class EphemeralClaim implements Claim {
       // The cversion may have changed since the item was read.
       const stat = results === undefined ? await retryOnConnectionLoss(() => session.exists(path)) : statAt(results, 0);
       this.#stat = { ...(stat ?? znode.stat), version: version + 1 };
-      return true;
+      return "counted";
     } catch (error) {
       this.#cancelRefundOnClose();
-      if (error instanceof TooLargeError) return false;
+      if (error instanceof TooLargeError) return "too-large";
       throw error;
     }
   }
