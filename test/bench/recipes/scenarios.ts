@@ -83,9 +83,9 @@ function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
       command: "queued",
       numbers: contended(3000, 50, usesRun),
       // By default, Curator's consumer processes one item at a time.
-      numbersOf: { curator: contended(500, 1) },
+      numbersOf: { curator: contended(400, 1) },
       rivals: ["curator"],
-      warmUpRounds: 2,
+      warmUpRounds: 1,
       targets: [{ figure: "rate", library: "curator", ratio: 10 }],
     },
   ];

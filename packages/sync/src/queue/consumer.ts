@@ -108,13 +108,22 @@ export class Consumer<Value> {
     const read = { session, item, path, znode, key: record && (await readKey(session, record)) };
     const waitMs = await renewals.waitMs(read);
     signal.throwIfAborted();
-    if (waitMs > 0) return void reservation.end(waitMs);
+    if (waitMs > 0) {
+      reservation.end(waitMs);
+      return undefined;
+    }
     if (this.#gate !== undefined) {
       reservation.onEnd = await this.#gate(read, signal);
-      if (reservation.onEnd === undefined) return void reservation.handOver();
+      if (reservation.onEnd === undefined) {
+        reservation.handOver();
+        return undefined;
+      }
       signal.throwIfAborted();
     }
-    if (attemptsSoFar(item, znode.stat) >= maxAttempts) return void reservation.end(await this.#deadLetter(read));
+    if (attemptsSoFar(item, znode.stat) >= maxAttempts) {
+      reservation.end(await this.#deadLetter(read));
+      return undefined;
+    }
 
     // The servers report a winning claim before the failure of ours, so one retry drops all the losers of a batch.
     const claim = await this.#claim(read, () => !signal.aborted && view.isUnclaimed(item.name));
