@@ -1,5 +1,5 @@
 import { type Client, type Session, systemRandom, type Znode } from "@quorate/core";
-import { batched, joinPath } from "@quorate/core/internal";
+import { batched, joinPath, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { ItemIndex } from "./item-index.ts";
 import type { ItemName } from "./item-name.ts";
@@ -19,7 +19,7 @@ const maxWindow = 32;
 const maxLongRuns = 4;
 
 /**
- * Picks the items for the waiting consumers of one Queue and reads them in one request, together with as many items
+ * Picks the items for the waiting consumers of one Queue and reads them in one request, and then as many items
  * for their next turn. It picks a run of consecutive items: a transaction fails as a whole, so the batches of two
  * processes should overlap either completely or not at all.
  */
@@ -69,12 +69,15 @@ export class ItemPicker {
     }
     if (items.length === 0) return [];
     const { session } = this.#client;
-    const next = this.#chooseRun(index, items.length);
-    return batched(session).gather(() => {
-      const picked = items.map((item) => this.#readOnce(session, item));
-      this.#ahead = new Map(next.map((item) => [item, this.#readOnce(session, item)]));
-      return picked;
-    });
+    const picked = batched(session).gather(() => items.map((item) => this.#readOnce(session, item)));
+    // After the consumers' microtasks, so that the reads share a socket write with the claims.
+    void Promise.resolve().then(() => timers.nextTick(() => this.#readAhead(session, index, items.length)));
+    return picked;
+  }
+
+  #readAhead(session: Session, index: ItemIndex, count: number): void {
+    const next = this.#chooseRun(index, count);
+    this.#ahead = batched(session).gather(() => new Map(next.map((item) => [item, this.#readOnce(session, item)])));
   }
 
   /** Prefers the run that starts with an item that was read ahead. */
