@@ -2,6 +2,7 @@ import type { Client } from "@quorate/core";
 import { describe, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
+import { setHardQuota } from "../../../../test/support/hard-quota.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";
 import { Queue, type QueueItem } from "../../src/index.ts";
 import { expectEmpty } from "./support/taking.ts";
@@ -210,4 +211,14 @@ test("take() uses a new marker after an operator has deleted the one that other 
     "ok",
   ]);
   expect(await queue.stats()).toMatchObject({ ready: 2, claimed: 0 });
+});
+
+test("concurrent loops drain a queue that exceeds a hard quota", async () => {
+  const { open } = await ownServer({ enforceQuota: true });
+  const client = await open();
+  const queue = new Queue<number>(client, path);
+  await queue.putMany(numbers(40));
+  await setHardQuota(client, path, { count: 25 });
+  expect((await consumeAll([queue], 10, 40)).toSorted((a, b) => a - b)).toEqual(numbers(40));
+  await expectEmpty(client, path);
 });
