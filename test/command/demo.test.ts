@@ -39,7 +39,7 @@ test.concurrent("demo gives only its workers short sessions, and completes every
   await using demo = new QuorateProcess(["demo"], { connect: server.connectString });
   await eventually(() => new Set(demo.stdout.match(/\w+ holds the lock/g)).size === 3);
   const timeouts = [...server.fourLetterWord("cons").matchAll(/\bto=(\d+)/g)].map(([, ms]) => Number(ms));
-  expect(timeouts.map((ms) => ms > 2_000).sort()).toEqual([false, false, false, true]);
+  expect(timeouts.toSorted((a, b) => a - b).map((ms) => ms > 2_000)).toEqual([false, false, false, true]);
   for (const id of new Set(server.leaks().ephemerals.map(({ sessionId }) => sessionId))) server.expireSession(id);
   expectAllSteps(await demo.result);
 }, 120_000);

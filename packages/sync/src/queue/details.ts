@@ -30,7 +30,7 @@ function truncate(reason: string): string {
 }
 
 /** Ignores invalid data, so that a damaged record does not hide its item. */
-export function decodeDetails(data: Uint8Array | null): Details {
+function decodeDetails(data: Uint8Array | null): Details {
   try {
     const { reason, key } = JSON.parse(Buffer.from(data ?? []).toString()) as Record<string, unknown>;
     return { ...(typeof reason === "string" && { reason }), ...(typeof key === "string" && { key }) };
