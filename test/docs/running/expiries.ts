@@ -199,6 +199,15 @@ export const expiries: Readonly<Record<string, Expiry>> = {
       expect(stage.requests).toBe(6);
     },
   },
+  "docs/recipes/queues.md#consume-in-your-own-loop": {
+    // The scene's last item would end the loop.
+    replace: ['=== "last"', '=== "never"'],
+    ready: isDrained("/queues/invoices"),
+    continues: async ({ client }, running) => {
+      await new Queue(client, "/queues/invoices").put({ id: "newcomer" });
+      await running.waitForOutput("newcomer");
+    },
+  },
   "docs/recipes/registry.md#discovering": {
     ...reports(registers, "added newcomer"),
     ready: (_, running) => running.waitForOutput(/stand-in' \}\n\[/),

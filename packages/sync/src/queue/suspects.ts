@@ -47,7 +47,10 @@ export class SuspectGate {
   /** The slots' `ClaimGate`. It takes over suspects, and makes other items wait while the gate is closed. */
   readonly admit = (read: ReadItem): MaybePromise<(() => void) | undefined> => {
     const suspect = this.#asSuspect(read);
-    if (suspect !== undefined) return void this.#add(suspect);
+    if (suspect !== undefined) {
+      this.#add(suspect);
+      return undefined;
+    }
     const waiters = this.#waiters;
     if (waiters === undefined) return this.enter();
     return new Promise((resolve) => waiters.push(() => resolve(this.enter())));

@@ -1,5 +1,5 @@
 import { ClosedError, LeaseLostError, QuorateError, TimeoutError } from "@quorate/core";
-import { backoffMs, isError, onceAborted, pause, timers } from "@quorate/core/internal";
+import { backoffMs, isError, messageOf, onceAborted, pause, timers } from "@quorate/core/internal";
 import { isPermanentError } from "@quorate/core/recipe";
 import { Consumer, type ConsumerParts } from "./consumer.ts";
 import type { RunSettings } from "./options.ts";
@@ -221,7 +221,8 @@ function reasonOf(error: unknown): string {
   try {
     const { message } = Object(error) as { readonly message?: unknown };
     if (typeof message === "string" && message !== "") return message;
-    return typeof error === "object" && !isError(error) ? JSON.stringify(error) : String(error);
+    if (isError(error)) return error.name;
+    return typeof error === "object" ? JSON.stringify(error) : messageOf(error);
   } catch {
     return "the callback threw a value that cannot be converted to a string";
   }

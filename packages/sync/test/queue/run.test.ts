@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";
@@ -140,6 +140,26 @@ test("itemTimeoutMs aborts item.signal, counts as a failure, and rejects the cal
   expect(outcomes).toMatchObject([expected, expected]);
   expect(await queue.failed.list()).toMatchObject([{ attempts: 2, reason: expect.stringContaining("timed out") }]);
   expect(await observer.children("/")).not.toContain("early");
+});
+
+test("itemTimeoutMs follows fake timers that were installed before the server started", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { open } = await ownServer();
+  const queue = new Queue(await open(), path, { maxAttempts: 1 });
+  await queue.put("job");
+  const stop = new AbortController();
+  const { opened, open: onStarted } = latch();
+  const callback = ({ signal }: QueueItem<unknown>): Promise<unknown> => {
+    onStarted();
+    return new Promise((resolve) => signal.addEventListener("abort", resolve));
+  };
+  const running = queue.run(callback, { itemTimeoutMs: 60_000, signal: stop.signal });
+  await opened;
+  stop.abort();
+  await vi.advanceTimersByTimeAsync(60_000);
+  await running;
+  expect(await queue.failed.list()).toMatchObject([{ reason: expect.stringContaining("timed out") }]);
 });
 
 test("run() logs a lost session and continues in the next one", async () => {
