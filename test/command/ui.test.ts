@@ -1,26 +1,17 @@
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { type Client, connect } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ownPath } from "../support/own-path.ts";
-import { QuorateProcess } from "./support/quorate.ts";
+import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
 
-/** Installed by scripts/test-environment.mjs, where possible. */
-const executablePath = (process.env["PATH"] ?? "")
-  .split(":")
-  .flatMap((directory) => ["chromium", "google-chrome"].map((name) => join(directory, name)))
-  .find((path) => existsSync(path));
-
-describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
+describe.skipIf(!hasChromium)("quorate ui in Chromium", () => {
   let client: Client;
   let path: string;
-  let serving: QuorateProcess;
-  let browser: Browser;
+  let ui: InspectorPage;
   let page: Page;
 
   beforeAll(async () => {
@@ -28,32 +19,20 @@ describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
     client = await connect(connectString);
     path = await ownPath(client);
     await client.create(`${path}/config/limits`, '{"limit":10}', { parents: true });
-    const args = ["ui", "--no-open", "--allow-changes", "--path", path];
-    serving = new QuorateProcess(args, { connect: connectString });
-    browser = await chromium.launch({ executablePath: executablePath ?? "", args: ["--no-sandbox"] });
-    page = await browser.newPage();
-    page.setDefaultTimeout(45_000);
-    await serving.waitForOutput(/^http:.*$/m);
-    await page.goto(serving.stdout.trim());
-    await page.getByRole("heading", { name: /problem/ }).waitFor();
+    ui = await openInspector(connectString, ["--allow-changes", "--path", path]);
+    page = ui.page;
   });
 
   afterAll(async () => {
-    await browser?.close();
-    await serving?.[Symbol.asyncDispose]();
+    await ui?.[Symbol.asyncDispose]();
     await client?.close();
   });
-
-  /** Navigates by clicking the page's link. */
-  async function open(view: string): Promise<void> {
-    await page.getByRole("link", { name: view, exact: true }).click();
-  }
 
   const limits = async (): Promise<string> =>
     Buffer.from((await client.get(`${path}/config/limits`)).data ?? []).toString();
 
   test("shows each lock holder without a reload, and escapes HTML in names", async () => {
-    await open("Now");
+    await ui.open("Now");
     const started = await page.evaluate("performance.timeOrigin");
     const [first, second] = ["<img src=x onerror=alert(1)>", "boris"].map(
       (id) => new Mutex(client, `${path}/backup`, { id }),
@@ -69,14 +48,14 @@ describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
     await page.locator(".sessions li", { hasText: "boris" }).getByText(`${path}/backup`).waitFor();
     await (await next)?.release();
 
-    await open("Over time");
+    await ui.open("Over time");
     const changes = page.getByRole("region", { name: "Recent changes" });
     for (const id of ["boris", "<img src=x onerror=alert(1)>"]) await changes.getByText(id).waitFor();
     expect(await page.evaluate("performance.timeOrigin")).toBe(started);
   });
 
   test("confirms a change first, and supports the keyboard", async () => {
-    await open("Configuration");
+    await ui.open("Configuration");
     await page.getByRole("button", { name: "Edit…" }).press("Enter");
     const text = page.getByRole("textbox", { name: /limits/ });
     await text.fill((await text.inputValue()).replace("10", "20"));
@@ -97,11 +76,6 @@ describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
   });
 
   test("requests a handover, drains an instance, retries an item and rolls back a configuration", async () => {
-    const confirm = async (button: string, verb: string): Promise<void> => {
-      await page.getByRole("button", { name: button }).first().click();
-      await page.getByRole("dialog").getByRole("button", { name: verb }).click();
-      await page.getByRole("dialog").waitFor({ state: "detached" });
-    };
     let isAsked = false;
     await using _lease = await new Mutex(client, `${path}/nightly`).acquire({ onRevoke: () => void (isAsked = true) });
     await using registry = new ServiceRegistry(client, { basePath: `${path}/services` });
@@ -114,19 +88,19 @@ describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
       break;
     }
 
-    await open("Now");
-    await confirm("Request release…", "Send request");
+    await ui.open("Now");
+    await ui.confirm("Request release…", "Send request");
     await eventually(() => isAsked);
-    await confirm("Drain…", "Drain");
+    await ui.confirm("Drain…", "Drain");
     await eventually(() => service.instances[0]?.enabled === false);
-    await confirm("Enable…", "Enable");
+    await ui.confirm("Enable…", "Enable");
     await eventually(() => service.instances[0]?.enabled === true);
-    await confirm("Retry…", "Retry");
+    await ui.confirm("Retry…", "Retry");
     expect(await queue.stats()).toMatchObject({ ready: 1, failed: 0 });
 
-    await open("Configuration");
+    await ui.open("Configuration");
     await page.getByRole("list", { name: "Versions" }).getByRole("button").last().click();
-    await confirm("Roll back to version", "Roll back");
+    await ui.confirm("Roll back to version", "Roll back");
     expect(await limits()).toBe('{"limit":10}');
   });
 
@@ -140,12 +114,12 @@ describe.skipIf(executablePath === undefined)("quorate ui in Chromium", () => {
       ["Tree", long],
       ["Configuration", "limits"],
     ] as const) {
-      await open(view);
+      await ui.open(view);
       await page.locator("main").getByText(shown).first().waitFor();
       expect(await page.evaluate("document.documentElement.scrollWidth - innerWidth"), view).toBeLessThanOrEqual(0);
     }
-    serving.kill("SIGINT");
-    expect(await serving.result).toMatchObject({ status: 130 });
+    ui.serving.kill("SIGINT");
+    expect(await ui.serving.result).toMatchObject({ status: 130 });
     await page.getByRole("status").getByText("may be out of date").waitFor();
   });
 });

@@ -17,12 +17,31 @@ export function shortDuration(ms: number): string {
 }
 
 const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
-const time = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const time = new Intl.DateTimeFormat("en-GB", {
+  hour: "2-digit",
+  minute: "2-digit",
+  second: "2-digit",
+  timeZoneName: "short",
+});
 
-/** The local time of day, with the date unless it is today. */
+/** The local time of day and its zone, with the date unless it is today. */
 export function timeOf(ms: number, nowMs: number): string {
   const isToday = day.format(ms) === day.format(nowMs) && Math.abs(ms - nowMs) < 86_400_000;
   return isToday ? time.format(ms) : `${day.format(ms)}, ${time.format(ms)}`;
+}
+
+const [headLength, tailLength] = [11, 14];
+
+/**
+ * Splits a name into the start, the part to hide and the end. The end is longer, because the names of pods and
+ * processes differ there. A short name is all start.
+ */
+export function splitName(name: string): readonly [head: string, middle: string, tail: string] {
+  const characters = [...name];
+  // The ellipsis is as wide as two characters.
+  if (characters.length <= headLength + tailLength + 2) return [name, "", ""];
+  const part = (from: number, to?: number): string => characters.slice(from, to).join("");
+  return [part(0, headLength), part(headLength, -tailLength), part(-tailLength)];
 }
 
 const number = new Intl.NumberFormat("en");

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import type { Participant } from "../view.ts";
 import { now } from "./clock.ts";
-import { duration, timeOf } from "./format.ts";
+import { duration, splitName, timeOf } from "./format.ts";
 import { linkTo } from "./route.ts";
 
 /** The time elapsed since `since`. */
@@ -10,9 +10,29 @@ export function Age({ since }: { readonly since: number }): JSX.Element {
   return <span class="age">{duration(now.value - since)}</span>;
 }
 
-/** The time of day, with the date if it is another day. */
+/** The time of day and its zone, with the date if it is another day. The tooltip shows UTC, for searching logs. */
 export function Time({ at }: { readonly at: number }): JSX.Element {
-  return <time dateTime={new Date(at).toISOString()}>{timeOf(at, now.value)}</time>;
+  const utc = new Date(at).toISOString();
+  return (
+    <time dateTime={utc} title={utc}>
+      {timeOf(at, now.value)}
+    </time>
+  );
+}
+
+/** A name, shortened in the middle if it is long. The hidden part stays in the text, so it can be found and copied. */
+export function Name({ of }: { readonly of: string }): JSX.Element {
+  const [head, middle, tail] = splitName(of);
+  if (middle === "") return <span class="name">{of}</span>;
+  return (
+    <span class="name" title={of}>
+      {head}
+      <span class="elided">
+        <span>{middle}</span>
+      </span>
+      {tail}
+    </span>
+  );
 }
 
 /** A path that links to its znode. The line may wrap after each slash. */
@@ -36,7 +56,7 @@ export function ParticipantChip({ party, as, children }: ParticipantProps): JSX.
   const title = [id, host, `session ${session}`, path].filter((part) => part !== undefined).join("\n");
   return (
     <a class={`party ${as}`} href={linkTo("tree", path)} title={title}>
-      <span class="name">{unreadable === true ? "no read permission" : id}</span>
+      <Name of={unreadable === true ? "no read permission" : id} />
       {children}
     </a>
   );

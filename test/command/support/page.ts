@@ -1,0 +1,58 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { QuorateProcess } from "./quorate.ts";
+
+/** Installed by scripts/test-environment.mjs, where possible. */
+const executablePath = (process.env["PATH"] ?? "")
+  .split(":")
+  .flatMap((directory) => ["chromium", "google-chrome"].map((name) => join(directory, name)))
+  .find((path) => existsSync(path));
+
+export const hasChromium: boolean = executablePath !== undefined;
+
+/** A `quorate ui` process, and its page in Chromium. */
+export interface InspectorPage extends AsyncDisposable {
+  readonly page: Page;
+  readonly serving: QuorateProcess;
+  /** Navigates by clicking the page's link. */
+  open(view: "Now" | "Over time" | "Tree" | "Configuration"): Promise<void>;
+  /** Clicks the first button with that name, confirms the dialog with `verb`, and waits until it closes. */
+  confirm(button: string, verb: string): Promise<void>;
+}
+
+/** Runs `quorate ui` with `args`, and resolves when its page shows the tree. */
+export async function openInspector(
+  connectString: string,
+  args: readonly string[],
+  options: BrowserContextOptions = {},
+): Promise<InspectorPage> {
+  const browser = await chromium.launch({ executablePath: executablePath ?? "", args: ["--no-sandbox"] });
+  const serving = new QuorateProcess(["ui", "--no-open", ...args], { connect: connectString });
+  const close = async (): Promise<void> => {
+    await browser.close();
+    await serving[Symbol.asyncDispose]();
+  };
+  let page: Page;
+  try {
+    page = await (await browser.newContext(options)).newPage();
+    page.setDefaultTimeout(45_000);
+    await serving.waitForOutput(/^http:.*$/m);
+    await page.goto(serving.stdout.trim());
+    await page.getByRole("heading", { level: 1, name: /problem/ }).waitFor();
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return {
+    page,
+    serving,
+    open: (view) => page.getByRole("link", { name: view, exact: true }).click(),
+    async confirm(button, verb) {
+      await page.getByRole("button", { name: button }).first().click();
+      await page.getByRole("dialog").getByRole("button", { name: verb }).click();
+      await page.getByRole("dialog").waitFor({ state: "detached" });
+    },
+    [Symbol.asyncDispose]: close,
+  };
+}
