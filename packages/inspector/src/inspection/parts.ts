@@ -1,7 +1,9 @@
 /** Parts of the inspector that the `quorate` command also uses. They may change in any release. */
 
 export * from "../deprecated.ts";
+export type { Item } from "../view.ts";
 export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
+export { type Scan, scanItems } from "./scan.ts";
 export { fourLetterWord, type ServerQuery, WordForbiddenError } from "./servers/four-letter-word.ts";
 export {
   parseMntr,
