@@ -82,6 +82,11 @@ export class Output {
     this.#writeStderr(`warning: ${text}\n`);
   }
 
+  /** Prints a question to stderr without a newline, even with `--quiet`. */
+  prompt(text: string): void {
+    this.#writeStderr(text);
+  }
+
   failure(error: unknown): void {
     this.#writeStderr(`${this.isJson ? failureJson(error) : `quorate: ${safeLine(messageOf(error))}`}\n`);
   }

@@ -94,7 +94,7 @@ function configureCommand(command: Command, args: readonly string[]): Command {
   command.showSuggestionAfterError();
   if (command.commands.length > 0) {
     command.enablePositionalOptions();
-    for (const option of commonOptions) command.addOption(option);
+    if (command.registeredArguments.length === 0) for (const option of commonOptions) command.addOption(option);
   }
   for (const sub of command.commands) configureCommand(sub, args);
   return command;

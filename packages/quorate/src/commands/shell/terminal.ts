@@ -70,6 +70,8 @@ export async function runInteractive(run: Run, shell: Interpreter, options: Term
       terminal.pause();
       process.stdin.setRawMode(false);
       await shell.execute(line);
+      // Ctrl-D at a command's question has ended the input.
+      if (process.stdin.readableEnded) break;
       process.stdin.setRawMode(true);
     }
   } finally {
