@@ -221,7 +221,7 @@ describe("contenders of the Go client", () => {
 describe("revoke()", () => {
   test("calls the holder's onRevoke once, and the lock stays held until the holder releases it", async () => {
     const events: Lease[] = [];
-    const mutex = new Mutex(one, path);
+    const mutex = new Mutex(one, path, { id: "anna" });
     expect(await mutex.revoke()).toBe(false);
     const lease = await mutex.acquire({ onRevoke: (held) => events.push(held) });
     const waiting = await queue(() => new Mutex(two, path).acquire());
@@ -229,13 +229,37 @@ describe("revoke()", () => {
     await eventually(() => events.length > 0);
     const [name] = await contenderNames();
     expect(text((await observer.get(`${path}/${name}`)).data)).toBe("__REVOKE__");
-    expect(await mutex.holder()).toMatchObject({ id: undefined, fencingToken: lease.fencingToken });
+    expect(await mutex.holder()).toMatchObject({ id: "anna", revoked: true, fencingToken: lease.fencingToken });
     expect(await mutex.revoke()).toBe(true);
     lease.assertHeld();
     expect([events.length, events[0]?.fencingToken, waiting.isHeld()]).toEqual([1, lease.fencingToken, false]);
     await events[0]?.release();
     await (await waiting.lease).release();
     expect(await contenderNames()).toEqual([]);
+  });
+
+  test("keeps the holder's id and host after repeated requests, and does not give them to a successor", async () => {
+    await one.create(path, null, { parents: true }).catch(() => {});
+    const mutex = new Mutex(one, path, { id: "anna" });
+    const lease = await mutex.acquire();
+    const before = await mutex.holder();
+    await Promise.all([mutex.revoke(), mutex.revoke()]);
+    await mutex.revoke();
+    expect(await mutex.holder()).toEqual({ ...before, id: "anna", revoked: true });
+    await lease.release();
+    await using _next = await new Mutex(one, path, { id: "ben" }).acquire();
+    // As Curator's Revoker does.
+    await one.set((await mutex.holder())?.path ?? "", "__REVOKE__");
+    expect(await mutex.holder()).toMatchObject({ id: undefined, revoked: true });
+  });
+
+  test("does not overwrite the application's data in the lock's znode", async () => {
+    const mutex = new Mutex(one, path);
+    await using _lease = await mutex.acquire();
+    await one.set(path, "mine");
+    expect(await mutex.revoke()).toBe(true);
+    expect(text((await one.get(path)).data)).toBe("mine");
+    expect(await mutex.holder()).toMatchObject({ revoked: true });
   });
 
   test("has no effect on a holder without onRevoke, and a waiter's onRevoke is called once it holds the lock", async () => {

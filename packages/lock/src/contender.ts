@@ -10,14 +10,15 @@ import {
   joinPath,
 } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode, sortContenders, type WaitQueue, withDeadline } from "@quorate/core/recipe";
+import { decodeRevokedHolder } from "./revoked-holder.ts";
 
 /** A process that holds a lock or waits for it. */
 export interface LockContender {
   /** The path of its znode. */
   readonly path: string;
   /**
-   * The `id` option of its lock, or kazoo's identifier. Undefined if the znode has none, or after `revoke()` has
-   * overwritten it.
+   * The `id` option of its lock, or kazoo's identifier. Undefined if the znode has none, or if a revocation request
+   * has overwritten it without a copy, as Curator's `Revoker` does.
    */
   readonly id: string | undefined;
   /** Its host name, or its IP address for Curator. */
@@ -32,10 +33,16 @@ export interface LockContender {
    * Set if this client has no permission to read the znode. Only `path` is known then, and the numeric fields are -1.
    */
   readonly unreadable?: true;
+  /** Set if a client has asked it to release the lock. */
+  readonly revoked?: true;
 }
 
 /** The data that requests a revocation when it is written to the holder's znode. Curator uses the same string. */
 export const revokeMessage = "__REVOKE__";
+
+export function isRevokeMessage(data: Uint8Array | null): boolean {
+  return data?.length === revokeMessage.length && Buffer.from(data).toString() === revokeMessage;
+}
 
 /**
  * The data of a contender's znode: its id and host as JSON.
@@ -87,24 +94,35 @@ async function readContender(
 ): Promise<LockContender | undefined> {
   const path = joinPath(directory, name);
   const znode = await ignoreNoNode(catchNoAuth(client.get(path, options)));
-  return znode === undefined ? undefined : contenderOf(path, znode);
+  if (znode === undefined) return undefined;
+  if (znode === "unreadable" || !isRevokeMessage(znode.data)) return contenderOf(path, znode);
+  const lock = await ignoreNoNode(catchNoAuth(client.get(directory, options)));
+  return contenderOf(path, znode, lock === "unreadable" ? undefined : lock);
 }
 
 /**
  * Parses a contender from a znode that the caller has already read, for example from a cache that covers many locks.
+ *
+ * @param parent the znode's parent, which has the id and host of a holder after a revocation request
  */
-export function contenderOf(path: string, znode: Pick<Znode, "data" | "stat"> | "unreadable"): LockContender {
+export function contenderOf(
+  path: string,
+  znode: Pick<Znode, "data" | "stat"> | "unreadable",
+  parent?: Pick<Znode, "data">,
+): LockContender {
   if (znode === "unreadable") {
     return { path, id: undefined, host: undefined, sessionId: -1n, fencingToken: -1n, since: -1, unreadable: true };
   }
   const { ephemeralOwner: sessionId, czxid: fencingToken, ctime } = znode.stat;
-  return { path, ...parseIdentity(znode.data), sessionId, fencingToken, since: Number(ctime) };
+  const isRevoked = isRevokeMessage(znode.data);
+  const identity = parseIdentity(isRevoked ? decodeRevokedHolder(parent?.data ?? null, fencingToken) : znode.data);
+  return { path, ...identity, sessionId, fencingToken, since: Number(ctime), ...(isRevoked && { revoked: true }) };
 }
 
 /** Parses the znode data of Quorate (JSON), Curator (an IP address) and kazoo (an identifier). */
 function parseIdentity(data: Uint8Array | null): Pick<LockContender, "id" | "host"> {
   const text = data === null ? "" : Buffer.from(data).toString();
-  if (text === "" || text === revokeMessage) return { id: undefined, host: undefined };
+  if (text === "") return { id: undefined, host: undefined };
   try {
     const parsed = JSON.parse(text) as { readonly id?: unknown; readonly host?: unknown } | null;
     if (typeof parsed?.id === "string" && typeof parsed.host === "string") return { id: parsed.id, host: parsed.host };

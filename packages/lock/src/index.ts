@@ -3,6 +3,7 @@ export * from "./deprecated.ts";
 export type { Lock, LockOptions } from "./lock.ts";
 export { type MultiLease, MultiLock } from "./multi-lock.ts";
 export type { AcquireOptions, ExclusiveLockOptions, MutexOptions } from "./mutex/options.ts";
+export { revokeContender } from "./mutex/revocation.ts";
 export { Mutex } from "./mutex.ts";
 export { runAsOwner } from "./owner.ts";
 export type { ReadLock, ReadWriteAcquireOptions, WriteLease, WriteLock } from "./read-write-lock.ts";

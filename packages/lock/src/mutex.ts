@@ -91,6 +91,7 @@ export class Mutex extends Lock<AcquireOptions> {
   /**
    * Asks the holder to release the lock. Like Curator's `Revoker`, it writes `__REVOKE__` to the holder's znode.
    * Revocation is cooperative: the holder is notified only if it passed `onRevoke`, and it may ignore the request.
+   * The holder's id and host are first copied to the lock's own znode, unless that znode has other data.
    *
    * @returns false if the lock has no holder
    */

@@ -1,12 +1,24 @@
-import { type Client, NoNodeError, type Session, type Watch } from "@quorate/core";
+import {
+  BadVersionError,
+  type Client,
+  NoNodeError,
+  ServerError,
+  type Session,
+  type Watch,
+  type Znode,
+} from "@quorate/core";
+import { callOptionNames, catchNoAuth, parentPath, validatePath } from "@quorate/core/internal";
 import {
   type CallOptions,
   deleteOwnNode,
+  ignoreNoNode,
   type NodeLease,
   retryOnConnectionLoss,
   type WaitQueue,
+  withDeadline,
 } from "@quorate/core/recipe";
-import { readFirstContender, revokeMessage } from "../contender.ts";
+import { isRevokeMessage, type LockContender, readFirstContender, revokeMessage } from "../contender.ts";
+import { encodeRevokedHolder } from "../revoked-holder.ts";
 import type { Attempt, AttemptOptions } from "./layers.ts";
 
 /** Adds the `onRevoke` option to an attempt. Calls without that option go straight through. */
@@ -43,12 +55,53 @@ export async function revokeHolder(client: Client, queue: WaitQueue, options: Ca
   for (;;) {
     const holder = await readFirstContender(client, queue, options);
     if (holder === undefined) return false;
+    if (await requestRelease(client, holder, options)) return true;
+  }
+}
+
+/**
+ * Asks one contender of a mutex to release the lock. Unlike `Mutex.revoke()`, it never asks a successor. Safe to retry.
+ *
+ * @param contender as returned by `Mutex.holder()` or `contenderOf()`
+ * @returns false if the contender's znode no longer exists
+ * @throws NoAuthError if the client has no permission to write that znode
+ */
+export function revokeContender(
+  client: Client,
+  contender: Pick<LockContender, "path" | "fencingToken">,
+  options: CallOptions = {},
+): Promise<boolean> {
+  return withDeadline(options, { op: "revoke", path: contender.path, options: callOptionNames }, async (inner) => {
+    validatePath(contender.path, "revoke");
+    return await requestRelease(client, contender, inner);
+  });
+}
+
+async function requestRelease(
+  client: Client,
+  { path, fencingToken }: Pick<LockContender, "path" | "fencingToken">,
+  options: CallOptions,
+): Promise<boolean> {
+  const read = (at: string): Promise<Znode | "unreadable" | undefined> =>
+    ignoreNoNode(catchNoAuth(client.get(at, options)));
+  const directory = parentPath(path);
+  for (;;) {
+    // The lock is read first, so its version protects the copy of any later holder.
+    const [lock, holder] = await Promise.all([read(directory), read(path)]);
+    if (lock === undefined || holder === undefined) return false;
+    // Sequence numbers restart when the directory is recreated.
+    if (holder !== "unreadable" && holder.stat.czxid !== fencingToken) return false;
+    const needsCopy = lock !== "unreadable" && holder !== "unreadable" && !isRevokeMessage(holder.data);
+    const copy = needsCopy ? encodeRevokedHolder(holder, lock.data) : undefined;
     try {
-      await client.set(holder.path, revokeMessage, options);
-      return true;
+      if (needsCopy && copy !== undefined)
+        await client.set(directory, copy, { ...options, version: lock.stat.version });
     } catch (error) {
-      if (!(error instanceof NoNodeError)) throw error;
+      if (error instanceof BadVersionError) continue;
+      // The copy is only for display, so an ACL or a quota must not prevent the request.
+      if (!(error instanceof ServerError)) throw error;
     }
+    return (await ignoreNoNode(client.set(path, revokeMessage, options))) !== undefined;
   }
 }
 
@@ -88,7 +141,7 @@ async function waitForRevocation(watch: Watch, session: Session, path: string): 
 async function isRevoked(session: Session, path: string): Promise<boolean> {
   try {
     const { data } = await retryOnConnectionLoss(() => session.get(path));
-    return data !== null && Buffer.from(data).toString() === revokeMessage;
+    return isRevokeMessage(data);
   } catch (error) {
     // The lease itself reports an ended session or a deleted znode.
     if (session.signal.aborted || error instanceof NoNodeError) return false;
