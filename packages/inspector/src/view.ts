@@ -240,9 +240,25 @@ export interface ConfigVersion {
   /** The zxid of the write, in decimal. Unlike `version`, it does not repeat when the znode is recreated. */
   readonly mzxid: string;
   readonly atMs: number;
+  /** Missing if the writer recorded none. At most 200 characters. */
+  readonly author?: string;
   readonly text: string;
   /** Set if `text` is incomplete because of a size limit. */
   readonly truncated?: true;
+  /** Only on the newest version: the format that edits are validated against. */
+  readonly format?: ConfigFormat;
+  /** The npm package that validating `format` requires, if it is not installed. */
+  readonly missingPackage?: string;
+}
+
+export type ConfigFormat = "json" | "yaml" | "toml" | "properties" | "text";
+
+/** How an edit or a rollback of a configuration is validated. */
+export interface ConfigValidation {
+  /** Default: detected from the znode's name and its current text. `text` accepts anything. */
+  readonly format?: ConfigFormat | undefined;
+  /** Validates the text and writes nothing. */
+  readonly dryRun?: boolean | undefined;
 }
 
 /** A version of a configuration. With `mzxid`, a recreated znode that has the same version does not match. */
@@ -254,8 +270,8 @@ export interface ConfigReference {
 
 /** A change that a user requests. It is rejected unless the inspector was created with `allowChanges`. */
 export type Change =
-  | ({ readonly do: "edit-config"; readonly text: string } & ConfigReference)
-  | ({ readonly do: "roll-back-config" } & ConfigReference)
+  | ({ readonly do: "edit-config"; readonly text: string } & ConfigReference & ConfigValidation)
+  | ({ readonly do: "roll-back-config" } & ConfigReference & ConfigValidation)
   | { readonly do: "ask-to-hand-over"; readonly path: string }
   | { readonly do: "retry-failed-item"; readonly path: string; readonly item: string }
   | { readonly do: "set-enabled"; readonly path: string; readonly enabled: boolean };

@@ -2,7 +2,7 @@ import { ConfigWatcher, type ExpectedVersion } from "@quorate/config";
 import type { Client } from "@quorate/core";
 import { joinPath, LimitError, nodeName, parentPath, parseJson } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
-import type { ConfigVersion } from "../../view.ts";
+import type { ConfigValidation, ConfigVersion } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 
@@ -23,6 +23,7 @@ export interface ConfigTarget {
   readonly path: string;
   /** The author to record in the history. */
   readonly author: string;
+  readonly validation?: ConfigValidation;
 }
 
 /** The stored versions of a configuration, newest first. A configuration without a history has one version. */
