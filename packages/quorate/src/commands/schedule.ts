@@ -8,6 +8,7 @@ import { messageOf } from "../cli/output.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { formatDuration } from "../cli/time.ts";
+import { scheduleControls } from "./schedule-controls.ts";
 
 interface Options extends LeaseOptions, MisfirePolicy, Pick<ScheduleSpec, "cron" | "every" | "timeZone"> {}
 
@@ -28,6 +29,7 @@ export function schedule(): Command {
         ['schedule /schedules/backup --cron "0 3 * * *" --time-zone Europe/Berlin -- ./backup.sh', "every night"],
         ["schedule /schedules/clean-up --every 15m -- ./clean-up.sh", "every 15 minutes"],
         ["schedule /schedules/backup", "show upcoming and recent runs"],
+        ["schedule pause /schedules/backup", "skip all runs until 'schedule resume'"],
       ],
     },
     (own) =>
@@ -51,6 +53,8 @@ export function schedule(): Command {
             .default("skip"),
         ),
   );
+  for (const control of scheduleControls()) command.addCommand(control);
+  command.usage("[options] <path> [-- command...]\n       quorate schedule pause|resume|trigger [options] <path>");
   return setConnectedAction<[string, string[]], Options>(command, async (run, [path, argv], options) => {
     if (argv.length > 0) return runScheduled(run, path, argv, options);
     if (options.cron === undefined && options.every === undefined) return show(run, path);
@@ -90,18 +94,27 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   const { nextRuns, readSchedule } = await import("@quorate/schedule");
   const stored = await readSchedule(client, path, { signal });
   if (stored === undefined) throw new CommandError(`no schedule at ${safeLine(path)}`, ExitStatus.noNode);
-  const { timetable, history, pausedAt } = stored;
+  const { timetable, history, pausedAt, pendingTriggers = [] } = stored;
   const next = timetable === undefined || pausedAt !== undefined ? [] : nextRuns(timetable, upcomingRuns);
-  if (out.isJson) return out.result({ path, timetable, pausedAt, next, history }, () => {});
+  if (out.isJson) return out.result({ path, timetable, pausedAt, pendingTriggers, next, history }, () => {});
   const { cron, timeZone, every } = timetable ?? {};
-  if (timetable !== undefined) out.line(cron === undefined ? `every ${every}` : `${safeLine(cron)}, ${timeZone}`);
+  if (timetable !== undefined)
+    out.line(cron === undefined ? safeLine(`every ${every}`) : safeLine(`${cron}, ${timeZone}`));
   if (pausedAt !== undefined) out.line(`paused since ${pausedAt.toISOString()}`);
   const upcoming = next.toReversed().map((at) => [at.toISOString(), "upcoming"]);
-  const past = history.map(({ at, outcome, by, startedAt, endedAt }) => {
+  const waiting = pendingTriggers.toReversed().map((at) => [at.toISOString(), "waiting (triggered)"]);
+  const past = history.map(({ at, outcome, by, startedAt, endedAt, triggered, error = "" }) => {
     const took = startedAt && endedAt ? formatDuration(endedAt.getTime() - startedAt.getTime()) : "";
-    return [at.toISOString(), outcome, safeLine(by), took];
+    return [
+      at.toISOString(),
+      triggered === true ? `${outcome} (triggered)` : outcome,
+      safeLine(by),
+      took,
+      safeLine(error),
+    ];
   });
-  await out.table(["SCHEDULED", "STATE", "BY", "DURATION"], [...upcoming, ...past]);
+  const head = ["SCHEDULED", "STATE", "BY", "DURATION", ...(history.some(({ error }) => error) ? ["ERROR"] : [])];
+  await out.table(head, [...upcoming, ...waiting, ...past]);
 }
 
 /** The number of upcoming runs to show. */

@@ -23,8 +23,9 @@ async function called(args: readonly string[]): Promise<string> {
   let reached: string | undefined;
   for (const command of family(program)) {
     command.configureOutput({ writeErr: () => {}, writeOut: () => {} });
-    // Parent commands have no action; on their own they print help.
-    if (command.commands.length === 0) command.action(() => void (reached = fullName(command)));
+    // Parent commands without arguments have no action; on their own they print help.
+    if (command.commands.length === 0 || command.registeredArguments.length > 0)
+      command.action(() => void (reached = fullName(command)));
   }
   await program.parseAsync(args, { from: "user" });
   return reached ?? "none";

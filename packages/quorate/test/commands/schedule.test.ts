@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
-import { Schedule } from "@quorate/schedule";
+import { readSchedule, Schedule } from "@quorate/schedule";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
@@ -44,7 +44,7 @@ test("schedule runs the command with QUORATE_FIRE set until Ctrl-C, and records 
   expect(second).toMatchObject({ at: fires[1]?.[1], by: "a", outcome: "failed" });
   const { stdout } = await call(["schedule", "/of-a"], server);
   expect(stdout).toMatch(
-    /^every 200ms\nSCHEDULED +STATE +BY +DURATION\n(\S+Z +upcoming\n){3}(\S+Z +\w+ +a( +[\d.]+ m?s)?\n)+$/,
+    /^every 200ms\nSCHEDULED +STATE +BY +DURATION +ERROR\n(\S+Z +upcoming\n){3}(\S+Z +\w+ +a( +[\d.]+ m?s)?( +the command exited with .*)?\n)+$/,
   );
 });
 
@@ -58,6 +58,51 @@ test("schedule shows no upcoming runs while the schedule is paused", async () =>
   expect(stdout).toMatch(/^every 100ms\npaused since \S+Z\nSCHEDULED/);
   expect(stdout).not.toContain("upcoming");
 });
+
+test("schedule pause, resume and trigger change the stored schedule, and schedule shows the result", async () => {
+  await using client = await connect(server.connectString);
+  const schedule = new Schedule(client, "/controlled", { cron: "0 0 1 1 *", id: "a" });
+  const stop = new AbortController();
+  await schedule.trigger();
+  const running = schedule.run(() => Promise.reject(new Error("disk\u001b[2J\nfull")), { signal: stop.signal });
+  await eventually(async () => (await schedule.history())[0]?.outcome === "failed");
+  stop.abort();
+  await running;
+
+  expect(await call(["schedule", "pause", "/controlled"], server)).toMatchObject({ stdout: "/controlled is paused\n" });
+  expect(await schedule.isPaused()).toBe(true);
+  const triggered = await call(["--json", "schedule", "trigger", "/controlled"], server);
+  expect(triggered).toMatchObject({ status: 0, stderr: expect.stringContaining("no process is running") });
+  const { at } = JSON.parse(triggered.stdout) as { readonly at: string };
+  expect((await readSchedule(client, "/controlled"))?.pendingTriggers).toEqual([new Date(at)]);
+
+  const lines = (await call(["schedule", "/controlled"], server)).stdout.split("\n");
+  expect(lines[1]).toMatch(/^paused since /);
+  expect(lines[3]).toBe(`${at}  waiting (triggered)`);
+  expect(lines[4]).toMatch(/ failed \(triggered\) +a .* disk\\x1b\[2J\\x0afull$/);
+  expect(JSON.parse((await call(["schedule", "/controlled", "--json"], server)).stdout)).toMatchObject({
+    pendingTriggers: [at],
+    history: [{ triggered: true, error: "disk\u001b[2J\nfull" }],
+  });
+
+  expect(await call(["schedule", "resume", "/controlled"], server)).toMatchObject({ status: 0 });
+  expect(await schedule.isPaused()).toBe(false);
+});
+
+test.each(["pause", "resume", "trigger"])(
+  "schedule %s exits with status 3 if the path has no schedule",
+  async (name) => {
+    await using client = await connect(server.connectString);
+    const path = `/plain-${name}`;
+    await client.create(path, "data");
+    for (const at of [path, "/none"]) {
+      const called = await call(["schedule", name, at], server);
+      expect(called).toEqual({ status: 3, stdout: "", stderr: `quorate: no schedule at ${at}\n` });
+    }
+    expect(await client.children(path)).toEqual([]);
+    expect(await client.exists("/none")).toBeUndefined();
+  },
+);
 
 test("schedule exits with status 127 on the first run if the command is not found", async () => {
   const args = ["schedule", "/missing", "--every", "200ms", "--", join(directory, "no-such-program")];

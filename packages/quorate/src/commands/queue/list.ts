@@ -1,5 +1,5 @@
 import { hex } from "@quorate/core/internal";
-import type { ListedItem, SeenItem } from "@quorate/sync";
+import type { FailedItem, ListedItem, SeenItem } from "@quorate/sync";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { parseCount } from "../../cli/option-values.ts";
@@ -17,7 +17,8 @@ export function listQueue(): Command {
       name: "list",
       arguments: [["<path>", "the queue"]],
       summary: "List ready, claimed and dead-lettered items",
-      details: "Does not change the queue. Lists claimed items first, then the others in delivery order.",
+      details:
+        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it.",
       examples: [
         ["queue list /queues/mail", "counts, and the first items"],
         ["queue list /queues/mail --json | jq .stats.ready", "queue depth, for monitoring"],
@@ -40,18 +41,25 @@ export function listQueue(): Command {
     const [items, failed] =
       limit === 0 ? [[], []] : [await queue.list({ limit, signal }), await queue.failed.list({ limit, signal })];
     if (out.isJson) {
-      return out.result({ path, stats, items: items.map(listedJson), failed: failed.map(seenJson) }, () => {});
+      return out.result({ path, stats, items: items.map(listedJson), failed: failed.map(failedJson) }, () => {});
     }
     const { ready, delayed, claimed, failed: deadLettered } = stats;
     out.line(`${ready} ready, ${delayed} delayed, ${claimed} claimed, ${deadLettered} failed`);
-    const rows = [...items.map((item) => row(stateOf(item), item)), ...failed.map((item) => row("failed", item))];
-    if (rows.length > 0) await out.table(["STATE", "ATTEMPTS", "ITEM", "DATA"], rows);
+    const rows = [...items.map((item) => row(stateOf(item), item)), ...failed.map(failedRow)];
+    const head = ["STATE", "ATTEMPTS", "ITEM", "DATA", ...(failed.length > 0 ? ["REASON"] : [])];
+    if (rows.length > 0) await out.table(head, rows);
     else await noteIfMissing(run, path);
+    if (limit > 0 && deadLettered > limit) out.note(`${deadLettered - limit} more failed; raise --limit to list them`);
   });
 }
 
-function row(state: string, { attempts, id, data }: SeenItem<Uint8Array>): string[] {
-  return [state, String(attempts), safeLine(id), previewData(data, 40)];
+function row(state: string, { attempts, id, data }: SeenItem<Uint8Array>, dataLength = 40): string[] {
+  return [state, String(attempts), safeLine(id), previewData(data, dataLength)];
+}
+
+function failedRow(item: FailedItem<Uint8Array>): string[] {
+  // The queue limits a reason to this length, but any client can write the record.
+  return [...row("failed", item, 80), previewData(item.reason === undefined ? null : Buffer.from(item.reason), 1_024)];
 }
 
 function stateOf({ holder, dueMs }: ListedItem<Uint8Array>): string {
@@ -63,8 +71,12 @@ function stateOf({ holder, dueMs }: ListedItem<Uint8Array>): string {
   return dueMs === undefined || dueMs <= now ? "ready" : `in ${formatDuration(dueMs - now)}`;
 }
 
-function seenJson({ id, priority, attempts, data }: SeenItem<Uint8Array>): object {
-  return { id, priority, attempts, ...jsonData(data) };
+function seenJson({ id, key, priority, attempts, data }: SeenItem<Uint8Array>): object {
+  return { id, key, priority, attempts, ...jsonData(data) };
+}
+
+function failedJson(item: FailedItem<Uint8Array>): object {
+  return { ...seenJson(item), reason: item.reason };
 }
 
 function listedJson(item: ListedItem<Uint8Array>): object {

@@ -52,8 +52,10 @@ async function candidatesFor(words: readonly string[], context: CompletionContex
   const option = optionBefore(command, rest);
   if (option !== undefined) return whole(option.argChoices ?? []);
   if (typed.startsWith("-")) return whole(command.options.flatMap(({ long, hidden }) => (hidden ? [] : (long ?? []))));
-  if (command.commands.length > 0) return whole(command.commands.map((one) => one.name()));
   const isPath = command.registeredArguments.some((argument) => argument.name() === "path");
+  const names = command.commands.map((one) => one.name());
+  // `schedule` takes either a subcommand or a path.
+  if (names.length > 0 && (!isPath || names.some((name) => name.startsWith(typed)))) return whole(names);
   return { texts: isPath ? await znodesAt(typed, context) : [], isWhole: false };
 }
 
