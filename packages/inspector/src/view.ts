@@ -88,6 +88,8 @@ export interface QueueItem {
   readonly failed: readonly FailedItem[];
   /** The total number of failed items. `failed` lists only the newest. */
   readonly failedCount: number;
+  /** The zxid that created the newest failed item, in decimal. Missing if there are none. */
+  readonly failedUpTo?: string;
 }
 
 export interface Claim extends Participant {
@@ -100,6 +102,13 @@ export interface FailedItem {
   readonly item: string;
   readonly attempts: number;
   readonly sinceMs: number;
+  /** The path of its znode. */
+  readonly path: string;
+  readonly reason?: string;
+  /** The size of the whole payload. */
+  readonly bytes: number;
+  /** The first 256 bytes of the payload, or 32 in hexadecimal if it is binary. Missing without read permission. */
+  readonly payload?: { readonly text: string; readonly binary?: true; readonly truncated?: true };
 }
 
 export interface ScheduleItem {
@@ -110,6 +119,12 @@ export interface ScheduleItem {
   /** Newest first. */
   readonly past: readonly ScheduleRun[];
   readonly nextMs: readonly number[];
+  /** When the current pause began. Missing unless the schedule is paused. */
+  readonly pausedMs?: number;
+  /** The number of triggered runs that have not started. Missing if there are none. */
+  readonly pendingTriggers?: number;
+  /** Set if another scheduler determines the times. Such a schedule cannot be paused or triggered. */
+  readonly external?: true;
   readonly participants: readonly Participant[];
   readonly more?: number;
 }
@@ -119,6 +134,8 @@ export interface ScheduleRun {
   readonly outcome: string;
   readonly by?: string;
   readonly tookMs?: number;
+  readonly error?: string;
+  readonly triggered?: true;
 }
 
 export interface ShardsItem {
@@ -273,5 +290,9 @@ export type Change =
   | ({ readonly do: "edit-config"; readonly text: string } & ConfigReference & ConfigValidation)
   | ({ readonly do: "roll-back-config" } & ConfigReference & ConfigValidation)
   | { readonly do: "ask-to-hand-over"; readonly path: string }
-  | { readonly do: "retry-failed-item"; readonly path: string; readonly item: string }
+  | { readonly do: "retry-failed-item" | "discard-failed-item"; readonly path: string; readonly item: string }
+  | { readonly do: "retry-failed-items"; readonly path: string }
+  /** `upTo` is the `failedUpTo` that the user saw. Items that failed later are kept. */
+  | { readonly do: "discard-failed-items"; readonly path: string; readonly upTo: string }
+  | { readonly do: "pause-schedule" | "resume-schedule" | "trigger-schedule"; readonly path: string }
   | { readonly do: "set-enabled"; readonly path: string; readonly enabled: boolean };

@@ -23,6 +23,8 @@ const statuses: Readonly<Record<string, number>> = {
   NO_NODE: 404,
   VERSION_NOT_KEPT: 404,
   BAD_VERSION: 409,
+  NODE_EXISTS: 409,
+  TRIGGER_LIMIT: 409,
   CONNECTION_LOSS: 503,
   SESSION_EXPIRED: 503,
   CLOSED: 503,

@@ -1,6 +1,7 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
 import { nodeName } from "@quorate/core/internal";
+import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 
 /** A schedule with a history of up to 1,000 runs and their errors. */
 const maxScheduleBytes = 512 * 1024;
@@ -17,6 +18,8 @@ const maxProclamationBytes = 1024;
  * with gigabytes of data fits in memory.
  */
 export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null {
+  const deadLetter = data === null ? undefined : cachedDeadLetterData(path, data);
+  if (deadLetter !== undefined) return deadLetter;
   if (data === null || data.length > maxScheduleBytes) return null;
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;

@@ -10,9 +10,13 @@ export interface Confirmation {
   readonly title: string;
   /** Explains the effect of the change. */
   readonly text: string;
+  /** Shown below the text, such as a diff. */
+  readonly details?: ComponentChildren;
   /** The label of the confirm button. */
   readonly verb: string;
   readonly change: Change;
+  /** Set if the change cannot be undone. */
+  readonly isDestructive?: boolean;
   readonly done?: () => void;
 }
 
@@ -30,7 +34,7 @@ interface ButtonProps extends Confirmation {
 export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element | null {
   if (!allowChanges.value) return null;
   return (
-    <button type="button" class="small" onClick={() => confirmChange(about)}>
+    <button type="button" class={about.isDestructive ? "small danger" : "small"} onClick={() => confirmChange(about)}>
       {children}
     </button>
   );
@@ -42,7 +46,7 @@ export function ChangeDialog(): JSX.Element | null {
   return about === undefined ? null : <Dialog key={about} {...about} />;
 }
 
-function Dialog({ title, text, verb, change, done }: Confirmation): JSX.Element {
+function Dialog({ title, text, details, verb, change, isDestructive, done }: Confirmation): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);
   const failure = useSignal("");
@@ -65,6 +69,7 @@ function Dialog({ title, text, verb, change, done }: Confirmation): JSX.Element 
     <dialog ref={dialog} aria-labelledby="question" onClose={() => (confirmation.value = undefined)}>
       <h2 id="question">{title}</h2>
       <p>{text}</p>
+      {details}
       {failure.value !== "" && (
         <p class="trouble" role="alert">
           Failed: {failure.value}
@@ -74,7 +79,12 @@ function Dialog({ title, text, verb, change, done }: Confirmation): JSX.Element 
         <button type="button" onClick={() => dialog.current?.close()}>
           Cancel
         </button>
-        <button type="button" class="main" disabled={isBusy.value} onClick={() => void submit()}>
+        <button
+          type="button"
+          class={isDestructive ? "main danger" : "main"}
+          disabled={isBusy.value}
+          onClick={() => void submit()}
+        >
           {verb}
         </button>
       </div>

@@ -2,13 +2,14 @@ import type { ExpectedVersion } from "@quorate/config";
 import { BadVersionError, type Client, InvalidArgumentError } from "@quorate/core";
 import { describeType, ErrorCode, hex, invalidArgument, parentPath } from "@quorate/core/internal";
 import { type CallOptions, compareAndSet, withDeadline } from "@quorate/core/recipe";
-import { revokeMessage } from "@quorate/lock";
+import { revokeContender } from "@quorate/lock";
 import { entryWithEnabled } from "@quorate/registry";
-import { Queue } from "@quorate/sync";
+import { pauseSchedule, resumeSchedule, triggerSchedule } from "@quorate/schedule";
 import type { Change, ConfigReference, Item, ItemKind } from "../../view.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 import { edit, rollBack } from "./config-text.ts";
+import { deadLettersOf, discardUpTo, retryAll } from "./failed-items.ts";
 
 export interface ChangeContext {
   readonly client: Client;
@@ -24,18 +25,42 @@ export async function applyChange(context: ChangeContext, change: Change, option
   const { path } = change;
   switch (change.do) {
     case "edit-config":
-      return edit({ ...context, path }, checked("text", change.text, "string"), versionIn(change), options);
+      return edit(
+        { ...context, path, validation: change },
+        checked("text", change.text, "string"),
+        versionIn(change),
+        options,
+      );
     case "roll-back-config":
-      return rollBack({ ...context, path }, versionIn(change), options);
+      return rollBack({ ...context, path, validation: change }, versionIn(change), options);
     case "ask-to-hand-over":
       return askToHandOver(context, path, options);
     case "retry-failed-item":
-      return new Queue(client, path, { codec: "bytes" }).failed.retry(checked("item", change.item, "string"), options);
+      return deadLettersOf(client, path).retry(checked("item", change.item, "string"), options);
+    case "discard-failed-item":
+      requireItem(context, "queue", change);
+      return deadLettersOf(client, path).delete(checked("item", change.item, "string"), options);
+    case "retry-failed-items":
+      requireItem(context, "queue", change);
+      return retryAll(client, context.tree, path, options);
+    case "discard-failed-items":
+      requireItem(context, "queue", change);
+      return discardUpTo(client, context.tree, path, zxidIn("upTo", change.upTo), options);
+    case "pause-schedule":
+      return pauseSchedule(client, path, options);
+    case "resume-schedule":
+      return resumeSchedule(client, path, options);
+    case "trigger-schedule":
+      return void (await triggerSchedule(client, path, options));
     case "set-enabled":
       return setEnabled(client, path, checked("enabled", change.enabled, "boolean"), options);
     default:
       throw invalidArgument("do", "a known kind of change", (change as { readonly do?: unknown }).do, { op: "change" });
   }
+}
+
+function requireItem({ itemAt }: ChangeContext, kind: ItemKind, { do: op, path }: Change): void {
+  if (itemAt(kind, path) === undefined) throw new ChangeRefusedError(`${path} is not a ${kind}`, { op, path });
 }
 
 /**
@@ -55,7 +80,7 @@ async function askToHandOver({ client, itemAt }: ChangeContext, path: string, op
     const isOther =
       stat !== undefined && (hex(stat.ephemeralOwner) !== holder.session || Number(stat.ctime) !== holder.sinceMs);
     if (isOther) throw notHeld();
-    await client.set(path, revokeMessage, inner);
+    if (!(await revokeContender(client, { path, fencingToken: stat?.czxid ?? -1n }, inner))) throw notHeld();
   });
 }
 
@@ -77,9 +102,12 @@ function setEnabled(client: Client, path: string, enabled: boolean, options: Cal
 
 function versionIn({ version, mzxid }: ConfigReference): number | ExpectedVersion {
   checked("version", version, "number");
-  if (mzxid === undefined) return version;
-  if (/^-?\d{1,19}$/.test(checked("mzxid", mzxid, "string"))) return { version, mzxid: BigInt(mzxid) };
-  throw invalidArgument("mzxid", "a decimal integer", mzxid, { op: "change" });
+  return mzxid === undefined ? version : { version, mzxid: zxidIn("mzxid", mzxid) };
+}
+
+function zxidIn(name: string, text: string): bigint {
+  if (/^-?\d{1,19}$/.test(checked(name, text, "string"))) return BigInt(text);
+  throw invalidArgument(name, "a decimal integer", text, { op: "change" });
 }
 
 /** Changes arrive over HTTP, so their types must be checked at run time. */

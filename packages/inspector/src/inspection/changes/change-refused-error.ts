@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/core";
 
-/** Changes are disabled, or the change does not apply to this kind of znode. Nothing was written. */
+/** Changes are disabled, or the change does not apply to a znode. That znode was not written. */
 export class ChangeRefusedError extends QuorateError {
   static override readonly name: string = "ChangeRefusedError";
   readonly code = "CHANGE_REFUSED";

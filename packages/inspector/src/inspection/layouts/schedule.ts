@@ -41,6 +41,9 @@ export const scheduleLayout: Layout<ScheduleItem> = {
       timetable: describe(stored.timetable),
       past: stored.history.slice(0, maxPast).map(runOf),
       nextMs,
+      ...(stored.pausedAt !== undefined && { pausedMs: stored.pausedAt.getTime() }),
+      ...(stored.pendingTriggers !== undefined && { pendingTriggers: stored.pendingTriggers.length }),
+      ...(stored.timetable === undefined && { external: true }),
       participants,
       ...omittedCount(contenders),
     };
@@ -64,7 +67,14 @@ function describe(timetable: ScheduleSpec | undefined): string {
   return truncate(cron === undefined ? `every ${every}` : `${cron} (${timeZone})`);
 }
 
-function runOf({ at, by, startedAt, endedAt, outcome }: RunRecord): ScheduleRun {
+function runOf({ at, by, startedAt, endedAt, outcome, error, triggered }: RunRecord): ScheduleRun {
   const tookMs = startedAt && endedAt && endedAt.getTime() - startedAt.getTime();
-  return { atMs: at.getTime(), outcome, by: truncate(by), ...(tookMs !== undefined && { tookMs }) };
+  return {
+    atMs: at.getTime(),
+    outcome,
+    by: truncate(by),
+    ...(tookMs !== undefined && { tookMs }),
+    ...(error !== undefined && { error: truncate(error) }),
+    ...(triggered === true && { triggered }),
+  };
 }

@@ -1,8 +1,11 @@
 import type { JSX } from "preact";
 import type { FailedItem, QueueItem } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
-import { counted } from "../format.ts";
+import { counted, formatBytes } from "../format.ts";
 import { Age, Fold, ParticipantChip } from "../parts.tsx";
+import { linkTo } from "../route.ts";
+import { allowChanges } from "../state.ts";
+import { UserText } from "./user-text.tsx";
 
 const shownFailures = 5;
 
@@ -40,6 +43,7 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
           ))}
         </p>
       )}
+      <AllFailuresActions item={item} />
       {failed.length > 0 && (
         <Fold
           all={failed}
@@ -53,22 +57,87 @@ export function QueueRow({ item }: { readonly item: QueueItem }): JSX.Element {
   );
 }
 
-function FailureRow({ failure, queue }: { readonly failure: FailedItem; readonly queue: string }): JSX.Element {
-  const { item, attempts, sinceMs } = failure;
+function AllFailuresActions({ item }: { readonly item: QueueItem }): JSX.Element | null {
+  const { path, failedCount, failedUpTo } = item;
+  if (!allowChanges.value || failedUpTo === undefined) return null;
+  const count = counted(failedCount, "failed item");
   return (
-    <li>
-      <span class="trouble">failed</span> <span class="path">{item}</span>{" "}
-      <span class="muted">
-        <Age since={sinceMs} /> ago, after {counted(attempts, "attempt")}
-      </span>
+    <div class="actions">
       <ChangeButton
-        title="Retry this item?"
-        text={`${item} goes back into ${queue}, and its attempt count is reset.`}
-        verb="Retry"
-        change={{ do: "retry-failed-item", path: queue, item }}
+        title={`Retry ${count}?`}
+        text={`All failed items go back into ${path}, and their attempt counts are reset. An item stays failed if the queue has another item with its key.`}
+        verb="Retry all"
+        change={{ do: "retry-failed-items", path }}
       >
-        Retry…
+        Retry all…
       </ChangeButton>
+      <ChangeButton
+        title={`Discard ${count}?`}
+        text={`This permanently deletes ${count} from ${path}. Items that fail from now on are kept.`}
+        verb="Discard all"
+        change={{ do: "discard-failed-items", path, upTo: failedUpTo }}
+        isDestructive
+      >
+        Discard all…
+      </ChangeButton>
+    </div>
+  );
+}
+
+function FailureRow({ failure, queue }: { readonly failure: FailedItem; readonly queue: string }): JSX.Element {
+  const { item, attempts, sinceMs, reason, path } = failure;
+  return (
+    <li class="failure">
+      <p>
+        <span class="trouble">failed</span>{" "}
+        <span class="muted">
+          <Age since={sinceMs} /> ago, after {counted(attempts, "attempt")}
+        </span>{" "}
+        <a class="path muted" href={linkTo("tree", path)}>
+          {item}
+        </a>
+      </p>
+      <p>{reason === undefined ? <span class="muted">no reason recorded</span> : <UserText text={reason} />}</p>
+      <Payload failure={failure} />
+      {allowChanges.value && (
+        <div class="actions">
+          <ChangeButton
+            title="Retry this item?"
+            text={`${item} goes back into ${queue}, and its attempt count is reset.`}
+            verb="Retry"
+            change={{ do: "retry-failed-item", path: queue, item }}
+          >
+            Retry…
+          </ChangeButton>
+          <ChangeButton
+            title="Discard this item?"
+            text={`This permanently deletes ${item} from ${queue}.`}
+            verb="Discard"
+            change={{ do: "discard-failed-item", path: queue, item }}
+            isDestructive
+          >
+            Discard…
+          </ChangeButton>
+        </div>
+      )}
     </li>
+  );
+}
+
+function Payload({ failure: { payload, bytes, path } }: { readonly failure: FailedItem }): JSX.Element {
+  if (payload === undefined) return <p class="muted">no read permission</p>;
+  if (bytes === 0) return <p class="muted">empty payload</p>;
+  return (
+    <p>
+      {payload.binary === true && <span class="muted">binary </span>}
+      <code>
+        <UserText text={payload.text} />
+      </code>
+      {payload.truncated === true && (
+        <>
+          … <a href={linkTo("tree", path)}>open {formatBytes(bytes)}</a>
+        </>
+      )}
+    </p>
   );
 }

@@ -1,12 +1,16 @@
 import type { JSX } from "preact";
-import type { ScheduleItem } from "../../view.ts";
+import type { ScheduleItem, ScheduleRun } from "../../view.ts";
+import { ChangeButton } from "../changes.tsx";
 import { now } from "../clock.ts";
-import { duration, shortDuration, timeOf } from "../format.ts";
-import { Time } from "../parts.tsx";
+import { counted, duration, shortDuration, timeOf } from "../format.ts";
+import { Fold, Name, Time } from "../parts.tsx";
+import { allowChanges } from "../state.ts";
 import { isFailure } from "./problems.ts";
+import { UserText } from "./user-text.tsx";
 
 const shownPast = 8;
 const shownNext = 3;
+const shownErrors = 3;
 
 /** Past and upcoming runs on a time axis, with a marker for the current time. */
 export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Element {
@@ -15,17 +19,18 @@ export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Elem
   const from = Math.min(now.value, ...past.map(({ atMs }) => atMs));
   const span = Math.max(now.value, ...next) - from || 1;
   const left = (atMs: number): { readonly left: string } => ({ left: `${(100 * (atMs - from)) / span}%` });
-  const [last, [due]] = [past[0], next];
+  const [last] = past;
+  const errors = item.past.filter(({ error }) => error !== undefined && error !== "");
   return (
     <div class="schedule">
       <div class="axis" aria-hidden="true">
         <span class="present" style={left(now.value)} />
-        {past.map(({ atMs, outcome, by = "" }) => (
+        {past.map((run) => (
           <span
-            key={atMs}
-            class={`run ${isFailure(outcome) ? "failed" : "done"}`}
-            style={left(atMs)}
-            title={`${timeOf(atMs, now.value)}: ${outcome} ${by}`}
+            key={keyOf(run)}
+            class={`run ${isFailure(run.outcome) ? "failed" : "done"}`}
+            style={left(run.atMs)}
+            title={`${timeOf(run.atMs, now.value)}: ${run.outcome} ${run.by ?? ""}`}
           />
         ))}
         {next.map((atMs) => (
@@ -33,29 +38,112 @@ export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Elem
         ))}
       </div>
       <p class="ends">
-        <span>
-          {last === undefined ? (
-            <span class="muted">has not run yet</span>
-          ) : (
-            <>
-              <span class={isFailure(last.outcome) ? "trouble" : ""}>{last.outcome}</span>{" "}
-              <span class="muted">
-                <Time at={last.atMs} />
-                {last.by !== undefined && ` by ${last.by}`}
-                {last.tookMs !== undefined && ` in ${shortDuration(last.tookMs)}`}
-              </span>
-            </>
-          )}
-        </span>
-        {due !== undefined && (
-          <span>
-            next in {duration(due - now.value)}{" "}
-            <span class="muted">
-              <Time at={due} />
-            </span>
-          </span>
-        )}
+        <span>{last === undefined ? <span class="muted">has not run yet</span> : <RunSummary run={last} />}</span>
+        {item.pendingTriggers !== undefined && <span>{counted(item.pendingTriggers, "triggered run")} waiting</span>}
+        <Upcoming item={item} />
       </p>
+      {errors.length > 0 && (
+        <Fold
+          all={errors}
+          row={(run) => (
+            <li key={keyOf(run)} class="failure">
+              {run !== last && (
+                <p>
+                  <RunSummary run={run} />
+                </p>
+              )}
+              <UserText text={run.error ?? ""} />
+            </li>
+          )}
+          first={shownErrors}
+          as="failures"
+        />
+      )}
+      <ScheduleActions item={item} />
+    </div>
+  );
+}
+
+/** A triggered run may have the same time as a scheduled one. */
+function keyOf({ atMs, triggered }: ScheduleRun): string {
+  return `${atMs} ${triggered}`;
+}
+
+function RunSummary({ run }: { readonly run: ScheduleRun }): JSX.Element {
+  const { outcome, atMs, by, tookMs, triggered } = run;
+  return (
+    <>
+      <span class={isFailure(outcome) ? "trouble" : ""}>{outcome}</span>{" "}
+      <span class="muted">
+        {triggered === true && "(triggered) "}
+        <Time at={atMs} />
+        {by !== undefined && (
+          <>
+            {" "}
+            by <Name of={by} />
+          </>
+        )}
+        {tookMs !== undefined && ` in ${shortDuration(tookMs)}`}
+      </span>
+    </>
+  );
+}
+
+function Upcoming({ item }: { readonly item: ScheduleItem }): JSX.Element | null {
+  const [due] = item.nextMs;
+  if (item.pausedMs !== undefined) {
+    return (
+      <span>
+        <strong>paused</strong>{" "}
+        <span class="muted">
+          since <Time at={item.pausedMs} />
+        </span>
+      </span>
+    );
+  }
+  if (due === undefined) return null;
+  return (
+    <span>
+      {due - now.value < 1_000 ? "due now" : `next in ${duration(due - now.value)}`}{" "}
+      <span class="muted">
+        <Time at={due} />
+      </span>
+    </span>
+  );
+}
+
+function ScheduleActions({ item }: { readonly item: ScheduleItem }): JSX.Element | null {
+  const { path, pausedMs, external } = item;
+  if (!allowChanges.value || external === true) return null;
+  return (
+    <div class="actions">
+      {pausedMs === undefined ? (
+        <ChangeButton
+          title="Pause this schedule?"
+          text={`All processes skip the runs of ${path} until it is resumed. A run in progress continues.`}
+          verb="Pause"
+          change={{ do: "pause-schedule", path }}
+        >
+          Pause…
+        </ChangeButton>
+      ) : (
+        <ChangeButton
+          title="Resume this schedule?"
+          text={`${path} continues. Runs that became due during the pause stay skipped.`}
+          verb="Resume"
+          change={{ do: "resume-schedule", path }}
+        >
+          Resume…
+        </ChangeButton>
+      )}
+      <ChangeButton
+        title="Trigger an extra run?"
+        text={`One process of ${path} starts an extra run, even during a pause. If no process is running, the request waits for one.`}
+        verb="Trigger"
+        change={{ do: "trigger-schedule", path }}
+      >
+        Trigger…
+      </ChangeButton>
     </div>
   );
 }

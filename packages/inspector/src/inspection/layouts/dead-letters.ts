@@ -1,0 +1,93 @@
+import type { CachedNode } from "@quorate/core";
+import { hex, joinPath, nodeName, parentPath } from "@quorate/core/internal";
+import { type ItemName, parseItemName } from "@quorate/sync";
+import type { FailedItem, QueueItem } from "../../view.ts";
+import type { ZnodeTree } from "./layout.ts";
+
+/** The maximum number of failed items to list, newest first. */
+const maxListed = 100;
+const maxPayloadBytes = 256;
+const maxBinaryBytes = 32;
+/** The limit of the queue. */
+const maxReasonLength = 1_024;
+/** A reason and a key of the maximum length, if JSON escapes each character. */
+const maxRecordBytes = 32 * 1024;
+
+export interface DeadLetter {
+  /** As `queue.failed` accepts it. */
+  readonly id: string;
+  readonly name: ItemName;
+  readonly znode: CachedNode;
+}
+
+/** Whether the znode is a dead letter's record, which holds its reason. */
+export function isRecord(path: string): boolean {
+  return /\/details\/[\da-z]{17,19}x$/.test(path);
+}
+
+/** The start of a dead letter's payload, or the reason in a record. Undefined for all other znodes. */
+export function cachedDeadLetterData(path: string, data: Uint8Array): Uint8Array | undefined {
+  if (isRecord(path)) return new TextEncoder().encode(reasonIn(data).slice(0, maxReasonLength));
+  if (!path.includes("/failed/q") || nodeName(parentPath(path)) !== "failed") return undefined;
+  // A copy, because a view would retain the whole payload.
+  return parseItemName(path) && new Uint8Array(data.subarray(0, maxPayloadBytes));
+}
+
+function reasonIn(record: Uint8Array): string {
+  if (record.length > maxRecordBytes) return "";
+  try {
+    const { reason } = JSON.parse(Buffer.from(record).toString()) as { readonly reason?: unknown };
+    return typeof reason === "string" ? reason : "";
+  } catch {
+    return "";
+  }
+}
+
+/** The dead letters of the queue at this path, newest first. */
+export function deadLettersIn(queue: string, tree: ZnodeTree): readonly DeadLetter[] {
+  const directory = joinPath(queue, "failed");
+  return tree
+    .children(directory)
+    .flatMap((child) => {
+      const [name, znode] = [parseItemName(child), tree.get(joinPath(directory, child))];
+      if (name === undefined || znode === undefined) return [];
+      // A name without a token can repeat, so the id includes the czxid.
+      const isAmbiguous = name.token === undefined && znode.unreadable !== true;
+      return { id: isAmbiguous ? `${child}@${hex(znode.stat.czxid)}` : child, name, znode };
+    })
+    .sort((a, b) => Number(b.znode.stat.czxid - a.znode.stat.czxid));
+}
+
+export function describeDeadLetters(
+  queue: string,
+  tree: ZnodeTree,
+): Pick<QueueItem, "failed" | "failedCount" | "failedUpTo"> {
+  const all = deadLettersIn(queue, tree);
+  const failed = all.slice(0, maxListed).map(({ id, name, znode }): FailedItem => {
+    const reason = name.token === undefined ? undefined : tree.get(joinPath(queue, `details/${name.token}`))?.data;
+    return {
+      item: id,
+      attempts: name.attempts,
+      sinceMs: Number(znode.stat.ctime),
+      path: znode.path,
+      bytes: znode.stat.dataLength,
+      ...(reason?.length ? { reason: Buffer.from(reason).toString() } : {}),
+      ...(znode.unreadable !== true && { payload: payloadOf(znode) }),
+    };
+  });
+  const [newest] = all;
+  return { failed, failedCount: all.length, ...(newest && { failedUpTo: String(newest.znode.stat.czxid) }) };
+}
+
+function payloadOf({ data, stat }: CachedNode): NonNullable<FailedItem["payload"]> {
+  const start = data ?? new Uint8Array();
+  const isTruncated = start.length < stat.dataLength;
+  try {
+    // In a stream, a character that the truncation has split is not an error.
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(start, { stream: isTruncated });
+    return { text, ...(isTruncated && { truncated: true }) };
+  } catch {
+    const bytes = [...start.subarray(0, maxBinaryBytes)].map((byte) => byte.toString(16).padStart(2, "0"));
+    return { text: bytes.join(" "), binary: true, ...(bytes.length < stat.dataLength && { truncated: true }) };
+  }
+}

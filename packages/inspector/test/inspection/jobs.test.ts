@@ -1,0 +1,108 @@
+import { type Client, connect } from "@quorate/core";
+import { Schedule } from "@quorate/schedule";
+import { Queue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { Inspection } from "../../src/inspection/inspection.ts";
+import type { Change, QueueItem } from "../../src/view.ts";
+import { Reader } from "./support/reader.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+let inspection: Inspection;
+let reader: Reader;
+
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  inspection = await Inspection.open(client, { allowChanges: true });
+  reader = new Reader(inspection);
+});
+
+afterAll(async () => {
+  await reader[Symbol.asyncDispose]();
+  await inspection.close();
+  await client.close();
+  await server.close();
+});
+
+function queueAt(path: string): Queue<Uint8Array> {
+  return new Queue<Uint8Array>(client, path, { codec: "bytes" });
+}
+
+async function fail(queue: Queue<Uint8Array>, data: string | Uint8Array, reason?: string, key?: string): Promise<void> {
+  await queue.put(Buffer.from(data), { key });
+  await (await queue.take()).deadLetter({ reason });
+}
+
+function withFailed(path: string, count: number): Promise<QueueItem> {
+  return eventually(() => {
+    const item = reader.item("queue", path);
+    return item?.failedCount === count && item;
+  });
+}
+
+test("updates() reports the reason and the start of the payload of each dead letter", async () => {
+  const queue = queueAt("/payloads");
+  await fail(queue, '{"to":"ada"}', "no such user");
+  await fail(queue, new Uint8Array(100).fill(0xff));
+  await fail(queue, "€".repeat(300_000), "long");
+  await eventually(() =>
+    expect(reader.item("queue", "/payloads")?.failed).toMatchObject([
+      { bytes: 900_000, payload: { text: "€".repeat(85), truncated: true }, reason: "long" },
+      { bytes: 100, payload: { text: "ff ".repeat(32).trim(), binary: true, truncated: true } },
+      { payload: { text: '{"to":"ada"}' }, reason: "no such user" },
+    ]),
+  );
+});
+
+test("discard-failed-items deletes unlisted dead letters too, but not those after upTo", async () => {
+  const queue = queueAt("/many");
+  await queue.putMany(Array.from({ length: 120 }, () => Buffer.from("1")));
+  await Promise.all(Array.from({ length: 120 }, async () => (await queue.take()).deadLetter({ reason: "early" })));
+  const { failed, failedUpTo = "" } = await withFailed("/many", 120);
+  expect(failed).toHaveLength(100);
+  await fail(queue, "2", "late");
+  await withFailed("/many", 121);
+  await inspection.change({ do: "discard-failed-items", path: "/many", upTo: failedUpTo });
+  expect(await queue.failed.list()).toMatchObject([{ reason: "late" }]);
+  expect(await client.children("/many/details")).toHaveLength(1);
+});
+
+test("retry-failed-items retries the other items and rejects if an item's key is taken", async () => {
+  const queue = queueAt("/keys");
+  for (const key of ["a", "a", "b"]) await fail(queue, "1", "broken", key);
+  await withFailed("/keys", 3);
+  await expect(inspection.change({ do: "retry-failed-items", path: "/keys" })).rejects.toThrow("2 retried, 1 skipped");
+  expect(await queue.stats()).toMatchObject({ ready: 2, failed: 1 });
+});
+
+test("changes of queues and schedules reject without allowChanges, outside the subtree, and for other znodes", async () => {
+  const [queue, schedule] = [queueAt("/guarded"), new Schedule(client, "/nightly", { every: "1d" })];
+  await fail(queue, "1");
+  await schedule.pause();
+  await client.create("/plain", "data");
+  const { failed, failedUpTo = "" } = await withFailed("/guarded", 1);
+  const changes: readonly Change[] = [
+    { do: "discard-failed-item", path: "/guarded", item: failed[0]?.item ?? "" },
+    { do: "discard-failed-items", path: "/guarded", upTo: failedUpTo },
+    { do: "retry-failed-items", path: "/guarded" },
+    { do: "pause-schedule", path: "/nightly" },
+    { do: "resume-schedule", path: "/nightly" },
+    { do: "trigger-schedule", path: "/nightly" },
+  ];
+  await using readOnly = await Inspection.open(client);
+  await using elsewhere = await Inspection.open(client, { path: "/plain", allowChanges: true });
+  for (const change of changes) {
+    await expect(readOnly.change(change)).rejects.toMatchObject({ code: "CHANGE_REFUSED" });
+    await expect(elsewhere.change(change)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+    const code = change.path === "/nightly" ? "NO_NODE" : "CHANGE_REFUSED";
+    await expect(inspection.change({ ...change, path: "/plain" })).rejects.toMatchObject({ code });
+  }
+  const unbounded = { do: "discard-failed-items", path: "/guarded" } as Change;
+  await expect(inspection.change(unbounded)).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
+  expect(await queue.stats()).toMatchObject({ failed: 1 });
+  expect(await schedule.isPaused()).toBe(true);
+  expect(await client.children("/plain")).toEqual([]);
+});
