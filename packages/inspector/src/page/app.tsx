@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { ChangeDialog } from "./changes.tsx";
 import { Configuration } from "./configuration.tsx";
-import { freshMs, outage } from "./feed.ts";
+import { freshMs, isStale, outage } from "./feed.ts";
 import { Now } from "./now/now.tsx";
 import { OverTime } from "./over-time.tsx";
 import { Time } from "./parts.tsx";
@@ -38,7 +38,9 @@ export function App(): JSX.Element {
           {servers}
         </span>
       </header>
-      <main>{inspector.value === undefined ? <p class="muted">Loading the tree…</p> : <Page />}</main>
+      <main class={isStale.value ? "stale" : undefined}>
+        {inspector.value === undefined ? <p class="muted">Loading the tree…</p> : <Page />}
+      </main>
       <Outage />
       <ChangeDialog />
     </>
@@ -47,14 +49,11 @@ export function App(): JSX.Element {
 
 /** Overlays the bottom of the page, so that showing it does not shift the layout. */
 function Outage(): JSX.Element {
-  const { connection = "connected" } = inspector.value ?? {};
-  const trouble =
-    outage.value ?? (connection === "connected" ? undefined : "The inspector is disconnected from ZooKeeper.");
   return (
     <div class="outage" role="status">
-      {trouble !== undefined && (
+      {isStale.value && (
         <p>
-          {trouble}{" "}
+          <strong>{outage.value ?? "The inspector is disconnected from ZooKeeper."}</strong>{" "}
           {freshMs.value > 0 && (
             <>
               This data is from <Time at={freshMs.value} /> and may be out of date.

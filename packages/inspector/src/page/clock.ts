@@ -1,10 +1,20 @@
-import { type ReadonlySignal, signal } from "@preact/signals";
+import { computed, type ReadonlySignal, signal } from "@preact/signals";
 
 const moment = signal(Date.now());
 let aheadMs = 0;
 
+const stoppedAtMs = signal<number | undefined>(undefined);
+
 /** The inspector's time in milliseconds since the epoch, updated every second. The device's own clock may be wrong. */
-export const now: ReadonlySignal<number> = moment;
+export const wallClock: ReadonlySignal<number> = moment;
+
+/** The time that the page's data describes. It stops during an outage, because a hold may have ended since. */
+export const now: ReadonlySignal<number> = computed(() => stoppedAtMs.value ?? moment.value);
+
+/** Stops `now` at a time, or restarts it. */
+export function stopClock(atMs: number | undefined): void {
+  stoppedAtMs.value = atMs;
+}
 
 /** Synchronizes the clock with the inspector's. */
 export function setClock(atMs: number): void {

@@ -1,6 +1,6 @@
-import { type Signal, signal } from "@preact/signals";
+import { computed, effect, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import type { Update } from "../view.ts";
-import { preciseNow, setClock } from "./clock.ts";
+import { preciseNow, setClock, stopClock } from "./clock.ts";
 import { allowChanges, apply, inspector, root } from "./state.ts";
 
 /** Why updates have stopped, or undefined while they arrive. During an outage the page shows the last known state. */
@@ -8,6 +8,11 @@ export const outage: Signal<string | undefined> = signal(undefined);
 
 /** The last time at which the page was up to date. */
 export const freshMs: Signal<number> = signal(0);
+
+/** True while the page shows the last known state instead of the current one. */
+export const isStale: ReadonlySignal<boolean> = computed(
+  () => outage.value !== undefined || (inspector.value?.connection ?? "connected") !== "connected",
+);
 
 const notResponding =
   "The inspector is not responding. It may have stopped, or you may need to log in again. Reload the page.";
@@ -65,6 +70,7 @@ export function subscribe(): void {
     });
   };
 
+  effect(() => stopClock(isStale.value && freshMs.value > 0 ? freshMs.value : undefined));
   document.addEventListener("visibilitychange", () => (document.hidden ? close() : open()));
   if (!document.hidden) open();
 }

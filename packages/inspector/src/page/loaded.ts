@@ -1,32 +1,40 @@
-import { type Signal, useSignal } from "@preact/signals";
+import { type ReadonlySignal, type Signal, useComputed, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
+import { isStale } from "./feed.ts";
 
 export interface Loaded<Value> {
   readonly value: Signal<Value | undefined>;
-  readonly failure: Signal<string | undefined>;
+  readonly failure: ReadonlySignal<string | undefined>;
 }
 
-/** Loads a value on mount, and again when `key` changes. The previous value stays until the next one arrives. */
-export function useLoaded<Value>(key: string, load: () => Promise<Value>): Loaded<Value> {
+const unavailable = "Not available until the connection is restored.";
+
+/**
+ * Loads a value on mount, and again when `key` changes or an outage ends. The previous value stays until the next one
+ * arrives.
+ */
+export function useLoaded<Value>(key: string, load: (signal: AbortSignal) => Promise<Value>): Loaded<Value> {
   const value = useSignal<Value | undefined>(undefined);
   const failure = useSignal<string | undefined>(undefined);
   useEffect(() => {
-    let isCurrent = true;
-    load().then(
+    // A request can hang during an outage, and browsers allow only a few concurrent connections per site.
+    const current = new AbortController();
+    load(current.signal).then(
       (loaded) => {
-        if (!isCurrent) return;
+        if (current.signal.aborted) return;
         value.value = loaded;
         failure.value = undefined;
       },
       (error: unknown) => {
-        if (!isCurrent) return;
-        value.value = undefined;
+        if (current.signal.aborted) return;
+        if (!isStale.value) value.value = undefined;
         failure.value = (error as Error).message;
       },
     );
-    return () => {
-      isCurrent = false;
-    };
-  }, [key]);
-  return { value, failure };
+    return () => current.abort();
+  }, [key, isStale.value]);
+  return {
+    value,
+    failure: useComputed(() => (isStale.value && value.value === undefined ? unavailable : failure.value)),
+  };
 }

@@ -1,9 +1,12 @@
-import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { computed, type ReadonlySignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { HoldRecord } from "../view.ts";
 import { now } from "./clock.ts";
+import { isStale } from "./feed.ts";
 import { duration, inOrder, timeOf } from "./format.ts";
-import { Fold, PathLink, Time } from "./parts.tsx";
+import { HolderColours } from "./holder-colours.ts";
+import { Fold, Name, PathLink, Switch, Time } from "./parts.tsx";
+import { parameter } from "./route.ts";
 import { tenures } from "./state.ts";
 
 const spans = [
@@ -13,9 +16,15 @@ const spans = [
   ["3 h", 10_800_000],
 ] as const;
 
+const minutes = parameter("minutes");
+const withUnchanged = parameter("unchanged");
+
 /** The time range that the user has selected. */
-const wantedMs: Signal<number> = signal(spans[1][1]);
-const withUnchanged: Signal<boolean> = signal(false);
+const wantedMs: ReadonlySignal<number> = computed(
+  () => (spans.find(([, ms]) => ms === 60_000 * Number(minutes.text.value)) ?? spans[1])[1],
+);
+
+const colours = new HolderColours();
 
 interface Lane {
   readonly path: string;
@@ -25,6 +34,7 @@ interface Lane {
 }
 
 const lanes: ReadonlySignal<readonly Lane[]> = computed(() => {
+  colours.update(tenures.value.values(), now.peek());
   const byKey = new Map<string, Lane & { readonly tenures: HoldRecord[] }>();
   const all = [...tenures.value.values()].sort((a, b) => a.fromMs - b.fromMs);
   for (const hold of all) {
@@ -51,7 +61,7 @@ export function OverTime(): JSX.Element {
   const fromMs = now.value - spanMs.value;
   const hasChanged = ({ tenures: all }: Lane): boolean =>
     all.some((one) => (one.toMs ?? 0) > fromMs || (one.fromMs > fromMs && all.length > 1));
-  const shown = withUnchanged.value ? lanes.value : lanes.value.filter(hasChanged);
+  const shown = withUnchanged.text.value !== "" ? lanes.value : lanes.value.filter(hasChanged);
   return (
     <>
       <h1>Ownership history</h1>
@@ -60,34 +70,51 @@ export function OverTime(): JSX.Element {
           <legend>Last</legend>
           {spans.map(([name, ms]) => (
             <label key={name}>
-              <input type="radio" name="span" checked={wantedMs.value === ms} onChange={() => (wantedMs.value = ms)} />
+              <input
+                type="radio"
+                name="span"
+                checked={wantedMs.value === ms}
+                onChange={() => minutes.set(`${ms / 60_000}`)}
+              />
               {name}
             </label>
           ))}
         </fieldset>
-        <label>
-          <input
-            type="checkbox"
-            checked={withUnchanged.value}
-            onChange={({ currentTarget }) => (withUnchanged.value = currentTarget.checked)}
-          />
-          Include unchanged
-        </label>
+        <Switch of={withUnchanged} label="Include unchanged" />
       </div>
       {shown.length === 0 ? (
         <p class="muted">No ownership changes in this period.</p>
       ) : (
         <div class="lanes">
+          <Legend of={shown} fromMs={fromMs} />
           <p class="scale" aria-hidden="true">
             <Time at={fromMs} />
             <Time at={fromMs + spanMs.value / 2} />
-            <span>now</span>
+            {isStale.value ? <Time at={now.value} /> : <span>now</span>}
           </p>
           <Fold all={shown} first={50} row={(lane) => <LaneRow key={`${lane.path} ${lane.shard}`} lane={lane} />} />
         </div>
       )}
       <RecentChanges />
     </>
+  );
+}
+
+/** The colour of each holder in the time range. */
+function Legend({ of, fromMs }: { readonly of: readonly Lane[]; readonly fromMs: number }): JSX.Element {
+  const holds = of.flatMap((lane) => lane.tenures).filter(({ toMs = fromMs }) => toMs >= fromMs);
+  const ids = [...new Set(holds.map(({ party }) => party.id))].sort(inOrder);
+  const row = (id: string): JSX.Element => (
+    <li key={id}>
+      <span class={`swatch ${colours.classOf(id)}`} />
+      <Name of={id} />
+    </li>
+  );
+  return (
+    <section aria-label="Legend">
+      <Fold all={ids} first={20} as="holders" row={row} />
+      {holds.some(({ end }) => end === "lost") && <p class="muted lost-key">A red end marks a lost session.</p>}
+    </section>
   );
 }
 
@@ -105,11 +132,15 @@ function LaneRow({ lane }: { readonly lane: Lane }): JSX.Element {
             {barsOf(track).map(({ hold, left, width }) => (
               <span
                 key={hold.id}
-                class={`bar ${hold.end ?? "lasts"}`}
+                class={`bar ${hold.end ?? "lasts"} ${colours.classOf(hold.party.id)}`}
                 style={{ left: `${left}%`, width: `${width}%` }}
                 title={describe(hold)}
               >
-                {width >= minLabeledWidth && hold.party.id}
+                {width >= minLabeledWidth && (
+                  <span class="label">
+                    <bdi>{hold.party.id}</bdi>
+                  </span>
+                )}
               </span>
             ))}
           </div>
@@ -156,8 +187,8 @@ function barsOf(track: readonly HoldRecord[]): readonly Bar[] {
 }
 
 function describe({ party, fromMs, toMs, end }: HoldRecord): string {
-  const until =
-    toMs === undefined ? "until now" : `until ${timeOf(toMs, now.value)}, ${end === "lost" ? "lost" : "released"}`;
+  const how = end === "lost" || end === "released" ? `, ${end}` : "";
+  const until = toMs === undefined ? "until now" : `until ${timeOf(toMs, now.value)}${how}`;
   return `${party.id}: ${duration((toMs ?? now.value) - fromMs)}, from ${timeOf(fromMs, now.value)} ${until}`;
 }
 
@@ -177,7 +208,8 @@ function RecentChanges(): JSX.Element | null {
             <Time at={toMs} />
             <PathLink path={path} />
             <span>
-              {party.id}{" "}
+              <span class={`swatch ${colours.classOf(party.id)}`} />
+              <Name of={party.id} />{" "}
               {end === "lost" ? (
                 <span class="trouble">lost its session</span>
               ) : end === "released" ? (

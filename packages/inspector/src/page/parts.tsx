@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import type { Participant } from "../view.ts";
-import { now } from "./clock.ts";
+import { now, wallClock } from "./clock.ts";
 import { duration, splitName, timeOf } from "./format.ts";
-import { linkTo } from "./route.ts";
+import { linkTo, type Parameter, search } from "./route.ts";
 
 /** The time elapsed since `since`. */
 export function Age({ since }: { readonly since: number }): JSX.Element {
@@ -15,7 +15,7 @@ export function Time({ at }: { readonly at: number }): JSX.Element {
   const utc = new Date(at).toISOString();
   return (
     <time dateTime={utc} title={utc}>
-      {timeOf(at, now.value)}
+      {timeOf(at, wallClock.value)}
     </time>
   );
 }
@@ -62,6 +62,33 @@ export function ParticipantChip({ party, as, children }: ParticipantProps): JSX.
   );
 }
 
+/** The search field of the current view. */
+export function SearchField({ label }: { readonly label: string }): JSX.Element {
+  return (
+    <input
+      type="search"
+      aria-label={label}
+      placeholder={label}
+      value={search.text.value}
+      onInput={({ currentTarget }) => search.set(currentTarget.value)}
+    />
+  );
+}
+
+/** A checkbox whose state is kept in the URL. */
+export function Switch({ of, label }: { readonly of: Parameter; readonly label: string }): JSX.Element {
+  return (
+    <label>
+      <input
+        type="checkbox"
+        checked={of.text.value !== ""}
+        onChange={({ currentTarget }) => of.set(currentTarget.checked ? "1" : "")}
+      />
+      {label}
+    </label>
+  );
+}
+
 const firstShown = 25;
 const moreShown = 200;
 
@@ -70,7 +97,7 @@ interface FoldProps<One> {
   readonly row: (one: One) => JSX.Element;
   readonly first?: number;
   /** The CSS class of the list. */
-  readonly as?: "rows" | "instances" | "failures";
+  readonly as?: "rows" | "instances" | "holders" | "failures";
   /** The number of further elements that are missing from `all`. */
   readonly unlisted?: number;
 }

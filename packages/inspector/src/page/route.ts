@@ -1,4 +1,4 @@
-import { type Signal, signal } from "@preact/signals";
+import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 
 export const views = {
   now: "Now",
@@ -15,13 +15,13 @@ export interface Route {
   readonly path?: string;
 }
 
-/** Routes are URL fragments, such as `#tree/locks/a`, so that the page can be mounted at any path. */
+/** Routes are URL fragments, such as `#tree/locks/a?q=text`, so that the page can be mounted at any path. */
 export function linkTo(view: View, path = ""): string {
   return `#${view}${path.split("/").map(encodeURIComponent).join("/")}`;
 }
 
 function current(): Route {
-  const [, name = "", path = ""] = /^#(\w*)(.*)$/.exec(location.hash) ?? [];
+  const [, name = "", path = ""] = /^#(\w*)([^?]*)/.exec(location.hash) ?? [];
   const view = Object.hasOwn(views, name) ? (name as View) : "now";
   try {
     return { view, ...(path !== "" && { path: path.split("/").map(decodeURIComponent).join("/") }) };
@@ -32,7 +32,41 @@ function current(): Route {
 
 export const route: Signal<Route> = signal(current());
 
+function currentQuery(): URLSearchParams {
+  return new URLSearchParams(/\?.*/.exec(location.hash)?.[0]);
+}
+
+const query = signal(currentQuery());
+
+/** A setting of the current view that is kept in the URL. It is an empty string if the URL omits it. */
+export interface Parameter {
+  readonly text: ReadonlySignal<string>;
+  set(text: string): void;
+}
+
+export function parameter(name: string): Parameter {
+  return {
+    text: computed(() => query.value.get(name) ?? ""),
+    set(text) {
+      const next = new URLSearchParams(query.value);
+      // Typing a search makes one history entry, not one per key.
+      const isEdit = next.has(name) && text !== "";
+      if (text === "") next.delete(name);
+      else next.set(name, text);
+      query.value = next;
+      const link = `${linkTo(route.value.view, route.value.path)}?${next}`.replace(/\?$/, "");
+      history[isEdit ? "replaceState" : "pushState"](null, "", link);
+    },
+  };
+}
+
+/** The search text of the current view. */
+export const search: Parameter = parameter("q");
+
 addEventListener("hashchange", () => {
-  route.value = current();
+  batch(() => {
+    route.value = current();
+    query.value = currentQuery();
+  });
   scrollTo(0, 0);
 });

@@ -7,7 +7,7 @@ interface Failed {
 export const server = {
   tree: (path: string, after?: string): Promise<TreePage> =>
     fetchJson(addressOf("tree", { path, ...(after !== undefined && { after }) })),
-  znode: (path: string): Promise<ZnodeView> => fetchJson(addressOf("znode", { path })),
+  znode: (path: string, signal: AbortSignal): Promise<ZnodeView> => fetchJson(addressOf("znode", { path }), { signal }),
   search: (text: string): Promise<SearchResult> => fetchJson(addressOf("search", { text })),
   versions: (path: string): Promise<readonly ConfigVersion[]> => fetchJson(addressOf("versions", { path })),
   change: (change: Change): Promise<unknown> =>

@@ -1,16 +1,14 @@
-import { computed, type Signal, signal, useSignal } from "@preact/signals";
+import { computed, useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { TreePage, ZnodeView } from "../view.ts";
 import { now } from "./clock.ts";
 import { counted, formatBytes } from "./format.ts";
 import { prettyPrint } from "./json-text.ts";
 import { useLoaded } from "./loaded.ts";
-import { PathLink, Time } from "./parts.tsx";
-import { linkTo, route } from "./route.ts";
+import { PathLink, SearchField, Time } from "./parts.tsx";
+import { linkTo, route, search } from "./route.ts";
 import { server } from "./server.ts";
 import { root } from "./state.ts";
-
-const searchText: Signal<string> = signal("");
 
 /** Ticks every three seconds to reload the visible data. */
 const beat = computed(() => Math.floor(now.value / 3_000));
@@ -24,21 +22,15 @@ export function Tree(): JSX.Element {
         <Crumbs path={path} />
       </h1>
       <div class="tools">
-        <input
-          type="search"
-          aria-label="Search znodes by name"
-          placeholder="Search znodes by name"
-          value={searchText.value}
-          onInput={({ currentTarget }) => (searchText.value = currentTarget.value)}
-        />
+        <SearchField label="Search znodes by name" />
       </div>
-      {searchText.value.trim() === "" ? (
+      {search.text.value.trim() === "" ? (
         <div class="halves">
           <Children key={path} path={path} />
-          <Znode path={path} />
+          <Znode key={`data ${path}`} path={path} />
         </div>
       ) : (
-        <Found text={searchText.value.trim()} />
+        <Found text={search.text.value.trim()} />
       )}
     </>
   );
@@ -111,7 +103,7 @@ function Children({ path }: { readonly path: string }): JSX.Element {
 }
 
 function Znode({ path }: { readonly path: string }): JSX.Element {
-  const { value, failure } = useLoaded(`${path} ${beat.value}`, () => server.znode(path));
+  const { value, failure } = useLoaded(`${path} ${beat.value}`, (signal) => server.znode(path, signal));
   const znode = value.value;
   return (
     <section class="znode" aria-labelledby="znode-title">
@@ -192,7 +184,7 @@ function Found({ text }: { readonly text: string }): JSX.Element {
       <h2 id="found-title">Results</h2>
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
       {result?.paths.length === 0 && <p class="muted">No znode has “{text}” in its name.</p>}
-      <ul class="rows children" onClick={({ target }) => (target as Element).closest("a") && (searchText.value = "")}>
+      <ul class="rows children">
         {result?.paths.map((path) => (
           <li key={path}>
             <PathLink path={path} />

@@ -1,8 +1,9 @@
-import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { computed, type ReadonlySignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Item, ItemKind } from "../../view.ts";
 import { counted } from "../format.ts";
-import { Fold, PathLink } from "../parts.tsx";
+import { Fold, PathLink, SearchField, Switch } from "../parts.tsx";
+import { parameter, search } from "../route.ts";
 import { type ItemOf, type ItemState, inspector, kinds, listOf } from "../state.ts";
 import { problemOf, problemsByKind } from "./problems.ts";
 import { QueueRow } from "./queue-row.tsx";
@@ -12,17 +13,16 @@ import { Sessions } from "./sessions.tsx";
 import { ShardsRow } from "./shards-row.tsx";
 import { Tiles } from "./tiles.tsx";
 
-const filterText: Signal<string> = signal("");
-const onlyProblems: Signal<boolean> = signal(false);
+const onlyProblems = parameter("problems");
 
 /** The rows of one kind that match the user's filter. */
 function matching<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly ItemState<ItemOf<Kind>>[]> {
   return computed(() => {
-    const text = filterText.value.trim().toLowerCase();
+    const text = search.text.value.trim().toLowerCase();
     return listOf(kind).value.filter(
       ({ item }) =>
         (text === "" || textOf(item.value).includes(text)) &&
-        (!onlyProblems.value || problemOf(item.value) !== undefined),
+        (onlyProblems.text.value === "" || problemOf(item.value) !== undefined),
     );
   });
 }
@@ -103,21 +103,8 @@ export function Now(): JSX.Element {
       <h1>{problemCount.value === 0 ? "No problems" : counted(problemCount.value, "problem")}</h1>
       <Tiles />
       <div class="tools">
-        <input
-          type="search"
-          aria-label="Filter by path, process or host"
-          placeholder="Filter by path, process or host"
-          value={filterText.value}
-          onInput={({ currentTarget }) => (filterText.value = currentTarget.value)}
-        />
-        <label>
-          <input
-            type="checkbox"
-            checked={onlyProblems.value}
-            onChange={({ currentTarget }) => (onlyProblems.value = currentTarget.checked)}
-          />
-          Problems only
-        </label>
+        <SearchField label="Filter by path, process or host" />
+        <Switch of={onlyProblems} label="Problems only" />
         {inspector.value?.complete === false && <span class="muted">still loading the tree</span>}
       </div>
       {sections.map(({ View }, index) => (
@@ -131,7 +118,7 @@ export function Now(): JSX.Element {
 
 /** Explains why the page is empty, so that it does not look as if it were still loading. */
 function Nothing(): JSX.Element | null {
-  const isFiltered = filterText.value !== "" || onlyProblems.value;
+  const isFiltered = search.text.value !== "" || onlyProblems.text.value !== "";
   const [, ...recipes] = sections;
   if ((isFiltered ? sections : recipes).some(({ rows }) => rows.value.length > 0)) return null;
   const text = isFiltered

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Item, Participant } from "../../view.ts";
 import { inOrder } from "../format.ts";
-import { Fold } from "../parts.tsx";
+import { Fold, Name } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { inspector, kinds, presentOf } from "../state.ts";
 
@@ -47,7 +47,9 @@ function SessionRow({ roles }: { readonly roles: readonly SessionRole[] }): JSX.
   return (
     <li>
       <h3>
-        {[...names].slice(0, 3).join(", ")}
+        {[...names].slice(0, 3).map((name) => (
+          <Name key={name} of={name} />
+        ))}
         <span class="muted">{[host, roles[0]?.party.session].filter((part) => part !== undefined).join(", ")}</span>
       </h3>
       <div class="picture">
