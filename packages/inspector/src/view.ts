@@ -12,6 +12,11 @@ export type Item =
   | LeaderItem
   | ServiceItem
   | GroupItem
+  | BarrierItem
+  | DoubleBarrierItem
+  | LatchItem
+  | CounterItem
+  | WorkerIdsItem
   | QueueItem
   | ScheduleItem
   | ShardsItem
@@ -40,10 +45,19 @@ export interface LockItem {
   readonly kind: "lock";
   readonly path: string;
   readonly type: "mutex" | "read-write" | "semaphore";
-  readonly holders: readonly Participant[];
+  readonly holders: readonly LockParticipant[];
   /** In queue order. */
-  readonly waiting: readonly Participant[];
+  readonly waiting: readonly LockParticipant[];
   readonly more?: number;
+  /** The number of a semaphore's permits in use, including those omitted from `holders`. */
+  readonly permits?: number;
+  /** A semaphore's limit. Missing if its contenders do not state it, or state different ones. */
+  readonly limit?: number;
+}
+
+export interface LockParticipant extends Participant {
+  /** Only in a read-write lock. */
+  readonly mode?: "read" | "write";
 }
 
 export interface LeaderItem {
@@ -68,12 +82,72 @@ export interface Instance extends Participant {
   readonly address: string;
   /** False while the instance is drained: it is running, but gets no new requests. */
   readonly enabled: boolean;
+  /** Its payload as text, truncated after 500 characters. */
+  readonly metadata?: string;
 }
 
 export interface GroupItem {
   readonly kind: "group";
   readonly path: string;
   readonly members: readonly Participant[];
+  readonly more?: number;
+}
+
+/** A barrier that is set. A removed barrier has no znode. */
+export interface BarrierItem {
+  readonly kind: "barrier";
+  readonly path: string;
+  readonly sinceMs: number;
+}
+
+export interface DoubleBarrierItem {
+  readonly kind: "double-barrier";
+  readonly path: string;
+  /** The number of members that opens a round, if a member or the round states it. */
+  readonly size?: number;
+  /** The members of the round in progress that have not called `leave()`. */
+  readonly inside: readonly Participant[];
+  /** The members that wait for a round to open. */
+  readonly waiting: readonly Participant[];
+  readonly more?: number;
+  /** The length of `inside` and of `waiting` before truncation, and the number of members that have called `leave()`. */
+  readonly counts: { readonly inside: number; readonly waiting: number; readonly left: number };
+  /** The ids of the members that the current round has lost, or between rounds the last round. */
+  readonly lost: readonly string[];
+}
+
+export interface LatchItem {
+  readonly kind: "latch";
+  readonly path: string;
+  /** The initial count. */
+  readonly count: number;
+  /** The latch is open at 0. */
+  readonly remaining: number;
+  /** The ids of the count-downs. */
+  readonly countedDown: readonly string[];
+  readonly more?: number;
+  /** Set if only the path suggests a latch. Before its first count-down, a latch is just a number. */
+  readonly inferred?: true;
+}
+
+export interface CounterItem {
+  readonly kind: "counter";
+  readonly path: string;
+  /** In decimal. */
+  readonly value: string;
+  readonly layout: "int64" | "int32" | "text";
+  readonly changedMs: number;
+}
+
+export interface WorkerIdsItem {
+  readonly kind: "worker-ids";
+  readonly path: string;
+  /** The number of ids in use, including those omitted from `holders`. */
+  readonly leased: number;
+  /** Sorted by worker id. */
+  readonly holders: readonly (Participant & { readonly workerId: number })[];
+  /** In queue order. */
+  readonly waiting: readonly Participant[];
   readonly more?: number;
 }
 

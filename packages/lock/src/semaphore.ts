@@ -19,7 +19,7 @@ import {
 } from "@quorate/core/recipe";
 import { contenderData, type LockContender, readContenders } from "./contender.ts";
 import { Lock, type LockOptions, lockOptions, wasEvicted } from "./lock.ts";
-import { checkCount, checkLimit, type SharedLimit, writeLimit } from "./semaphore/limit.ts";
+import { checkCount, checkLimit, type SharedLimit, withLimit, writeLimit } from "./semaphore/limit.ts";
 import { hasCapacity, type PermitCount, Permits, permitMarker } from "./semaphore/permits.ts";
 
 export interface SemaphoreOptions extends LockOptions {
@@ -66,7 +66,7 @@ export class Semaphore extends Lock<SemaphoreAcquireOptions> {
     const { limit, id } = options;
     checkLimit(limit, path);
     this.#limit = limit;
-    this.#data = contenderData(id);
+    this.#data = withLimit(contenderData(id), limit, path);
     this.#queue = { directory: joinPath(path, "locks"), marker: "lock-" };
     this.#permitQueue = { directory: joinPath(path, "leases"), marker: permitMarker };
     this.#permits = new Permits(client, { directory: this.#permitQueue.directory, limit, data: this.#data });

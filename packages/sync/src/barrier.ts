@@ -13,6 +13,9 @@ import { type CallOptions, retryAcrossSessions, retryOnConnectionLoss, withDeadl
 import { awaitSessionExpiry } from "./session-expiry.ts";
 import { SharedWait } from "./shared-wait.ts";
 
+/** Lets the inspector tell a barrier from an empty znode. Waiters ignore the data. */
+const marker = '{"recipe":"barrier"}';
+
 /**
  * Blocks all waiting clients between `set()` and `remove()`. It uses the layout of Curator's `DistributedBarrier` and kazoo's `Barrier`:
  * a persistent znode exists while the barrier is set. The barrier stays set until it is removed, even if the process that set it exits.
@@ -45,7 +48,7 @@ export class Barrier {
   async set(options: CallOptions = {}): Promise<void> {
     await this.#write("set", options, async (session, inner) => {
       try {
-        await session.create(this.path, undefined, { ...inner, parents: "container" });
+        await session.create(this.path, marker, { ...inner, parents: "container" });
       } catch (error) {
         if (!(error instanceof NodeExistsError)) throw error;
       }

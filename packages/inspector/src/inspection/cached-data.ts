@@ -1,7 +1,9 @@
 import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
 import { nodeName } from "@quorate/core/internal";
+import { barrierMarker } from "./layouts/barrier.ts";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
+import { shortenedEntry } from "./layouts/service.ts";
 
 /** A schedule with a history of up to 1,000 runs and their errors. */
 const maxScheduleBytes = 512 * 1024;
@@ -14,7 +16,8 @@ const maxProclamationBytes = 1024;
 
 /**
  * The part of a znode's data that the layouts need: up to 512 KB of a schedule, 16 KB of a service entry, 4 KB of other
- * ephemeral znodes and 1 KB of a proclamation. For all other znodes only names and stats are cached, so that a tree
+ * ephemeral znodes, 1 KB of a proclamation, and the state of counters, latches and barriers.
+ * For all other znodes only names and stats are cached, so that a tree
  * with gigabytes of data fits in memory.
  */
 export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null {
@@ -24,10 +27,21 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;
+  if (stat.ephemeralOwner === 0n && isSyncData(path, data)) return new Uint8Array(data);
   const text = unpacked(data);
-  if (text === undefined || text.length > maxEntryBytes) return null;
+  if (text === undefined) return null;
+  if (text.length > maxEntryBytes)
+    return has(text, "registrationTimeUTC") ? shortenedEntry({ path, data, stat }) : null;
   const isName = stat.ephemeralOwner !== 0n && text.length <= maxIdBytes;
   return isName || has(text, "registrationTimeUTC") ? text : null;
+}
+
+/** A number, a barrier's marker, a count-down's token, or the rounds of a double barrier. */
+function isSyncData(path: string, data: Uint8Array): boolean {
+  if (data.length === 4 || data.length === 8) return true;
+  const start = Buffer.from(data.subarray(0, 40)).toString("latin1");
+  if (start.startsWith('{"round":"')) return nodeName(path) === "ready";
+  return start === barrierMarker || /^-?\d{1,19}$|^[\da-f-]{36}$|^\{"endings":\[\{"round":/.test(start);
 }
 
 /** A proclamation starts with the term's fencing token: 16 hex digits and a line feed. */

@@ -22,7 +22,22 @@ interface MutableItemState extends ItemState {
 const lingerMs = 8_000;
 
 const entries = new Map<string, MutableItemState>();
-export const kinds = ["server", "lock", "leader", "service", "group", "queue", "schedule", "shards", "config"] as const;
+export const kinds = [
+  "server",
+  "lock",
+  "leader",
+  "service",
+  "group",
+  "barrier",
+  "double-barrier",
+  "latch",
+  "counter",
+  "worker-ids",
+  "queue",
+  "schedule",
+  "shards",
+  "config",
+] as const;
 
 /** A value for each kind. */
 export function byKind<Value>(valueOf: (kind: ItemKind) => Value): Readonly<Record<ItemKind, Value>> {

@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import { type Client, NodeExistsError, NoNodeError, QuorateError, type Session } from "@quorate/core";
 import { checkInteger, validatePath } from "@quorate/core/internal";
 import { type CallOptions, retryOnConnectionLoss, withDeadline } from "@quorate/core/recipe";
@@ -35,6 +36,18 @@ export function checkLimit(limit: number | SharedLimit, path: string): void {
  */
 export function checkCount(count: number, name: string, path: string, min = 0): void {
   checkInteger(name, count, { min, max: maxLimit }, { op: "lock", path });
+}
+
+/**
+ * Adds the limit to a contender's data, for the inspector. Contenders ignore it. The path of a shared limit is relative
+ * to the semaphore, so that it is valid under any chroot.
+ */
+export function withLimit(data: string, limit: number | SharedLimit, semaphorePath: string): string {
+  const stated =
+    typeof limit === "number"
+      ? limit
+      : { path: posix.relative(semaphorePath, limit.path), initial: limit.initial ?? 0 };
+  return JSON.stringify({ ...(JSON.parse(data) as object), limit: stated });
 }
 
 /**

@@ -271,7 +271,7 @@ async function rosterOf(
 
 /** @returns the czxid of the member's znode */
 async function createMemberNode(barrier: BarrierContext, session: Session, path: string): Promise<bigint> {
-  const data: MemberData = { id: barrier.id, host: hostname() };
+  const data: MemberData = { id: barrier.id, host: hostname(), barrierSize: barrier.size };
   const options = { mode: "ephemeral", parents: "container" } as const;
   for (;;) {
     try {

@@ -121,6 +121,8 @@ export function encodeEndings(newest: RoundEnding, older: readonly RoundEnding[]
 export interface MemberData {
   readonly id: string;
   readonly host: string;
+  /** For the inspector, which could not otherwise tell waiting members from a group. Members ignore it. */
+  readonly barrierSize: number;
 }
 
 /** @returns the member's id; undefined for a Curator or kazoo member */

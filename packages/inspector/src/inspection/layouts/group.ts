@@ -1,6 +1,7 @@
 import type { CachedNode } from "@quorate/core";
-import { joinPath, parentPath } from "@quorate/core/internal";
+import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import type { GroupItem, Participant } from "../../view.ts";
+import { isDoubleBarrier, isMemberName, readyName } from "./double-barrier.ts";
 import type { Layout } from "./layout.ts";
 import { memoize } from "./memoize.ts";
 import { listParticipants, omittedCount, participantOf, textIn } from "./participant.ts";
@@ -17,11 +18,15 @@ export function groupLayout(isOthers: (znode: CachedNode) => boolean): Layout<Gr
   return {
     kind: "group",
 
-    itemPathsOf: (znode) => (isMember(znode) ? [parentPath(znode.path)] : []),
+    itemPathsOf: (znode) =>
+      // `ready` can show that the members belong to a double barrier.
+      isMember(znode) || nodeName(znode.path) === readyName ? [parentPath(znode.path)] : [],
 
     itemAt(path, tree) {
+      const isBarrier = isDoubleBarrier(path, tree);
       const members = tree
         .children(path)
+        .filter((name) => !(isBarrier && isMemberName(name)))
         .flatMap((name) => tree.get(joinPath(path, name)) ?? [])
         .filter(isMember)
         .sort((a, b) => (a.stat.czxid < b.stat.czxid ? -1 : 1));

@@ -33,6 +33,10 @@ export function isContender(name: string): boolean {
   return sortContenders([name], permit, writer, ...readers, ...mutexes).length > 0;
 }
 
+export function isReader(name: string): boolean {
+  return sortContenders([name], ...readers).length > 0;
+}
+
 /**
  * The locks at exactly this path. There is more than one only if programs disagree about the kind of lock, and such
  * locks do not exclude each other.
@@ -73,9 +77,9 @@ function isSemaphoreQueue(path: string, childrenOf: ChildrenOf): boolean {
  */
 function countOfHolders(contenders: readonly Contender[]): number {
   const [first] = contenders;
-  const isReader = ({ marker }: Contender): boolean => readers.includes(marker);
+  const reads = ({ marker }: Contender): boolean => readers.includes(marker);
   const isBehind = (contender: Contender): boolean =>
-    first !== undefined && isReader(first) ? !isReader(contender) : contender.sequence !== first?.sequence;
+    first !== undefined && reads(first) ? !reads(contender) : contender.sequence !== first?.sequence;
   const count = contenders.findIndex(isBehind);
   return count === -1 ? contenders.length : count;
 }

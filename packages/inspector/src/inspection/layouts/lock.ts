@@ -1,9 +1,10 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { contenderOf, revokeMessage } from "@quorate/lock";
-import type { LockItem, Participant } from "../../view.ts";
+import type { LockItem, LockParticipant, Participant } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
-import { isContender, locksAt } from "./lock-state.ts";
+import { isContender, isReader, locksAt } from "./lock-state.ts";
 import { identityOf, listParticipants, omittedCount, participantOf } from "./participant.ts";
+import { semaphoreLimit } from "./semaphore-limit.ts";
 
 /** Locks of `@quorate/lock`, Apache Curator and kazoo. */
 export const lockLayout: Layout<LockItem> = {
@@ -22,8 +23,13 @@ export const lockLayout: Layout<LockItem> = {
     const [lock] = locksAt(path, (at) => tree.children(at));
     if (lock === undefined) return undefined;
     const known = new Map([...(before?.holders ?? []), ...(before?.waiting ?? [])].map((party) => [party.path, party]));
-    const read = (at: string): Participant | undefined => participantAt(at, tree, known.get(at));
     const { kind: type, holders, waiting } = lock;
+    const read = (at: string): LockParticipant | undefined => {
+      const party = participantAt(at, tree, known.get(at));
+      if (party === undefined || type !== "read-write") return party;
+      return { ...party, mode: isReader(nodeName(at)) ? "read" : "write" };
+    };
+    const { limit, untilMs } = type === "semaphore" ? semaphoreLimit(lock, tree) : {};
     return {
       item: {
         kind: "lock",
@@ -32,7 +38,10 @@ export const lockLayout: Layout<LockItem> = {
         holders: listParticipants(holders, read),
         waiting: listParticipants(waiting, read),
         ...omittedCount(holders, waiting),
+        ...(type === "semaphore" && { permits: holders.length }),
+        ...(limit !== undefined && { limit }),
       },
+      untilMs,
     };
   },
 };

@@ -4,7 +4,7 @@ import { decodeInstance, type ServiceInstance } from "@quorate/registry";
 import type { Instance, ServiceItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 import { memoize } from "./memoize.ts";
-import { listParticipants, omittedCount, participantOf } from "./participant.ts";
+import { listParticipants, omittedCount, participantOf, truncate } from "./participant.ts";
 
 /** Services of `@quorate/registry`, Apache Curator's ServiceDiscovery and Spring Cloud Zookeeper. */
 export const serviceLayout: Layout<ServiceItem> = {
@@ -27,7 +27,13 @@ export const serviceLayout: Layout<ServiceItem> = {
 function instanceOf(znode: CachedNode): Instance | undefined {
   const entry = entryOf(znode);
   if (entry === undefined) return undefined;
-  return { ...participantOf(znode, entry.id, entry.address), address: addressOf(entry), enabled: entry.enabled };
+  const { id, address, enabled, metadata } = entry;
+  return {
+    ...participantOf(znode, id, address),
+    address: addressOf(entry),
+    enabled,
+    ...(metadata !== undefined && { metadata }),
+  };
 }
 
 function addressOf({ address = "?", port, sslPort }: Entry): string {
@@ -36,17 +42,35 @@ function addressOf({ address = "?", port, sslPort }: Entry): string {
   return chosen === undefined ? host : `${host}:${chosen}`;
 }
 
-/** An instance without its payload, which can take many times the memory of its znode. */
-type Entry = Pick<ServiceInstance, "id" | "address" | "port" | "sslPort" | "enabled">;
+/** An instance with only the beginning of its payload, which can take many times the memory of its znode. */
+type Entry = Pick<ServiceInstance, "id" | "address" | "port" | "sslPort" | "enabled"> & {
+  readonly metadata: string | undefined;
+};
 
 function entryOf(znode: CachedNode): Entry | undefined {
   return znode.data === null ? undefined : decoded(znode);
 }
 
+function metadataOf(payload: unknown): string | undefined {
+  if (payload === undefined) return undefined;
+  if (typeof payload === "string") return truncate(payload);
+  return truncate(JSON.stringify(payload, (_, value: unknown) => (typeof value === "bigint" ? String(value) : value)));
+}
+
+/** Encodes an entry again with only the part that the page shows. Returns null if the data is not an entry. */
+export function shortenedEntry(znode: CachedNode): Uint8Array | null {
+  const entry = decoded(znode);
+  if (entry === undefined) return null;
+  const { id, address, metadata: payload, ...others } = entry;
+  return Buffer.from(
+    JSON.stringify({ ...others, name: "", id: truncate(id), address: address && truncate(address), payload }),
+  );
+}
+
 const decoded = memoize(({ path, data }): Entry | undefined => {
   try {
-    const { id, address, port, sslPort, enabled } = decodeInstance(path, data);
-    return { id, address, port, sslPort, enabled };
+    const { id, address, port, sslPort, enabled, payload } = decodeInstance(path, data);
+    return { id, address, port, sslPort, enabled, metadata: metadataOf(payload) };
   } catch {
     return undefined;
   }

@@ -5,21 +5,25 @@ import { counted } from "../format.ts";
 import { Fold, PathLink, SearchField, Switch } from "../parts.tsx";
 import { parameter, search } from "../route.ts";
 import { type ItemOf, type ItemState, inspector, kinds, listOf } from "../state.ts";
+import { orderedLocks } from "./lock-order.ts";
 import { problemOf, problemsByKind } from "./problems.ts";
 import { QueueRow } from "./queue-row.tsx";
 import { ConfigRow, GroupRow, LeaderRow, LockRow, ServerRow, ServiceRow } from "./rows.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
 import { Sessions } from "./sessions.tsx";
 import { ShardsRow } from "./shards-row.tsx";
+import { BarrierRow, CounterRow, DoubleBarrierRow, LatchRow, WorkerIdsRow } from "./sync-rows.tsx";
 import { Tiles } from "./tiles.tsx";
 
 const onlyProblems = parameter("problems");
 
+type List<Kind extends ItemKind> = ReadonlySignal<readonly ItemState<ItemOf<Kind>>[]>;
+
 /** The rows of one kind that match the user's filter. */
-function matching<Kind extends ItemKind>(kind: Kind): ReadonlySignal<readonly ItemState<ItemOf<Kind>>[]> {
+function matching<Kind extends ItemKind>(list: List<Kind>): List<Kind> {
   return computed(() => {
     const text = search.text.value.trim().toLowerCase();
-    return listOf(kind).value.filter(
+    return list.value.filter(
       ({ item }) =>
         (text === "" || textOf(item.value).includes(text)) &&
         (onlyProblems.text.value === "" || problemOf(item.value) !== undefined),
@@ -40,8 +44,13 @@ interface Section {
   readonly View: () => JSX.Element | null;
 }
 
-function sectionOf<Kind extends ItemKind>(kind: Kind, title: string, Row: Row<Kind>): Section {
-  const rows = matching(kind);
+function sectionOf<Kind extends ItemKind>(
+  kind: Kind,
+  title: string,
+  Row: Row<Kind>,
+  list: List<Kind> = listOf(kind),
+): Section {
+  const rows = matching<Kind>(list);
   const View = (): JSX.Element | null => {
     const all = rows.value;
     if (all.length === 0) return null;
@@ -85,10 +94,15 @@ function noteOn(item: Item): string | undefined {
 
 const sections = [
   sectionOf("server", "Servers", ServerRow),
-  sectionOf("lock", "Locks", LockRow),
+  sectionOf("lock", "Locks", LockRow, orderedLocks),
   sectionOf("leader", "Leaders", LeaderRow),
   sectionOf("service", "Services", ServiceRow),
   sectionOf("group", "Groups", GroupRow),
+  sectionOf("barrier", "Barriers", BarrierRow),
+  sectionOf("double-barrier", "Double barriers", DoubleBarrierRow),
+  sectionOf("latch", "Count-down latches", LatchRow),
+  sectionOf("counter", "Counters", CounterRow),
+  sectionOf("worker-ids", "Worker ids", WorkerIdsRow),
   sectionOf("queue", "Queues", QueueRow),
   sectionOf("schedule", "Schedules", ScheduleRow),
   sectionOf("shards", "Shards", ShardsRow),

@@ -22,6 +22,11 @@ export function problemOf(item: Item): string | undefined {
     }
     case "lock":
     case "group":
+    case "barrier":
+    case "double-barrier":
+    case "latch":
+    case "counter":
+    case "worker-ids":
     case "config":
       return undefined;
   }

@@ -5,54 +5,71 @@ import type {
   Instance,
   LeaderItem,
   LockItem,
-  Participant,
+  LockParticipant,
   ServerItem,
   ServiceItem,
 } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
 import { counted, formatBytes } from "../format.ts";
-import { Age, Fold, ParticipantChip, Time } from "../parts.tsx";
+import { Age, Fold, Name, ParticipantChip, Time } from "../parts.tsx";
 import { linkTo } from "../route.ts";
 import { holdsSince } from "../state.ts";
 
 /** The maximum number of participants in a row. The tree view lists them all. */
-const maxInRow = 6;
+export const maxInRow = 6;
 const maxInstances = 12;
 
 /** A row of participants in queue order. */
-function Participants({
+export function Participants({
   of,
   more = 0,
   as,
 }: {
-  readonly of: readonly Participant[];
+  readonly of: readonly LockParticipant[];
   readonly more?: number;
   readonly as: "holds" | "waits";
 }): JSX.Element {
-  const rest = of.length - maxInRow + more;
+  const rest = Math.max(0, of.length - maxInRow) + more;
   return (
     <>
       {of.slice(0, maxInRow).map((party) => (
-        <ParticipantChip key={party.path} party={party} as={as} />
+        <ParticipantChip key={party.path} party={party} as={as}>
+          <Mode of={party} />
+        </ParticipantChip>
       ))}
       {rest > 0 && <span class="muted">and {rest} more</span>}
     </>
   );
 }
 
+function Mode({ of: { mode } }: { readonly of: LockParticipant }): JSX.Element | null {
+  return mode === undefined ? null : <span class={`mode ${mode}`}>{mode === "read" ? "reader" : "writer"}</span>;
+}
+
 export function LockRow({ item }: { readonly item: LockItem }): JSX.Element {
-  const { holders, waiting, more = 0 } = item;
+  const { holders, waiting, more = 0, limit, permits = holders.length } = item;
+  // Only a semaphore counts its omitted holders separately.
+  const omittedHolders = waiting.length === 0 ? more : permits - holders.length;
+  const otherHolders = holders.length + omittedHolders - maxInRow;
   return (
     <>
-      {holders.length === 0 && <span class="muted">free</span>}
+      {item.type === "semaphore" ? (
+        <span>
+          {limit === undefined
+            ? `${counted(permits, "permit")}, limit unknown`
+            : `${permits} of ${counted(limit, "permit")}`}
+        </span>
+      ) : (
+        holders.length === 0 && <span class="muted">free</span>
+      )}
       {holders.slice(0, maxInRow).map((holder) => (
         <Holder key={holder.path} party={holder} lock={item} />
       ))}
-      {holders.length > maxInRow && <span class="muted">and {holders.length - maxInRow} more</span>}
+      {otherHolders > 0 && <span class="muted">and {otherHolders} more</span>}
       {waiting.length > 0 && (
         <span class="line">
           <span class="muted">waiting</span>
-          <Participants of={waiting} more={more} as="waits" />
+          <Participants of={waiting} more={more - omittedHolders} as="waits" />
         </span>
       )}
     </>
@@ -81,10 +98,11 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
   );
 }
 
-function Holder({ party, lock }: { readonly party: Participant; readonly lock: LockItem }): JSX.Element {
+function Holder({ party, lock }: { readonly party: LockParticipant; readonly lock: LockItem }): JSX.Element {
   return (
     <span class="holder">
       <ParticipantChip party={party} as="holds">
+        <Mode of={party} />
         <Age since={holdsSince(party)} />
       </ParticipantChip>
       {party.asked === true && <span class="muted">release requested</span>}
@@ -115,7 +133,7 @@ export function ServiceRow({ item }: { readonly item: ServiceItem }): JSX.Elemen
 }
 
 function InstanceRow({ instance, service }: { readonly instance: Instance; readonly service: string }): JSX.Element {
-  const { path, address, enabled, id, sinceMs } = instance;
+  const { path, address, enabled, id, sinceMs, metadata } = instance;
   const about = enabled
     ? {
         title: `Drain ${address}?`,
@@ -130,11 +148,16 @@ function InstanceRow({ instance, service }: { readonly instance: Instance; reado
   return (
     <li>
       <ParticipantChip party={{ ...instance, id: address }} as={enabled ? "holds" : "off"}>
-        {enabled ? <Age since={sinceMs} /> : <span class="age">drained</span>}
+        <Age since={sinceMs} />
       </ParticipantChip>
+      <span>{enabled ? "enabled" : "drained"}</span>
+      <span class="muted">
+        id <Name of={id} />
+      </span>
       <ChangeButton {...about} change={{ do: "set-enabled", path, enabled: !enabled }}>
         {enabled ? "Drain…" : "Enable…"}
       </ChangeButton>
+      {metadata !== undefined && <code class="metadata">{metadata}</code>}
     </li>
   );
 }

@@ -77,9 +77,12 @@ function rolesOf(item: Item): readonly SessionRole[] {
 function participantsOf(item: Item): readonly [holding: readonly Participant[], waiting: readonly Participant[]] {
   switch (item.kind) {
     case "lock":
+    case "worker-ids":
       return [item.holders, item.waiting];
     case "leader":
       return [item.leader === undefined ? [] : [item.leader], item.standby];
+    case "double-barrier":
+      return [item.inside, item.waiting];
     case "service":
       return [item.instances, []];
     case "queue":
@@ -89,6 +92,9 @@ function participantsOf(item: Item): readonly [holding: readonly Participant[], 
     case "group":
     case "shards":
       return [item.members, []];
+    case "barrier":
+    case "latch":
+    case "counter":
     case "config":
     case "server":
       return [[], []];
