@@ -16,9 +16,8 @@ const maxProclamationBytes = 1024;
 
 /**
  * The part of a znode's data that the layouts need: up to 512 KB of a schedule, 16 KB of a service entry, 4 KB of other
- * ephemeral znodes, 1 KB of a proclamation, and the state of counters, latches and barriers.
- * For all other znodes only names and stats are cached, so that a tree
- * with gigabytes of data fits in memory.
+ * ephemeral znodes, 1 KB of a proclamation, a revoked holder's id, and the state of counters, latches and barriers. For
+ * all other znodes only names and stats are cached, so that a tree with gigabytes of data fits in memory.
  */
 export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null {
   const deadLetter = data === null ? undefined : cachedDeadLetterData(path, data);
@@ -27,6 +26,7 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;
+  if (has(data.subarray(0, 12), "__REVOKED__ ")) return data.length <= 2 * maxIdBytes ? data : null;
   if (stat.ephemeralOwner === 0n && isSyncData(path, data)) return new Uint8Array(data);
   const text = unpacked(data);
   if (text === undefined) return null;

@@ -1,5 +1,5 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
-import { contenderOf, revokeMessage } from "@quorate/lock";
+import { contenderOf } from "@quorate/lock";
 import type { LockItem, LockParticipant, Participant } from "../../view.ts";
 import type { Layout, ZnodeTree } from "./layout.ts";
 import { isContender, isReader, locksAt } from "./lock-state.ts";
@@ -49,11 +49,11 @@ export const lockLayout: Layout<LockItem> = {
 function participantAt(path: string, tree: ZnodeTree, before: Participant | undefined): Participant | undefined {
   const znode = tree.get(path);
   if (znode === undefined) return undefined;
-  const isRevoked = znode.data !== null && Buffer.from(znode.data).toString() === revokeMessage;
-  const { id, host } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode);
+  const lock = tree.get(parentPath(path));
+  const { id, host, revoked } = contenderOf(path, znode.unreadable === true ? "unreadable" : znode, lock);
   const party = participantOf(znode, id, host);
-  if (!isRevoked) return party;
-  // The revocation request has overwritten the holder's id.
+  if (revoked !== true) return party;
+  // Curator's revocation request overwrites the holder's id without a copy.
   const named = before !== undefined && identityOf(before) === identityOf(party) ? before : undefined;
-  return { ...participantOf(znode, named?.id, named?.host), asked: true };
+  return { ...participantOf(znode, id ?? named?.id, host ?? named?.host), asked: true };
 }

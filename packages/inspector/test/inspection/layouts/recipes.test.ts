@@ -1,6 +1,6 @@
 import { type Client, connect } from "@quorate/core";
 import { Group } from "@quorate/liveness";
-import { Semaphore } from "@quorate/lock";
+import { Mutex, Semaphore } from "@quorate/lock";
 import { AtomicCounter, CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -35,6 +35,15 @@ const ephemeral = { mode: "ephemeral", parents: true } as const;
 function shows(kind: ItemKind, path: string, expected: object): Promise<unknown> {
   return eventually(() => expect(reader.item(kind, path)).toMatchObject(expected));
 }
+
+test("a lock names a holder that was revoked before the inspector started", async () => {
+  const mutex = new Mutex(client, "/backup", { id: "anna" });
+  await mutex.acquire();
+  await mutex.revoke();
+  await using later = await Inspection.open(client);
+  await using updates = new Reader(later);
+  await eventually(() => expect(updates.item("lock", "/backup")?.holders).toMatchObject([{ id: "anna", asked: true }]));
+});
 
 test("a semaphore's shared limit follows its znode, also under a chroot", async () => {
   await using inside = await connect(`${server.connectString}/app`);
