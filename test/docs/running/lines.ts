@@ -123,6 +123,15 @@ export const lines: Readonly<Record<string, Line>> = {
     endless: reports(sets("/config/app", '{"limit": 77}'), "77"),
   },
   "quorate config history /config/app": { shows: /\{"limit": 10\}/ },
+  "quorate config diff /config/app || echo changed": {
+    before: async ({ client }) => {
+      const { ConfigWatcher } = await import("@quorate/config");
+      await using config = await ConfigWatcher.open(client, "/config/app", { history: 20 });
+      await config.set({ limit: 10 });
+      await config.set({ limit: 20 });
+    },
+    shows: /^\+\{"limit":20\}$/m,
+  },
   "quorate config rollback /config/app 3": {
     before: async ({ client }) => {
       // Only writes with the history option are recorded. The fourth write is version 3.

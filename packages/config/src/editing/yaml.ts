@@ -112,25 +112,29 @@ const reading = { logLevel: "error", merge: true, uniqueKeys: false } as const;
 
 /** @throws LimitError; a syntax error with its position */
 function yamlDocument(yaml: Yaml, text: string, keepSourceTokens = true): Document.Parsed {
-  const lineCounter = new yaml.LineCounter();
   // A lone CR ends a line in YAML, but the library treats it as text. A comment would then swallow the rest of the
   // document.
   const lines = text.includes("\r") ? withoutLoneCr(text) : text;
   const composer = new yaml.Composer({ ...reading, keepSourceTokens });
   const [document, second] = withoutStackTraces(() => {
-    const [one, two] = composer.compose(boundedTokens(yaml, lines, lineCounter), true, lines.length);
+    const [one, two] = composer.compose(boundedTokens(yaml, lines), true, lines.length);
     return [one as Document.Parsed, two];
   });
-  const errorAt = (message: string, offset: number): Error => {
-    const position = lineCounter.linePos(offset);
-    const error = new Error(`${message} at line ${position.line}, column ${position.col}`);
-    return Object.assign(error, { linePos: [position] });
-  };
   const [error] = document.errors;
-  if (error !== undefined) throw errorAt(error.message, error.pos[0]);
-  if (second !== undefined) throw errorAt("unexpected second document", second.range[0]);
-  assertUniqueKeys(yaml, document, ({ range: [start] }) => errorAt("duplicate key", start));
+  if (error !== undefined) throw errorAt(text, error.pos[0], error.code, error.message);
+  if (second !== undefined) throw errorAt(text, second.range[0], "MULTIPLE_DOCS", "unexpected second document");
+  assertUniqueKeys(yaml, document, ({ range: [start] }) => errorAt(text, start, "DUPLICATE_KEY", "duplicate key"));
   return document;
+}
+
+/** Has the `code` and `linePos` of the library's own errors. */
+function errorAt(text: string, offset: number, code: string, message: string): Error {
+  let [line, lineStart] = [1, 0];
+  for (const lineEnd = /\r\n?|\n/g; lineEnd.test(text) && lineEnd.lastIndex <= offset; line++) {
+    lineStart = lineEnd.lastIndex;
+  }
+  const col = offset - lineStart + 1;
+  return Object.assign(new Error(`${message} at line ${line}, column ${col}`), { code, linePos: [{ line, col }] });
 }
 
 /** Works on bytes: `replaceAll()` needs memory for each of millions of matches. */
@@ -154,8 +158,34 @@ function withoutStackTraces<T>(parse: () => T): T {
 export function yamlValue(yaml: Yaml, text: string): unknown {
   const document = yamlDocument(yaml, text, false);
   assertExpandable(yaml, document);
-  // The library's own count of aliases takes quadratic time, and misses merge keys.
-  return document.toJS({ maxAliasCount: -1 });
+  try {
+    // The library's own count of aliases takes quadratic time, and misses merge keys.
+    return document.toJS({ maxAliasCount: -1 });
+  } catch (error) {
+    throw referenceError(yaml, document, text) ?? error;
+  }
+}
+
+/** Finds an alias or a merge key that cannot be resolved. The library reports these without a position. */
+function referenceError(yaml: Yaml, document: Document.Parsed, text: string): Error | undefined {
+  const anchors = new Map<string, unknown>();
+  const resolved = (node: unknown): unknown => (yaml.isAlias(node) ? anchors.get(node.source) : node);
+  let badAlias: number | undefined;
+  let badMerge: number | undefined;
+  yaml.visit(document, {
+    Node: (_, node) => {
+      if (node.anchor !== undefined) anchors.set(node.anchor, node);
+      if (resolved(node) === undefined) badAlias ??= node.range?.[0];
+    },
+    Pair: (_, { key, value }) => {
+      if (!yaml.isScalar(key) || key.source !== "<<") return;
+      const merged = resolved(value);
+      const sources = yaml.isSeq(merged) ? merged.items : [merged];
+      if (!sources.every((source) => yaml.isMap(resolved(source)))) badMerge ??= key.range?.[0];
+    },
+  });
+  if (badAlias !== undefined) return errorAt(text, badAlias, "BAD_ALIAS", "unresolved alias");
+  return badMerge === undefined ? undefined : errorAt(text, badMerge, "BAD_MERGE", "merge sources must be mappings");
 }
 
 function assertUniqueKeys(yaml: Yaml, document: Document.Parsed, duplicate: (key: ParsedNode) => Error): void {

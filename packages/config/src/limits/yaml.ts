@@ -1,5 +1,5 @@
 import { assertDepth, DecodedSize, LimitError, sizes, slotBytes } from "@quorate/core/internal";
-import type { CST, Document, LineCounter } from "yaml";
+import type { CST, Document } from "yaml";
 
 type Yaml = typeof import("yaml");
 
@@ -9,9 +9,8 @@ const maxDepth = 500;
 const maxTokens = 300_000;
 
 /** Yields the library's syntax tree, and stops as soon as the text exceeds a limit. @throws LimitError */
-export function* boundedTokens(yaml: Yaml, text: string, lineCounter: LineCounter): Generator<CST.Token, void> {
-  const parser = new yaml.Parser(lineCounter.addNewLine);
-  lineCounter.addNewLine(0);
+export function* boundedTokens(yaml: Yaml, text: string): Generator<CST.Token, void> {
+  const parser = new yaml.Parser();
   let tokens = 0;
   for (const lexeme of new yaml.Lexer().lex(text)) {
     tokens += weightOf(lexeme);

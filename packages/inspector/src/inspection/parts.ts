@@ -1,7 +1,10 @@
 /** Parts of the inspector that the `quorate` command also uses. They may change in any release. */
 
 export * from "../deprecated.ts";
-export type { Item } from "../view.ts";
+export type { ConfigFormat, Item } from "../view.ts";
+export { configFormats, formatOfName, formatsOfText, storedFormats } from "./formats/detect-format.ts";
+export { describeJsonError } from "./formats/json-syntax.ts";
+export { type ConfigWrite, parseProblem, type TextProblem, writeProblem } from "./formats/validate.ts";
 export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
 export { type Scan, scanItems } from "./scan.ts";
 export { fourLetterWord, type ServerQuery, WordForbiddenError } from "./servers/four-letter-word.ts";

@@ -1,12 +1,13 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { ConfigItem, ConfigVersion } from "../view.ts";
-import { ChangeButton, confirmChange } from "./changes.tsx";
-import { counted } from "./format.ts";
-import { isJsonLine, minify, prettyPrint } from "./json-text.ts";
+import { ChangeButton } from "./changes.tsx";
+import { ConfigEditor } from "./config-editor.tsx";
+import { DiffLines, summaryOf } from "./diff-lines.tsx";
+import { prettyPrint } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
 import { useLoaded } from "./loaded.ts";
-import { PathLink, Time } from "./parts.tsx";
+import { Name, PathLink, Time } from "./parts.tsx";
 import { linkTo, route } from "./route.ts";
 import { server } from "./server.ts";
 import { allowChanges, listOf } from "./state.ts";
@@ -62,7 +63,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
       </h2>
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}
       {isEdited.value && newest !== undefined ? (
-        <Editor path={path} newest={newest} close={() => (isEdited.value = false)} />
+        <ConfigEditor path={path} newest={newest} close={() => (isEdited.value = false)} />
       ) : (
         <>
           <ul class="versions" aria-label="Versions">
@@ -70,6 +71,9 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
               <li key={keyOf(one)}>
                 <button type="button" aria-pressed={one === selected} onClick={() => (chosen.value = keyOf(one))}>
                   <strong>{one.version}</strong> <Time at={one.atMs} />
+                  <span class="author">
+                    {one.author === undefined ? "author not recorded" : <Name of={one.author} />}
+                  </span>
                 </button>
               </li>
             ))}
@@ -82,6 +86,7 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
                   <ChangeButton
                     title={`Roll back to version ${selected.version}?`}
                     text={`This writes the content of version ${selected.version} to ${path} as a new version. Every process that watches it applies the change immediately.`}
+                    details={<RollbackDiff from={newest} to={selected} />}
                     verb="Roll back"
                     change={{ do: "roll-back-config", path, version: selected.version, mzxid: selected.mzxid }}
                     done={() => (chosen.value = undefined)}
@@ -103,9 +108,6 @@ function keyOf({ version, mzxid }: ConfigVersion): string {
   return `${version} ${mzxid}`;
 }
 
-/** Limits the size of the DOM, in which each changed line is an element. */
-const maxShownLines = 50_000;
-
 interface DifferenceProps {
   readonly before: ConfigVersion | undefined;
   readonly after: ConfigVersion;
@@ -114,77 +116,20 @@ interface DifferenceProps {
 /** The full text, as a diff against the previous version. */
 function Difference({ before, after }: DifferenceProps): JSX.Element {
   const lines = linesBetween(prettyPrint((before ?? after).text), prettyPrint(after.text));
-  const isTruncated = after.truncated === true || before?.truncated === true || lines.length > maxShownLines;
-  const [added, removed] = ["+", "-"].map((sign) => lines.filter((line) => line.startsWith(sign)).length);
   return (
     <>
       <p class="muted">
         {before === undefined
           ? `version ${after.version}, the oldest in the history`
-          : `version ${after.version}: ${counted(added ?? 0, "line")} added, ${removed} removed since version ${before.version}`}
+          : `version ${after.version}: ${summaryOf(lines)} since version ${before.version}`}
       </p>
-      {isTruncated && <p class="trouble">The text is too long to show in full.</p>}
-      <pre class="difference" tabIndex={0}>
-        {lines.slice(0, maxShownLines).map((line, index) => {
-          const sign = line[0];
-          const text = `${line}\n`;
-          if (sign === "+") return <ins key={index}>{text}</ins>;
-          return sign === "-" ? <del key={index}>{text}</del> : text;
-        })}
-      </pre>
+      <DiffLines lines={lines} isTruncated={after.truncated === true || before?.truncated === true} />
     </>
   );
 }
 
-interface EditorProps {
-  readonly path: string;
-  readonly newest: ConfigVersion;
-  readonly close: () => void;
-}
-
-function Editor({ path, newest, close }: EditorProps): JSX.Element {
-  // Pin the base version, so that the servers reject this edit if another version is written in the meantime.
-  const base = useSignal(newest).value;
-  const before = prettyPrint(base.text);
-  const text = useSignal(before);
-  const changed = linesBetween(before, text.value).filter((line) => !line.startsWith(" ")).length;
-  const save = (): void =>
-    confirmChange({
-      title: `Save a new version of ${path}?`,
-      text: `${counted(changed, "line")} of version ${base.version} changed. Every process that watches this configuration applies the change immediately.`,
-      verb: "Save",
-      change: {
-        do: "edit-config",
-        path,
-        text: isJsonLine(base.text) ? minify(text.value) : text.value,
-        version: base.version,
-        mzxid: base.mzxid,
-      },
-      done: close,
-    });
-  return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        save();
-      }}
-    >
-      <textarea
-        aria-label={`Text of ${path}`}
-        spellcheck={false}
-        value={text.value}
-        rows={Math.min(30, text.value.split("\n").length + 2)}
-        onInput={({ currentTarget }) => (text.value = currentTarget.value)}
-      />
-      {newest !== base && <p class="trouble">Version {newest.version} was saved while you were editing.</p>}
-      <div class="buttons">
-        <button type="button" onClick={close}>
-          Cancel
-        </button>
-        <button type="submit" class="main" disabled={text.value === before}>
-          Save…
-        </button>
-      </div>
-    </form>
-  );
+/** A component, so that the diff is computed only when the dialog opens. */
+function RollbackDiff({ from, to }: { readonly from: ConfigVersion; readonly to: ConfigVersion }): JSX.Element {
+  const lines = linesBetween(prettyPrint(from.text), prettyPrint(to.text), "changes");
+  return <DiffLines lines={lines} isTruncated={from.truncated === true || to.truncated === true} />;
 }

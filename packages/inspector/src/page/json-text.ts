@@ -43,7 +43,10 @@ export function minify(text: string): string {
 }
 
 export function isJsonLine(text: string): boolean {
-  if (text.trim().includes("\n")) return false;
+  return !text.trim().includes("\n") && isJson(text);
+}
+
+export function isJson(text: string): boolean {
   try {
     JSON.parse(text);
     return true;

@@ -6,11 +6,16 @@ const maxEditLength = 2_000;
 /**
  * The lines of a diff, each prefixed with a space, `+` or `-`. If the texts differ too much, all old lines are removed
  * and all new ones added.
+ *
+ * @param extent `changes` keeps three lines around each change, and starts each group with its line number
  */
-export function linesBetween(before: string, after: string): readonly string[] {
+export function linesBetween(before: string, after: string, extent: "all" | "changes" = "all"): readonly string[] {
   const signed = (sign: string, text: string): string[] => text.split("\n").map((line) => sign + line);
-  if (before === after) return signed(" ", after);
-  const patch = structuredPatch("", "", before, after, "", "", { context: Number.POSITIVE_INFINITY, maxEditLength });
+  if (before === after) return extent === "all" ? signed(" ", after) : [];
+  const context = extent === "all" ? Number.POSITIVE_INFINITY : 3;
+  const patch = structuredPatch("", "", before, after, "", "", { context, maxEditLength });
   if (patch === undefined) return [...signed("-", before), ...signed("+", after)];
-  return patch.hunks.flatMap(({ lines }) => lines).filter((line) => !line.startsWith("\\"));
+  return patch.hunks
+    .flatMap(({ lines, newStart }) => (extent === "all" ? lines : [`@@ line ${newStart}`, ...lines]))
+    .filter((line) => !line.startsWith("\\"));
 }

@@ -94,7 +94,9 @@ async function identitiesOf({ authFile }: ConnectionOptions): Promise<Auth[]> {
   const fromEnvironment = text === undefined ? [] : parseIdentities(text, "QUORATE_AUTH");
   if (authFile === undefined) return fromEnvironment;
   const { readNamedText } = await import("./input-text.ts");
-  return [...fromEnvironment, ...parseIdentities(await readNamedText(authFile, "the auth file"), authFile)];
+  const fromFile = parseIdentities(await readNamedText(authFile, "the auth file"), authFile);
+  if (fromFile.length === 0) throw new UsageError(`the auth file ${authFile} is empty apart from comments`);
+  return [...fromEnvironment, ...fromFile];
 }
 
 /** Resolves a connect string to its servers, for commands that query each one. */

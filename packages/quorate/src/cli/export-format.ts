@@ -1,5 +1,6 @@
 import { getHeapStatistics } from "node:v8";
 import { LimitError, parseJson } from "@quorate/core/internal";
+import { describeJsonError } from "@quorate/inspector/parts";
 import { parseAclEntry } from "./acl-text.ts";
 import { UsageError } from "./exit-status.ts";
 import type { InputLimit } from "./input.ts";
@@ -41,7 +42,10 @@ export function parseExportedTree(text: string): ExportedTree {
     tree = parseJson(text, Math.floor(getHeapStatistics().heap_size_limit / 6)) as Partial<ExportedTree> | null;
   } catch (cause) {
     if (cause instanceof LimitError) throw new UsageError(`the export ${cause.message}: ${advice}`, { cause });
-    throw new UsageError("the export is not JSON", { cause });
+    // The cause is omitted, because its message quotes the text.
+    throw new UsageError(
+      text.trim() === "" ? "the export is empty" : `the export is not JSON: ${describeJsonError(text)}`,
+    );
   }
   if (tree?.format !== exportFormat || !Array.isArray(tree.nodes)) {
     throw new UsageError(

@@ -21,9 +21,11 @@ export function decodeText(bytes: Uint8Array, what: string): string {
   }
 }
 
-/** @throws UsageError if the file cannot be read or is not text */
+/** @throws UsageError if the file cannot be read, is not text, or is empty apart from whitespace */
 export async function readNamedText(path: string, what: string, limit?: InputLimit): Promise<string> {
-  return decodeText(await readNamedFile(path, what, limit), `${what} ${path}`);
+  const text = decodeText(await readNamedFile(path, what, limit), `${what} ${path}`);
+  if (text.trim() === "") throw new UsageError(`${what} ${path} is empty`);
+  return text;
 }
 
 function isUnmarkedUtf16(data: Uint8Array): boolean {

@@ -11,6 +11,7 @@ import type { NamedBytes } from "./input.ts";
  * @throws UsageError if the file has no certificate
  */
 export function certificatesIn({ name, bytes }: NamedBytes): string {
+  assertNotEmpty({ name, bytes });
   try {
     if (isDer(bytes)) return new X509Certificate(bytes).toString();
     const pem = pemIn(bytes);
@@ -33,6 +34,8 @@ export function identityIn(
 ): Pick<TlsOptions, "cert" | "key"> {
   const [certFile, keyFile] = [cert ?? key, key ?? cert];
   if (certFile === undefined || keyFile === undefined) return {};
+  assertNotEmpty(certFile);
+  assertNotEmpty(keyFile);
   if (key === undefined && !hasPrivateKey(pemIn(certFile.bytes)))
     throw new UsageError(`${certFile.name} requires a private key; set --tls-key or QUORATE_TLS_KEY`);
   if (cert === undefined && !/-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(pemIn(keyFile.bytes)))
@@ -58,6 +61,10 @@ function privateKeyIn({ name, bytes }: NamedBytes, passphrase: string | undefine
     const advice = isMissing ? "; set QUORATE_TLS_PASSPHRASE or --tls-passphrase-file" : "";
     throw new UsageError(`${name} ${reason} or is corrupt${advice}`, { cause });
   }
+}
+
+function assertNotEmpty({ name, bytes }: Pick<NamedBytes, "name" | "bytes">): void {
+  if (pemIn(bytes).trim() === "") throw new UsageError(`${name} is empty`);
 }
 
 function hasPrivateKey(pem: string): boolean {

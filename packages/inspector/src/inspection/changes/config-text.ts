@@ -1,8 +1,10 @@
-import { ConfigWatcher, type ExpectedVersion } from "@quorate/config";
+import { ConfigWatcher, codecNamed, type ExpectedVersion, MissingPackageError } from "@quorate/config";
 import type { Client } from "@quorate/core";
-import { joinPath, LimitError, nodeName, parentPath, parseJson } from "@quorate/core/internal";
+import { invalidArgument, joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
 import type { ConfigValidation, ConfigVersion } from "../../view.ts";
+import { configFormats, formatOfName, formatsOfText, storedFormats } from "../formats/detect-format.ts";
+import { parseProblem, type TextProblem, writeProblem } from "../formats/validate.ts";
 import type { ZnodeTree } from "../layouts/layout.ts";
 import { ChangeRefusedError } from "./change-refused-error.ts";
 
@@ -16,6 +18,7 @@ const maxBytes = 16 * 1024 * 1024;
  */
 const maxLength = 2 * 1024 * 1024;
 const maxTotalLength = 16 * 1024 * 1024;
+const maxAuthorLength = 200;
 
 export interface ConfigTarget {
   readonly client: Client;
@@ -30,21 +33,39 @@ export interface ConfigTarget {
 export function versionsOf(target: ConfigTarget, options: CallOptions): Promise<readonly ConfigVersion[]> {
   return withConfig("history", target, options, async (config, inner) => {
     const versions = await config.history(inner);
+    const detected = await detectedFormat(target.path, config.value);
     let remaining = maxTotalLength;
-    return versions.map(({ version, mzxid, time, value }) => {
+    return versions.map(({ version, mzxid, time, author, value }, index) => {
       const text = (value ?? "").slice(0, Math.max(0, Math.min(maxLength, remaining)));
       remaining -= JSON.stringify(text).length;
-      const isWhole = text.length === value?.length;
-      return { version, mzxid: String(mzxid), atMs: time.getTime(), text, ...(!isWhole && { truncated: true }) };
+      return {
+        version,
+        mzxid: String(mzxid),
+        atMs: time.getTime(),
+        ...(typeof author === "string" && { author: author.slice(0, maxAuthorLength) }),
+        text,
+        ...(text.length !== value?.length && { truncated: true }),
+        ...(index === 0 && detected),
+      };
     });
   });
+}
+
+async function detectedFormat(path: string, text: string): Promise<Pick<ConfigVersion, "format" | "missingPackage">> {
+  const [format = "text"] = storedFormats(path, text);
+  try {
+    if (format !== "properties") await codecNamed(format);
+    return { format };
+  } catch (error) {
+    if (error instanceof MissingPackageError) return { format, missingPackage: error.packageName };
+    throw error;
+  }
 }
 
 /**
  * Writes `text` if the configuration is still at `version`.
  *
- * @throws ChangeRefusedError if the current text is a JSON document and the new one is not, because readers would
- *   reject it
+ * @throws ChangeRefusedError if the text fails validation, because readers would reject it
  */
 export async function edit(
   target: ConfigTarget,
@@ -60,14 +81,21 @@ export async function edit(
     });
   }
   return withConfig("edit", target, options, async (config, inner) => {
-    assertStillJson(path, config.value, text);
-    await config.set(text, { version, ...inner });
+    await assertValid("edit", target, config.value, text);
+    if (!target.validation?.dryRun) await config.set(text, { version, ...inner });
   });
 }
 
+/** @throws ChangeRefusedError if the earlier version fails validation */
 export function rollBack(target: ConfigTarget, version: number | ExpectedVersion, options: CallOptions): Promise<void> {
   return withConfig("rollback", target, options, async (config, inner) => {
-    await config.rollback(version, inner);
+    const wanted = (await config.history(inner)).find((kept) =>
+      typeof version === "number"
+        ? kept.version === version
+        : kept.version === version.version && kept.mzxid === version.mzxid,
+    );
+    if (wanted?.value !== undefined) await assertValid("rollback", target, config.value, wanted.value);
+    if (!target.validation?.dryRun) await config.rollback(wanted ?? version, inner);
   });
 }
 
@@ -91,31 +119,23 @@ function withConfig<T>(
   });
 }
 
-function assertStillJson(path: string, before: string, text: string): void {
-  const stored = asDocument(before);
-  const given = asDocument(text);
-  const context = { op: "edit", path };
-  if (given instanceof LimitError && stored !== false) {
-    throw new ChangeRefusedError(`edit ${path}: the text ${given.message}`, { ...context, cause: given });
+async function assertValid(op: string, target: ConfigTarget, stored: string, text: string): Promise<void> {
+  const { path, validation: { format } = {} } = target;
+  if (format !== undefined && !configFormats.includes(format)) {
+    throw invalidArgument("format", `one of ${configFormats.join(", ")}`, format, { op, path });
   }
-  if (stored === true && given === false) {
-    throw new ChangeRefusedError(
-      `edit ${path}: the new text must be a JSON object or array, because the current one is`,
-      context,
-    );
-  }
+  const problem = await (format === undefined
+    ? problemInDetectedFormat(path, stored, text)
+    : writeProblem({ path, stored, text, format, fallback: format }));
+  if (problem !== undefined) throw new ChangeRefusedError(`${op} ${path}: the text ${problem.message}`, { op, path });
 }
 
-/**
- * Whether the text is a JSON object or array, or else the limit that it exceeds. Other JSON, such as a number, could
- * also be plain text.
- */
-function asDocument(text: string): boolean | LimitError {
-  if (!/^\s*[[{]/.test(text)) return false;
-  try {
-    parseJson(text);
-    return true;
-  } catch (error) {
-    return error instanceof LimitError && error;
-  }
+async function problemInDetectedFormat(path: string, stored: string, text: string): Promise<TextProblem | undefined> {
+  const { format = "text", missingPackage } = await detectedFormat(path, stored);
+  // The page warns that the text is not validated.
+  if (missingPackage !== undefined) return undefined;
+  // Empty or broken text is no evidence of a format, and must not stand in the way of its repair.
+  const isBroken = stored === "" || (await parseProblem(stored, format))?.kind === "syntax";
+  if (!isBroken || formatOfName(path) !== undefined) return writeProblem({ path, stored, text, fallback: "text" });
+  return writeProblem({ path, stored: "", text, fallback: formatsOfText(text)[0] ?? "text" });
 }

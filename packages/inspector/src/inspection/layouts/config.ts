@@ -4,6 +4,7 @@ import type { ConfigItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 
 const history = ".history";
+const revokedPrefix = Buffer.from("__REVOKED__ ");
 
 /**
  * Configurations: znodes with a `ConfigWatcher` history, and znodes with data at or below a znode named `config`, where
@@ -43,6 +44,12 @@ export const configLayout: Layout<ConfigItem> = {
   },
 };
 
-function isBelowConfig({ path, stat }: CachedNode): boolean {
+/** After a revocation request, a lock's own znode has data: the id of the holder. */
+export function isRevokedHolder(data: Uint8Array | null): boolean {
+  return data !== null && revokedPrefix.equals(data.subarray(0, revokedPrefix.length));
+}
+
+function isBelowConfig({ path, data, stat }: CachedNode): boolean {
+  if (isRevokedHolder(data)) return false;
   return stat.dataLength > 0 && stat.ephemeralOwner === 0n && /(^|\/)config(\/|$)/.test(path);
 }

@@ -1,19 +1,12 @@
 import type { KeptVersion } from "@quorate/config";
-import { LimitError } from "@quorate/core/internal";
+import { parseProblem, storedFormats } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
 import { timeOfDay } from "../../cli/time.ts";
-import {
-  addConfigOptions,
-  assertParses,
-  type ConfigOptions,
-  openConfig,
-  show,
-  type TextFormat,
-  versionJson,
-} from "./store.ts";
+import { addConfigOptions, type ConfigOptions, openConfig, show, versionJson } from "./store.ts";
+import { assertReadable, detectFormat } from "./validation.ts";
 
 export function getConfig(): Command {
   const command = serverCommand(
@@ -21,7 +14,8 @@ export function getConfig(): Command {
       name: "get",
       arguments: [["<path>", ""]],
       summary: "Print a configuration",
-      details: "Exits with status 3 if it does not exist, or 8 if it does not parse.",
+      details:
+        "Detects the format from the znode's name or its text. Exits with status 3 if it does not exist, or 8 if it does not parse.",
       examples: [
         ["config get /config/app", "print the text as it was written"],
         ["config get /config/app --json | jq .version", "JSON output includes the version, author and time"],
@@ -32,7 +26,9 @@ export function getConfig(): Command {
   return setConnectedAction<[string], ConfigOptions>(command, async ({ client, out, signal }, [path], options) => {
     await requireStat(client, path, signal);
     await using watcher = await openConfig(client, path, options, { signal });
-    show(out, path, watcher.version);
+    const { version } = watcher;
+    await assertReadable(path, version.value, options.format);
+    show(out, path, version);
   });
 }
 
@@ -56,25 +52,24 @@ export function watchConfig(): Command {
     // Blocks until the configuration exists.
     await using watcher = await out.withoutProgress(openConfig(client, path, options, { signal, isLenient: true }));
     await out.withoutProgress(async () => {
+      let { format } = options;
       for await (const version of watcher.watch({ signal })) {
-        const problem = await problemWith(version.value, options.format);
+        const detected = format ?? detectFormat(path, version.value);
+        const problem = await parseProblem(version.value, detected);
         if (problem !== undefined) {
-          out.warn(`version ${version.version} of ${safeLine(path)} ${problem}; skipped`);
+          const reason = problem.kind === "limit" ? problem.message : "does not parse";
+          const details = problem.kind === "limit" ? "" : ` (the text ${problem.message})`;
+          out.warn(`version ${version.version} of ${safeLine(path)} ${reason}; skipped${details}`);
           continue;
         }
+        // Applications keep their codec, so later versions must have the format of the first unambiguous one.
+        if (storedFormats(path, version.value).length < 2) format = detected;
         const by = version.author === undefined ? "" : `, by ${safeLine(version.author)}`;
         const text = `${out.colors.dim(timeOfDay())}  version ${version.version}${by}  ${safeLine(version.value.slice(0, 100)).slice(0, 100)}`;
         out.event(versionJson(path, version), text);
       }
     });
   });
-}
-
-function problemWith(text: string, format: TextFormat): Promise<string | undefined> {
-  return assertParses(text, format).then(
-    () => undefined,
-    ({ cause }: Error) => (cause instanceof LimitError ? cause.message : "does not parse"),
-  );
 }
 
 export function configHistory(): Command {

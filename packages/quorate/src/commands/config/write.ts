@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { formatOfName, formatsOfText, parseProblem } from "@quorate/inspector/parts";
 import type { Command } from "commander";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus } from "../../cli/exit-status.ts";
@@ -11,7 +12,8 @@ import { decodeText } from "../../cli/input-text.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import { safeLine } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
-import { addConfigOptions, assertParses, type ConfigOptions, openConfig, versionJson } from "./store.ts";
+import { addConfigOptions, type ConfigOptions, openConfig, versionJson } from "./store.ts";
+import { assertWritable, detectFormat, fallbackFormat } from "./validation.ts";
 
 interface Options extends ConfigOptions {
   readonly file?: string;
@@ -27,10 +29,11 @@ export function setConfig(): Command {
         ["[text]", "the new text; omit to read --file or stdin"],
       ],
       summary: "Create or replace a configuration",
-      details: "If the text does not parse, exits with status 2 and writes nothing.",
+      details:
+        "Detects the format from the file's extension, the znode's name or its current text, and otherwise expects JSON. If the text does not parse, or has another format than the current text, exits with status 2 and writes nothing. Use --format to change the format.",
       examples: [
         ["config set /config/app '{\"limit\":10}'", "JSON"],
-        ["config set /config/app --format yaml --file app.yaml", "YAML; comments are preserved"],
+        ["config set /config/app --file app.yaml", "YAML; comments are preserved"],
         ["config set /config/app --version 3 < app.json", "only if the version is still 3; otherwise status 4"],
       ],
     },
@@ -42,11 +45,15 @@ export function setConfig(): Command {
   return setConnectedAction<[string, string?], Options>(
     command,
     async ({ client, out, signal }, [path, argument], options) => {
-      const { file, version } = options;
+      const { file, version, format } = options;
       const data = await inputData(out, argument, file === undefined ? {} : { file });
       const text = decodeText(Buffer.from(data ?? ""), "the text");
-      await assertParses(text, options.format);
-      await using watcher = await openConfig(client, path, options, { signal, fallback: text, isLenient: true });
+      await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
+      const extension = formatOfName(file ?? "");
+      const declared = extension && [extension];
+      const fallback = fallbackFormat(text, path, file ?? "");
+      const what = file === undefined || file === "-" ? "the text" : `the file ${file}`;
+      await assertWritable(out, { path, stored: watcher.value, text, format, declared, fallback }, what);
       const written = await watcher.set(text, { signal, version });
       out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
     },
@@ -62,7 +69,7 @@ export function editConfig(): Command {
       details:
         "Writes the result only if it parses (otherwise status 2) and the configuration has not changed in the meantime (otherwise status 4). In both cases the edited file is kept and its path is printed.",
       examples: [
-        ["config edit /config/app", "JSON"],
+        ["config edit /config/app", "detect the format"],
         ["EDITOR=nano quorate config edit /config/app --format yaml", "YAML"],
       ],
     },
@@ -75,14 +82,16 @@ export function editConfig(): Command {
     // The znode may be recreated while the editor is open, so its version number alone is not enough.
     const { version } = watcher;
     const before = version.value;
-    const file = await editedFile(before, options.format === "text" ? "txt" : options.format);
+    const { format } = options;
+    const fallback = format ?? detectFormat(path, before);
+    const file = await editedFile(before, fallback === "text" ? "txt" : fallback);
     try {
       // Ctrl-C belongs to the editor while it is open.
       await run.interrupt.ignoring("SIGINT", out.withoutProgress(edit(file.path)));
       const text = await file.read();
       if (text === before) out.result(versionJson(path, watcher.version), () => out.line("unchanged"));
       else {
-        await assertParses(text, options.format);
+        await assertWritable(out, { path, stored: before, text, format, fallback });
         const written = await watcher.set(text, { version, signal });
         out.result(versionJson(path, written), () => out.line(`${safeLine(path)} now has version ${written.version}`));
       }
@@ -101,7 +110,8 @@ export function rollbackConfig(): Command {
       name: "rollback",
       arguments: [["<path>", ""]],
       summary: "Restore an earlier version as a new version",
-      details: "Exits with status 3 if that version is not in the history.",
+      details:
+        "Exits with status 3 if that version is not in the history, or 2 if it does not parse or has another format than the current text. Use --format to change the format.",
       examples: [["config rollback /config/app 3", "restore version 3; see 'config history'"]],
     },
     addConfigOptions,
@@ -113,7 +123,14 @@ export function rollbackConfig(): Command {
       await using watcher = await openConfig(client, path, options, { signal, fallback: "", isLenient: true });
       const wanted = (await watcher.history({ signal })).find((kept) => kept.version === version);
       // Readers would reject a version that does not parse.
-      if (wanted?.value !== undefined) await assertParses(wanted.value, options.format);
+      if (wanted?.value !== undefined) {
+        const { value } = wanted;
+        const declared = formatOfName(path) === undefined ? formatsOfText(value) : undefined;
+        // A rollback usually repairs a broken text, which is no evidence of a format.
+        const isBroken = (await parseProblem(watcher.value, detectFormat(path, watcher.value))) !== undefined;
+        const write = { path, stored: isBroken ? "" : watcher.value, text: value, format: options.format, declared };
+        await assertWritable(out, { ...write, fallback: fallbackFormat(value, path) }, `version ${version}`);
+      }
       const written = await watcher.rollback(wanted ?? version, { signal });
       const text = `${safeLine(path)} now has version ${written.version}, restored from version ${version}`;
       out.result(versionJson(path, written), () => out.line(text));

@@ -1,0 +1,133 @@
+import { codecNamed } from "@quorate/config";
+import { DecodedSize, LimitError, sizes, valueLimits } from "@quorate/core/internal";
+import type { ConfigFormat } from "../../view.ts";
+import { formatOfName, formatsOfText, storedFormats } from "./detect-format.ts";
+import { describeIssue, describeJsonError } from "./json-syntax.ts";
+
+/** Why a text is rejected. */
+export interface TextProblem {
+  /** `format`: the text may be valid, but is written in another format than the configuration. */
+  readonly kind: "syntax" | "limit" | "empty" | "format";
+  /** Completes "the text ...". It never quotes the text, which may contain secrets. */
+  readonly message: string;
+}
+
+/**
+ * Parses a text with the codec that `ConfigWatcher` uses, so that applications can read everything that passes.
+ *
+ * @throws MissingPackageError
+ */
+export async function parseProblem(text: string, format: ConfigFormat): Promise<TextProblem | undefined> {
+  if (format !== "text" && text.trim() === "") {
+    return { kind: "empty", message: "is empty, which readers treat as a missing or invalid configuration" };
+  }
+  const codec = format === "properties" ? undefined : await codecNamed(format);
+  try {
+    const data = Buffer.from(text);
+    if (data.length > valueLimits.textBytes)
+      throw new LimitError(`exceeds the text limit of ${valueLimits.textBytes} bytes`);
+    const size = new DecodedSize();
+    if (codec !== undefined) size.addValue(codec.decode(data));
+    // In the properties format a line without a separator is a key, so readers only limit the line count.
+    else for (const lineEnd = /\r\n?|\n/g; lineEnd.test(text); ) size.add(sizes.object);
+    return undefined;
+  } catch (error) {
+    if (error instanceof LimitError) return { kind: "limit", message: error.message };
+    return syntaxProblem(format, format === "json" ? describeJsonError(text) : describeParserError(error as Error));
+  }
+}
+
+export interface ConfigWrite {
+  readonly path: string;
+  /** The current text; empty if there is none. */
+  readonly stored: string;
+  readonly text: string;
+  /** The format that the user chose. It overrides detection, and so may change the configuration's format. */
+  readonly format?: ConfigFormat | undefined;
+  /** The formats that the source of the text declares, as the extension of a file does. */
+  readonly declared?: readonly ConfigFormat[] | undefined;
+  /** The format to assume if nothing indicates one. */
+  readonly fallback: ConfigFormat;
+}
+
+/**
+ * Validates a text that is about to replace a configuration. Unless the user chose a format, the text must have the
+ * format of the configuration.
+ *
+ * @throws MissingPackageError
+ */
+export async function writeProblem(write: ConfigWrite): Promise<TextProblem | undefined> {
+  const { path, stored, text, declared = [] } = write;
+  if (write.format !== undefined) return strictProblem(text, write.format);
+  const current = storedFormats(path, stored);
+  const apparent = formatsOfText(text);
+  // JSON that replaces JSON changes no format, whatever its file is called.
+  if (current[0] === "json" && apparent[0] === "json") return parseProblem(text, "json");
+  const format = declared.find((one) => current.includes(one)) ?? declared[0] ?? current[0] ?? write.fallback;
+  const [expected = format] = current;
+  // YAML readers accept JSON.
+  const isCompatible = (one: ConfigFormat): boolean => one === "json" && expected === "yaml";
+  if (current.length > 0 && !current.includes(format) && !isCompatible(format)) return mismatch(format, expected);
+
+  const problem = await strictProblem(text, format);
+  if (problem !== undefined || format === "json" || format === "text") return problem;
+  // YAML and properties accept almost anything, so a text that parses may still be something else.
+  const isDeclared = declared.includes(format) || formatOfName(path) === format;
+  if (apparent[0] === "json") {
+    if (format !== "yaml") return (await parseProblem(text, "json")) ?? mismatch("json", format);
+    // YAML's flow style has unquoted keys; a quoted one is a sign of JSON.
+    return isDeclared && !/^\s*(?:\[\s*)?\{\s*"/.test(text) ? undefined : parseProblem(text, "json");
+  }
+  if (isDeclared || format === "toml" || apparent.includes(format)) return undefined;
+  return mismatch(apparent[0] ?? "text", format);
+}
+
+/** Also rejects a malformed `\u` in properties, on which Java fails and which other readers silently change. */
+async function strictProblem(text: string, format: ConfigFormat): Promise<TextProblem | undefined> {
+  const problem = await parseProblem(text, format);
+  if (problem !== undefined || format !== "properties") return problem;
+  for (const { 1: malformed, index } of text.matchAll(/^[ \t]*[#!].*|\\(?:(u(?![\da-fA-F]{4}))|[^])/gm)) {
+    if (malformed === undefined) continue;
+    return syntaxProblem(format, describeIssue(text, { reason: "malformed \\uXXXX escape", offset: index }));
+  }
+  return undefined;
+}
+
+function mismatch(given: ConfigFormat, expected: ConfigFormat): TextProblem {
+  const name = given === "text" ? "plain text" : given;
+  return { kind: "format", message: `is ${name}, but the configuration is ${expected}` };
+}
+
+function syntaxProblem(format: ConfigFormat, description: string): TextProblem {
+  return { kind: "syntax", message: `is not valid ${format}: ${description}` };
+}
+
+/** The YAML library's own messages may quote the text. */
+const yamlReasons: Readonly<Record<string, string>> = {
+  BAD_ALIAS: "alias without an anchor",
+  BAD_DQ_ESCAPE: "invalid escape sequence",
+  BAD_INDENT: "wrong indentation or unclosed bracket",
+  BAD_MERGE: "merge of a value that is not a mapping",
+  BAD_SCALAR_START: "a value that starts with this character needs quotes",
+  BLOCK_AS_IMPLICIT_KEY: "wrong indentation, or a colon in an unquoted value",
+  DUPLICATE_KEY: "duplicate key",
+  MISSING_CHAR: "missing quote, bracket, colon, comma or space",
+  MULTILINE_IMPLICIT_KEY: "missing colon or wrong indentation",
+  MULTIPLE_DOCS: "unexpected second document",
+  TAB_AS_INDENT: "tab used as indentation",
+};
+
+interface ParserError extends Error {
+  /** From the YAML codec. */
+  readonly code?: string;
+  readonly linePos?: readonly [{ readonly line: number; readonly col: number }];
+  /** From the TOML library, which quotes the text only after the first line of its message. */
+  readonly line?: number;
+  readonly column?: number;
+}
+
+function describeParserError({ message, code = "", linePos, ...position }: ParserError): string {
+  const reason = yamlReasons[code] ?? /^Invalid TOML document: (.*)/.exec(message)?.[1] ?? "syntax error";
+  const { line = linePos?.[0].line, column = linePos?.[0].col } = position;
+  return line === undefined ? reason : `${reason} at line ${line}, column ${column}`;
+}

@@ -1,0 +1,151 @@
+import { useSignal } from "@preact/signals";
+import type { JSX } from "preact";
+import { useRef } from "preact/hooks";
+import type { ConfigFormat, ConfigVersion } from "../view.ts";
+import { confirmChange } from "./changes.tsx";
+import { DiffLines, summaryOf } from "./diff-lines.tsx";
+import { isJson, isJsonLine, minify, prettyPrint } from "./json-text.ts";
+import { linesBetween } from "./line-diff.ts";
+import { server } from "./server.ts";
+
+const formatNames: Readonly<Record<ConfigFormat, string>> = {
+  json: "JSON",
+  yaml: "YAML",
+  toml: "TOML",
+  properties: "properties",
+  text: "plain text",
+};
+
+interface EditorProps {
+  readonly path: string;
+  readonly newest: ConfigVersion;
+  readonly close: () => void;
+}
+
+/** Edits a configuration. The inspector validates the text before the confirmation opens, and again when it writes. */
+export function ConfigEditor({ path, newest, close }: EditorProps): JSX.Element {
+  // Pin the base version, so that the servers reject this edit if another version is written in the meantime.
+  const base = useSignal(newest).value;
+  // A text area turns every line ending into LF.
+  const before = prettyPrint(base.text).replace(/\r\n?/g, "\n");
+  const text = useSignal(before);
+  const format = useSignal<ConfigFormat | undefined>(undefined);
+  const problem = useSignal("");
+  const isValidating = useSignal(false);
+  const area = useRef<HTMLTextAreaElement>(null);
+  const lines = linesBetween(before, text.value, "changes");
+  const warning = warningOf(base, format.value);
+
+  const save = async (): Promise<void> => {
+    const typed = text.value;
+    const change = { do: "edit-config", path, version: base.version, mzxid: base.mzxid, format: format.value } as const;
+    isValidating.value = true;
+    try {
+      // Validate the text as it is shown, so that the position of an error refers to the text area.
+      await server.change({ ...change, text: typed, dryRun: true });
+    } catch (error) {
+      problem.value = (error as Error).message.replace(`edit ${path}: `, "");
+      if (area.current !== null) moveCursor(area.current, problem.value);
+      return;
+    } finally {
+      isValidating.value = false;
+    }
+    // The user has cancelled, or has typed more.
+    if (area.current === null || text.value !== typed) return;
+    problem.value = "";
+    confirmChange({
+      title: `Save a new version of ${path}?`,
+      text: `Compared with version ${base.version}: ${summaryOf(lines)}. Every process that watches this configuration applies the change immediately.`,
+      details: (
+        <>
+          {warning !== undefined && <p class="trouble">{warning}</p>}
+          <DiffLines lines={lines} />
+        </>
+      ),
+      verb: "Save",
+      change: { ...change, text: inLayoutOf(base.text, typed) },
+      done: close,
+    });
+  };
+
+  return (
+    <form
+      class="config-editor"
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (!isValidating.value) void save();
+      }}
+    >
+      <label>
+        Format{" "}
+        <select
+          value={format.value ?? ""}
+          onChange={({ currentTarget: { value } }) => {
+            format.value = value === "" ? undefined : (value as ConfigFormat);
+            problem.value = "";
+          }}
+        >
+          <option value="">{formatNames[base.format ?? "text"]} (detected)</option>
+          {Object.entries(formatNames).map(([value, name]) => (
+            <option key={value} value={value}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </label>
+      <textarea
+        ref={area}
+        aria-label={`Text of ${path}`}
+        aria-invalid={problem.value !== ""}
+        spellcheck={false}
+        value={text.value}
+        rows={Math.min(30, text.value.split("\n").length + 2)}
+        onInput={({ currentTarget }) => {
+          text.value = currentTarget.value;
+          problem.value = "";
+        }}
+      />
+      {problem.value !== "" && (
+        <p class="trouble" role="alert">
+          Not saved: {problem.value}.
+        </p>
+      )}
+      {warning !== undefined && <p class="muted">{warning}</p>}
+      {newest.mzxid !== base.mzxid && <p class="trouble">Version {newest.version} was saved while you were editing.</p>}
+      <div class="buttons">
+        <button type="button" onClick={close}>
+          Cancel
+        </button>
+        <button type="submit" class="main" disabled={text.value === before}>
+          Save…
+        </button>
+      </div>
+      {lines.length > 0 && <DiffLines lines={lines} />}
+    </form>
+  );
+}
+
+function warningOf({ format = "text", missingPackage }: ConfigVersion, chosen?: ConfigFormat): string | undefined {
+  if (chosen === undefined && missingPackage !== undefined) {
+    return `The text is not validated: install the package ${missingPackage} with the inspector to validate ${formatNames[format]}.`;
+  }
+  if ((chosen ?? format) === "text") return "Plain text is not validated.";
+  if (chosen === undefined || chosen === format) return undefined;
+  return `The format changes from ${formatNames[format]} to ${formatNames[chosen]}. Applications must be able to read it.`;
+}
+
+/** Restores what the editor changed for display: JSON on one line, and CRLF line endings. */
+function inLayoutOf(stored: string, typed: string): string {
+  if (isJsonLine(stored) && isJson(typed)) return minify(typed);
+  return stored.includes("\r\n") ? typed.replaceAll("\n", "\r\n") : typed;
+}
+
+/** Puts the cursor at the position that a validation message ends with, if any. */
+function moveCursor(area: HTMLTextAreaElement, message: string): void {
+  const [, line, column] = / at line (\d+), column (\d+)$/.exec(message) ?? [];
+  if (line === undefined) return;
+  const earlierLines = area.value.split("\n", Number(line) - 1);
+  const offset = earlierLines.reduce((sum, { length }) => sum + length + 1, Number(column) - 1);
+  area.setSelectionRange(offset, offset);
+  area.focus();
+}

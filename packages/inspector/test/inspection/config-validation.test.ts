@@ -1,0 +1,108 @@
+import { type Client, connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { describeJsonError } from "../../src/inspection/formats/json-syntax.ts";
+import { Inspection } from "../../src/inspection/inspection.ts";
+import { Reader } from "./support/reader.ts";
+
+// This file runs as an application that has not installed the optional TOML parser.
+vi.mock("smol-toml", () => {
+  throw new Error("not installed");
+});
+
+let server: EmbeddedServer;
+let client: Client;
+let inspection: Inspection;
+let count = 0;
+
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  inspection = await Inspection.open(client, { allowChanges: true });
+});
+
+afterAll(async () => {
+  await inspection.close();
+  await client.close();
+  await server.close();
+});
+
+async function stored(text: string): Promise<string> {
+  const path = `/config/${count++}`;
+  await client.create(path, text, { parents: true });
+  return path;
+}
+
+async function textAt(path: string): Promise<string> {
+  return Buffer.from((await client.get(path)).data ?? []).toString();
+}
+
+test.each([
+  ["a: 1", "a: 1\n\tb: 2", /not valid yaml: .* at line \d, column \d/],
+  ["a: 1", '{"a": 1,}', /not valid json: .* at line 1, column 9/],
+  ["a: 1", "", /is empty/],
+  ["a=b", "a: b", /is yaml, but the configuration is properties/],
+  ["a: [", "a: [1", /not valid yaml/],
+])("edit-config does not replace %j with %j, unless the format is text", async (before, text, message) => {
+  const path = await stored(before);
+  const change = { do: "edit-config", path, text, version: 0 } as const;
+  const rejected = { code: "CHANGE_REFUSED", message: expect.stringMatching(message) };
+  await expect(inspection.change(change)).rejects.toMatchObject(rejected);
+  expect(await textAt(path)).toBe(before);
+  await inspection.change({ ...change, format: "text" });
+  expect(await textAt(path)).toBe(text);
+});
+
+test.each([
+  ["a: [", "a: [1]"],
+  ["{oops", "a: 1"],
+  ["{oops", "plain words"],
+  ["Welcome to the shop", "Closed: back at [noon"],
+])("edit-config replaces the broken or plain text %j with %j", async (before, text) => {
+  const path = await stored(before);
+  await inspection.change({ do: "edit-config", path, text, version: 0 });
+  expect(await textAt(path)).toBe(text);
+});
+
+test("edit-config with dryRun writes nothing", async () => {
+  const path = await stored("a: 1");
+  await inspection.change({ do: "edit-config", path, text: "a: 2", version: 0, dryRun: true });
+  expect(await textAt(path)).toBe("a: 1");
+});
+
+test("roll-back-config rejects a version that does not parse", async () => {
+  const path = await stored("a: [");
+  await inspection.change({ do: "edit-config", path, text: "a: 1", version: 0 });
+  const change = { do: "roll-back-config", path, version: 0 } as const;
+  await expect(inspection.change(change)).rejects.toMatchObject({ code: "CHANGE_REFUSED" });
+  expect(await textAt(path)).toBe("a: 1");
+});
+
+test("configVersions() reports authors and a missing parser, and edit-config still writes", async () => {
+  const path = await stored('a = "b"');
+  await inspection.change({ do: "edit-config", path, text: 'a = "c"', version: 0 }, { author: "anna" });
+  const [newest, oldest] = await inspection.configVersions(path);
+  expect(newest).toMatchObject({ text: 'a = "c"', author: "anna", format: "toml", missingPackage: "smol-toml" });
+  expect(oldest).not.toHaveProperty("author");
+});
+
+test("a lock below config is not listed as a configuration after a revocation request", async () => {
+  await client.create("/config/lock", '__REVOKED__ 12 {"id":"anna"}', { parents: true });
+  const later = await stored("a: 1");
+  await using reader = new Reader(inspection);
+  await eventually(() => reader.item("config", later));
+  expect(reader.item("config", "/config/lock")).toBeUndefined();
+});
+
+test("describeJsonError() finds a position exactly if JSON.parse() fails, for every one-character edit", () => {
+  const valid = '{"a": [1.5e3, -0, true, null, {}, []],\n "b\\n\\u00e9": {"c": ""}}';
+  for (let at = 0; at < valid.length; at++) {
+    for (const character of ["", ...'{}[],:"\\0-e \n'.split("")]) {
+      const text = valid.slice(0, at) + character + valid.slice(at + 1);
+      const isValid = describeJsonError(text) === "syntax error";
+      if (isValid) expect(() => JSON.parse(text), text).not.toThrow();
+      else expect(() => JSON.parse(text), text).toThrow(SyntaxError);
+    }
+  }
+});

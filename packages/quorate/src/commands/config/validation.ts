@@ -1,0 +1,55 @@
+import {
+  type ConfigFormat,
+  type ConfigWrite,
+  formatsOfText,
+  parseProblem,
+  storedFormats,
+  type TextProblem,
+  writeProblem,
+} from "@quorate/inspector/parts";
+import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
+import type { Output } from "../../cli/output.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+
+/** The format of a stored text, for commands without `--format`. */
+export function detectFormat(path: string, text: string): ConfigFormat {
+  return storedFormats(path, text)[0] ?? fallbackFormat(text, path);
+}
+
+/** JSON, the default codec of applications. JSON is often saved as `.txt`, so that extension counts only for other text. */
+export function fallbackFormat(text: string, ...names: readonly string[]): ConfigFormat {
+  return names.some((name) => /\.txt$/i.test(name)) && formatsOfText(text)[0] !== "json" ? "text" : "json";
+}
+
+/** @throws CommandError with the position of the syntax error */
+export async function assertReadable(path: string, text: string, format: ConfigFormat | undefined): Promise<void> {
+  const problem = await parseProblem(text, format ?? detectFormat(path, text));
+  if (problem === undefined) return;
+  const advice =
+    format === undefined && problem.kind !== "limit"
+      ? "; use --format to read it in another format, or --format text to print it as it is"
+      : "";
+  const message = `${path} ${problem.message}${advice}`;
+  const cause = Object.assign(new Error(message), { code: "CONFIG_INVALID", path });
+  throw new CommandError(message, ExitStatus.failed, { cause });
+}
+
+/**
+ * @param what names the text in the message
+ * @throws UsageError if the text does not parse, or would change the configuration's format without `--format`
+ */
+export async function assertWritable(out: Output, write: ConfigWrite, what = "the text"): Promise<void> {
+  const { path, stored, text, format } = write;
+  const problem = await writeProblem(write);
+  if (problem !== undefined) {
+    throw new UsageError(`${what} ${problem.message}${format === undefined ? adviceFor(problem) : ""}`);
+  }
+  if (format === undefined && formatsOfText(stored)[0] === "yaml" && formatsOfText(text)[0] === "json") {
+    out.warn(`${safeLine(path)} was yaml and becomes json, which YAML readers accept; --format skips this warning`);
+  }
+}
+
+function adviceFor({ kind }: TextProblem): string {
+  if (kind === "format") return "; to change the format, name the new one with --format";
+  return kind === "syntax" ? "; if it has another format, use --format json, yaml, toml, properties or text" : "";
+}

@@ -1,0 +1,212 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Client, connect } from "@quorate/core";
+import { EmbeddedServer } from "@quorate/testing";
+import { applyPatch } from "diff";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { type Called, call } from "../support/call.ts";
+
+let server: EmbeddedServer;
+let client: Client;
+let directory: string;
+let count = 0;
+
+beforeAll(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  directory = await mkdtemp(join(tmpdir(), "quorate-formats-"));
+});
+
+afterEach(() => {
+  vi.unstubAllEnvs();
+});
+
+afterAll(async () => {
+  await client.close();
+  await server.close();
+  await rm(directory, { recursive: true, force: true });
+});
+
+const config = (...args: readonly string[]): Promise<Called> => call(["config", ...args], server);
+
+async function file(name: string, content: Uint8Array | string): Promise<string> {
+  const path = join(directory, `${count++}-${name}`);
+  await writeFile(path, content);
+  return path;
+}
+
+async function stored(text: string, name = "app"): Promise<string> {
+  const path = `/${count++}-${name}`;
+  await client.create(path, text);
+  return path;
+}
+
+async function textOf(path: string): Promise<string> {
+  return Buffer.from((await client.get(path)).data ?? []).toString();
+}
+
+describe("format detection", () => {
+  test.each([
+    ["app.JSON", '{"a": 1}', '{"a": 2}'],
+    ["app.yaml", "# note\na: 1\n", "---\n- 2\n"],
+    ["APP.Yml", "a:\r\n  b: 1\r\n", "a: 2"],
+    ["app.toml", '[db]\nhost = "a"\n', "port = 2\n"],
+    ["app.properties", "host=db\nport=1\n", "port=2\n"],
+  ])("config set --file %s, get and rollback need no --format", async (name, first, second) => {
+    const path = `/${count++}`;
+    for (const text of [first, second]) {
+      expect(await config("set", path, "--file", await file(name, text))).toMatchObject({ status: 0, stderr: "" });
+      expect(await config("get", path)).toMatchObject({ status: 0, stdout: text });
+    }
+    expect(await config("rollback", path, "0")).toMatchObject({ status: 0, stderr: "" });
+    expect(await textOf(path)).toBe(first);
+  });
+
+  test("config set takes the format from the znode's name", async () => {
+    expect(await config("set", "/named.YAML", "a: 1")).toMatchObject({ status: 0 });
+    expect(await config("set", "/named.YAML", "a: [")).toMatchObject({ status: 2 });
+    expect(await textOf("/named.YAML")).toBe("a: 1");
+  });
+
+  test.each([
+    ['{"a": 1}', '{"a": 1,}'],
+    ['{"a": 1}', "a: 1"],
+    ["a: 1", '{"a": 1,}'],
+    ["a: 1", "a=1"],
+    ["a: 1", "hello"],
+    ["a=b", '{"a": 1,}'],
+    ["a=b", '{"a": 1}'],
+    ['a = "b"', "a = b"],
+    ["a = 1", "a = "],
+  ])("config set does not replace %j with %j, and names --format", async (before, text) => {
+    const path = await stored(before);
+    expect(await config("set", path, text)).toMatchObject({ status: 2, stderr: expect.stringContaining("--format") });
+    expect(await textOf(path)).toBe(before);
+  });
+
+  test.each(['{"a": 1,}', "{a: 1}", "[1, 2", '"a": 1}', '# note\n{"a": 1}', "plain words"])(
+    "config get rejects %j with CONFIG_INVALID, and names --format",
+    async (text) => {
+      const path = await stored(text);
+      const { status, stderr } = await config("get", path, "--json");
+      const error = { code: "CONFIG_INVALID", path, message: expect.stringMatching(/line \d+, column \d+.*--format/) };
+      expect([status, JSON.parse(stderr)]).toEqual([8, { error }]);
+      expect(await config("get", path, "--format", "text")).toMatchObject({ status: 0, stdout: text });
+    },
+  );
+
+  test("config set and rollback change the format only with --format", async () => {
+    const path = await stored('{"a": 1}');
+    const yaml = await file("app.yaml", "a: 2\n");
+    const rejected = { status: 2, stderr: expect.stringMatching(/is yaml, but the configuration is json.*--format/) };
+    expect(await config("set", path, "--file", yaml)).toMatchObject(rejected);
+    expect(await config("set", path, "--file", yaml, "--format", "yaml")).toMatchObject({ status: 0 });
+    expect(await config("rollback", path, "0")).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining("was yaml and becomes json"),
+    });
+    expect(await config("rollback", path, "1")).toMatchObject(rejected);
+    expect(await textOf(path)).toBe('{"a": 1}');
+  });
+
+  test("config rollback repairs a broken text, and does not restore one", async () => {
+    const path = await stored("a: 1");
+    await config("set", path, "{oops", "--format", "text");
+    expect(await config("rollback", path, "0")).toMatchObject({ status: 0 });
+    expect(await config("rollback", path, "1")).toMatchObject({ status: 2 });
+    expect(await textOf(path)).toBe("a: 1");
+  });
+});
+
+describe("errors in input files", () => {
+  test.each([
+    ["a.json", '{\r\n  "password": hush\r\n}', "line 2, column 15"],
+    ["a.json", '{\n  "password": "hush"', "line 2, column 21"],
+    ["a.yaml", "a: 1\npassword: *hush\n", "line 2, column 11"],
+    ["a.yaml", "a: 1\npassword: |hush\n", "line 2, column 12"],
+    ["a.yaml", "a:\n  <<: hush\n", "line 2, column 3"],
+    ["a.yaml", "hush: 1\rhush: 2\r", "line 2, column 1"],
+    ["a.toml", "a = 1\npassword = hush\n", "line 2, column 12"],
+    ["a.properties", "# \\users\npassword=\\uhush\n", "line 2, column 10"],
+  ])("config set reports the position in %s of %j without quoting it", async (name, text, position) => {
+    const { status, stderr } = await config("set", "/rejected", "--file", await file(name, text));
+    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining(`at ${position};`) });
+    expect(stderr).not.toContain("hush");
+    expect(await client.exists("/rejected")).toBeUndefined();
+  });
+
+  test("import reports the position of a syntax error without quoting it", async () => {
+    expect(await call(["import", await file("tree.json", '{\n "data": hush }')], server)).toMatchObject({
+      status: 2,
+      stderr: "quorate: the export is not JSON: expected a value at line 2, column 10\n",
+    });
+  });
+
+  test.each([
+    "ls --auth-file",
+    "ls --tls-ca",
+    "ls --tls-cert",
+    "ls --tls-key",
+    "ls --tls-passphrase-file",
+    "import",
+    "dev --port 0 --import",
+    "config set /rejected --file",
+  ])("%s reports an empty file as empty", async (line) => {
+    for (const content of ["", "\r\n \n", "\ufeff", Buffer.from("\ufeff\r\n", "utf16le")]) {
+      const path = await file("nothing", content);
+      const rejected = { status: 2, stderr: expect.stringContaining(`${path} is empty`) };
+      expect(await call([...line.split(" "), path], server)).toMatchObject(rejected);
+    }
+  });
+
+  test("--auth-file rejects a file with only comments", async () => {
+    expect(await call(["ls", "--auth-file", await file("auth", "# digest:a:b\n")], server)).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining("is empty apart from comments"),
+    });
+  });
+});
+
+describe("config diff", () => {
+  beforeAll(async () => {
+    for (const n of [0, 1, 2]) await config("set", "/d", `a: x\nb: ${n}\n`, "--format", "yaml", "--author", "ann");
+  });
+
+  test.each([
+    [[], 1, 2],
+    [["0"], 0, 2],
+    [["1", "0"], 1, 0],
+  ])("with the versions %j prints a unified diff and exits with 1", async (versions, from, to) => {
+    expect(await config("diff", "/d", ...versions)).toEqual({
+      status: 1,
+      stdout: `--- /d\tversion ${from}, by ann\n+++ /d\tversion ${to}, by ann\n@@ -1,2 +1,2 @@\n a: x\n-b: ${from}\n+b: ${to}\n`,
+      stderr: "",
+    });
+  });
+
+  test("prints nothing and exits with 0 if a file equals the current text", async () => {
+    const same = await file("app.yaml", "\ufeffa: x\nb: 2\n");
+    expect(await config("diff", "/d", "--file", same)).toEqual({ status: 0, stdout: "", stderr: "" });
+  });
+
+  test.each([
+    ["a broken text", "a: ["],
+    ["an empty text", ""],
+    ["3,000 new lines", Array.from({ length: 3_000 }, (_, n) => `k${n}: 1`).join("\n")],
+  ])("--json returns a patch that turns the current text into a file with %s", async (_what, text) => {
+    const path = await file("app.yaml", text);
+    const { status, stdout } = await config("diff", "/d", "--file", path, "--json");
+    const result = JSON.parse(stdout) as { readonly diff: string };
+    expect([status, result]).toMatchObject([1, { path: "/d", from: { version: 2 }, to: { file: path }, equal: false }]);
+    expect(applyPatch(await textOf("/d"), result.diff)).toBe(text);
+  });
+
+  test("exits with 3 for a missing version or znode", async () => {
+    expect(await config("diff", "/d", "9", "--json")).toMatchObject({
+      status: 3,
+      stderr: expect.stringContaining("VERSION_NOT_KEPT"),
+    });
+    expect(await config("diff", "/missing")).toMatchObject({ status: 3 });
+  });
+});

@@ -1,0 +1,100 @@
+import { ConfigWatcher } from "@quorate/config";
+import { type Client, connect } from "@quorate/core";
+import type { Locator } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+import { ownPath } from "../support/own-path.ts";
+import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
+
+describe.skipIf(!hasChromium)("the configuration view in Chromium", () => {
+  let client: Client;
+  let path: string;
+  let ui: InspectorPage;
+
+  beforeAll(async () => {
+    const { connectString } = inject("zookeeper");
+    client = await connect(connectString);
+    path = `${await ownPath(client)}/config`;
+    for (const [index, author] of ["anna", "<b>boris</b>"].entries()) {
+      const options = { codec: "text", history: 5, default: "", author } as const;
+      await using config = await ConfigWatcher.open(client, `${path}/authors`, options);
+      await config.set(`limit: ${index}\n`);
+    }
+    const texts = { yaml: "name: shop\r\nlimit: 1\r\n", json: '{"limit":1}', broken: "limit: [1\n" };
+    for (const [name, text] of Object.entries(texts)) await client.create(`${path}/${name}`, text);
+    await client.sync(path, { quorum: true });
+    ui = await openInspector(connectString, ["--allow-changes", "--path", path]);
+    await ui.open("Configuration");
+  });
+
+  afterAll(async () => {
+    await ui?.[Symbol.asyncDispose]();
+    await client?.close();
+  });
+
+  async function select(name: string): Promise<void> {
+    const link = { name: `${path}/${name}` };
+    await ui.page.getByRole("navigation", { name: "Configurations" }).getByRole("link", link).click();
+    await ui.page.locator("#config-title", { hasText: link.name }).waitFor();
+  }
+
+  async function edit(name: string): Promise<Locator> {
+    await select(name);
+    await ui.page.getByRole("button", { name: "Edit…" }).click();
+    return ui.page.getByRole("textbox", { name: /^Text of/ });
+  }
+
+  async function textOf(name: string): Promise<string> {
+    await client.sync(path, { quorum: true });
+    return Buffer.from((await client.get(`${path}/${name}`)).data ?? []).toString();
+  }
+
+  const save = (): Promise<void> => ui.page.getByRole("button", { name: "Save…" }).click();
+
+  test("shows each version's author as text", async () => {
+    await select("authors");
+    const versions = ui.page.getByRole("list", { name: "Versions" }).getByRole("listitem");
+    await eventually(async () =>
+      expect(await versions.allTextContents()).toEqual([
+        expect.stringContaining("<b>boris</b>"),
+        expect.stringContaining("anna"),
+      ]),
+    );
+  });
+
+  test("rejects broken YAML with its position, and confirms valid YAML with a diff", async () => {
+    const text = await edit("yaml");
+    await text.fill("name: shop\nname: 2\n");
+    await save();
+    await ui.page.getByRole("alert").getByText("not valid yaml: duplicate key at line 2, column 1").waitFor();
+    expect(await ui.page.evaluate("document.activeElement.selectionStart")).toBe("name: shop\n".length);
+    expect(await ui.page.getByRole("dialog").count()).toBe(0);
+
+    await text.fill("name: shop\nlimit: 2\n");
+    await save();
+    const dialog = ui.page.getByRole("dialog");
+    await dialog.waitFor();
+    expect(await dialog.locator("del, ins").allTextContents()).toEqual(["-limit: 1\n", "+limit: 2\n"]);
+    expect(await textOf("yaml")).toBe("name: shop\r\nlimit: 1\r\n");
+    await dialog.getByRole("button", { name: "Save" }).click();
+    await dialog.waitFor({ state: "detached" });
+    expect(await textOf("yaml")).toBe("name: shop\r\nlimit: 2\r\n");
+  });
+
+  test("reports the position in JSON as it is shown, and writes plain text if that format is chosen", async () => {
+    const text = await edit("json");
+    await text.fill('{\n  "limit": 1 2\n}');
+    await save();
+    await ui.page.getByRole("alert").getByText("at line 2, column 14").waitFor();
+    await text.fill("no limit");
+    await ui.page.getByRole("combobox", { name: "Format" }).selectOption("text");
+    await ui.confirm("Save…", "Save");
+    expect(await textOf("json")).toBe("no limit");
+  });
+
+  test("repairs a value that is already broken", async () => {
+    await (await edit("broken")).fill("limit: [1]\n");
+    await ui.confirm("Save…", "Save");
+    expect(await textOf("broken")).toBe("limit: [1]\n");
+  });
+});
