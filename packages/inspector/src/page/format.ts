@@ -37,7 +37,7 @@ const [headLength, tailLength] = [11, 14];
  * processes differ there. A short name is all start.
  */
 export function splitName(name: string): readonly [head: string, middle: string, tail: string] {
-  const characters = [...name];
+  const characters = Array.from(name);
   // The ellipsis is as wide as two characters.
   if (characters.length <= headLength + tailLength + 2) return [name, "", ""];
   const part = (from: number, to?: number): string => characters.slice(from, to).join("");
