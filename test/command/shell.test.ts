@@ -67,6 +67,14 @@ describe("shell with piped input", () => {
     expect(await losing.result).toMatchObject({ status: 6, stderr: expect.stringContaining("the session was lost") });
   });
 
+  test("does not take the next line as the answer to unlock's question", async () => {
+    await using client = await connect(server.connectString);
+    await client.create("/scripted/lock-", "anna", { mode: "ephemeral-sequential", parents: true });
+    const result = await quorate(["shell"], { ...options, input: lines("unlock /scripted --force", "y") });
+    expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("pass --yes") });
+    expect(await client.children("/scripted")).toHaveLength(1);
+  });
+
   test("does not let a child command consume its input", async () => {
     const { status, stdout } = await quorate(["shell"], { ...options, input: lines("lock /l -- cat", "pwd") });
     expect({ status, stdout }).toEqual({ status: 0, stdout: "/\n" });
@@ -123,6 +131,29 @@ describe.skipIf(!isHere("script"))("shell on a terminal", () => {
     const kept = ["create -e /typed", "get /typed", "watch /", "cd /zookeeper", "lock /l -- sleep 600", "pwd"];
     expect(await readFile(file, "utf8")).toBe(lines(...kept));
     expect((await stat(file)).mode & 0o777).toBe(0o600);
+  });
+
+  test("passes the answer to unlock's question to that command only", async () => {
+    await using client = await connect(server.connectString);
+    await client.create("/asked/lock-", "anna", { mode: "ephemeral-sequential", parents: true });
+    await using shell = typing("asking");
+    const prompts = (count: number) => eventually(() => shell.stdout.split(prompt("/")).length > count);
+    const answer = async (turn: number, text: string): Promise<void> => {
+      await prompts(turn);
+      shell.type("unlock asked --force\r");
+      await eventually(() => shell.stdout.split("[y/N]").length > turn);
+      shell.type(text);
+    };
+    await answer(1, "\u0003");
+    await answer(2, "y\r");
+    await shell.waitForOutput("deleted the znode of anna");
+    expect(await client.children("/asked")).toEqual([]);
+    await client.create("/asked/lock-", "ben", { mode: "ephemeral-sequential" });
+    // Ctrl-D ends the input, and with it the shell.
+    await answer(3, "\u0004");
+    expect(await shell.result).toMatchObject({ status: 0 });
+    expect(await client.children("/asked")).toHaveLength(1);
+    expect(await readFile(join(directory, "asking/quorate/shell-history"), "utf8")).not.toMatch(/^y$/m);
   });
 
   test("survives repeated Ctrl-C while a command is slow to exit", async () => {

@@ -64,9 +64,11 @@ describePeer("Apache Curator", (server) => {
     await a.call("mutex.makeRevocable", path);
     expect(await a.call("mutex.acquire", path, longTimeoutMs)).toBe(true);
     await server.client.sync(path);
-    expect(await mutex.holder()).toMatchObject({ id: undefined });
+    const java = await mutex.holder();
+    expect(java).toMatchObject({ id: undefined });
     expect(await mutex.revoke()).toBe(true);
     await eventually(async () => (await a.call("mutex.revocations", path)) === 1);
+    expect(await mutex.holder()).toEqual({ ...java, revoked: true });
     await a.call("mutex.release", path);
     let notified = 0;
     const lease = await mutex.acquire({ onRevoke: () => ++notified });

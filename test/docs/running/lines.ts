@@ -1,4 +1,6 @@
+import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
+import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { eventually } from "../../support/eventually.ts";
 import {
@@ -70,6 +72,40 @@ export const lines: Readonly<Record<string, Line>> = {
     shows: /watching the locks at and below \/locks/,
     endless: reports(({ client }) => new Mutex(client, "/locks/new", { id: "newcomer" }).acquire(), "newcomer"),
   },
+  "quorate unlock /locks/import --force --yes": {
+    before: ({ client }) => new Mutex(client, "/locks/import", { id: "importer" }).acquire(),
+    shows: /deleted the znode of importer/,
+  },
+  "quorate unlock /locks/export --yes": {
+    before: ({ client }) =>
+      new Mutex(client, "/locks/export", { id: "exporter" }).acquire({ onRevoke: (lease) => lease.release() }),
+    shows: /^holds +exporter /m,
+  },
+  "quorate queue list /queues": {
+    before: ({ client }) => new Queue(client, "/queues/reports").put("daily"),
+    shows: /^\/queues\/reports +1 /m,
+  },
+  "quorate schedule /schedules": {
+    before: async ({ client }) => {
+      const stop = new AbortController();
+      const running = new Schedule(client, "/schedules/reports", { every: "1d" }).run(() => {}, {
+        signal: stop.signal,
+      });
+      await eventually(() => client.exists("/schedules/reports/state"));
+      stop.abort();
+      await running;
+    },
+    shows: /^\/schedules\/reports +every 1d /m,
+  },
+  "quorate leader /leaders": {
+    before: ({ client }) => new LeaderLatch(client, "/leaders/reports", { id: "jane" }).terms().next(),
+    shows: /^\/leaders\/reports +jane /m,
+  },
+  "quorate shards /shards": {
+    before: ({ client }) =>
+      client.create("/shards/reports/0/shard-", "jane", { mode: "ephemeral-sequential", parents: true }),
+    shows: /^\/shards\/reports /m,
+  },
   "quorate lead /leaders/scheduler --again -- node scheduler.js": {
     shows: /^scheduled\n/,
     endless: keeps("/leaders/scheduler/", {
@@ -103,7 +139,6 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate schedule /schedules/backup": {
     before: async ({ client }) => {
       // The previous line may have been interrupted before its first run.
-      const { Schedule } = await import("@quorate/schedule");
       const stop = new AbortController();
       const schedule = new Schedule(client, "/schedules/backup", { cron: "0 3 * * *", timeZone: "Europe/Berlin" });
       const running = schedule.run(() => {}, { signal: stop.signal });

@@ -18,3 +18,4 @@ export {
   type ServerReport,
 } from "./servers/server-report.ts";
 export { permissionLetters, permissionText } from "./tree/permissions.ts";
+export { watchItems } from "./watch-items.ts";

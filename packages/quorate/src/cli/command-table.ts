@@ -64,6 +64,11 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("../commands/locks/index.ts")).locks(),
       },
       {
+        name: "unlock",
+        summary: "Ask a lock's holder to release it, or delete the holder's znode",
+        load: async () => (await import("../commands/unlock/index.ts")).unlock(),
+      },
+      {
         name: "lead",
         summary: "Run a command as the elected leader",
         load: async () => (await import("../commands/lead.ts")).lead(),

@@ -14,17 +14,22 @@ export function leader(): Command {
   const command = serverCommand(
     {
       name: "leader",
-      arguments: [["<path>", "the election"]],
+      arguments: [["<path>", "an election, or an ancestor of elections"]],
       summary: "Show the leader and the other candidates of an election",
-      details: "Exits with status 1 if there is no leader. Also works with Apache Curator's LeaderLatch.",
+      details:
+        "For an ancestor of elections, shows one row for each. Exits with status 1 if there is no leader. Also works with Apache Curator's LeaderLatch.",
       examples: [
         ["leader /leaders/scheduler", "list the leader and its successors"],
+        ["leader /leaders", "one row per election"],
         ["leader /leaders/scheduler --watch", "print each change until Ctrl-C"],
       ],
     },
     (own) => own.option("-w, --watch", "watch for leader changes until Ctrl-C"),
   );
   return setConnectedAction<[string], Options>(command, async (run, [path], options) => {
+    const { listElections } = await import("./listings/elections.ts");
+    const listed = await listElections(run, path, options.watch === true);
+    if (listed !== false) return listed;
     const { LeaderLatch } = await import("@quorate/leader");
     const latch = new LeaderLatch(run.client, path);
     return options.watch === true ? run.out.withoutProgress(watchLeader(run, latch)) : show(run, latch);

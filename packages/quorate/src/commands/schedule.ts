@@ -19,7 +19,7 @@ export function schedule(): Command {
     {
       name: "schedule",
       arguments: [
-        ["<path>", "the schedule"],
+        ["<path>", "the schedule; to show several, their ancestor"],
         ["[command...]", "a command to run, after --; if omitted, shows the schedule"],
       ],
       summary: "Run a scheduled command once across all machines, or show a schedule",
@@ -93,7 +93,10 @@ const cannotRun: ReadonlySet<number> = new Set([ExitStatus.notExecutable, ExitSt
 async function show({ client, out, signal }: Connected, path: string): Promise<number | void> {
   const { nextRuns, readSchedule } = await import("@quorate/schedule");
   const stored = await readSchedule(client, path, { signal });
-  if (stored === undefined) throw new CommandError(`no schedule at ${safeLine(path)}`, ExitStatus.noNode);
+  if (stored === undefined) {
+    const { listSchedules } = await import("./listings/schedules.ts");
+    return listSchedules({ client, out, signal }, path);
+  }
   const { timetable, history, pausedAt, pendingTriggers = [] } = stored;
   const next = timetable === undefined || pausedAt !== undefined ? [] : nextRuns(timetable, upcomingRuns);
   if (out.isJson) return out.result({ path, timetable, pausedAt, pendingTriggers, next, history }, () => {});

@@ -14,17 +14,22 @@ export function shards(): Command {
   const command = serverCommand(
     {
       name: "shards",
-      arguments: [["<path>", "the shard group"]],
+      arguments: [["<path>", "a shard group, or an ancestor of groups"]],
       summary: "Show the owner of each shard",
-      details: "Ownership is read from the members' leases. Exits with status 1 if no shard has an owner.",
+      details:
+        "Ownership is read from the members' leases. For an ancestor of groups, shows one row for each. Exits with status 1 if no shard has an owner.",
       examples: [
         ["shards /shards/orders", "list each member's shards, and unassigned shards"],
+        ["shards /shards", "one row per group"],
         ["shards /shards/orders --watch", "print each change until Ctrl-C"],
       ],
     },
     (own) => own.option("-w, --watch", "watch ownership changes until Ctrl-C"),
   );
   return setConnectedAction<[string], Options>(command, async (run, [path], { watch }) => {
+    const { listShardGroups } = await import("./listings/shard-groups.ts");
+    const listed = await listShardGroups(run, path, watch === true);
+    if (listed !== false) return listed;
     const { readOwnership, watchOwnership } = await import("@quorate/shards");
     const { client, out, signal } = run;
     if (watch !== true) return await show(run, path, await readOwnership(client, path, { signal }));

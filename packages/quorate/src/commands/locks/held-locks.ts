@@ -1,5 +1,5 @@
 import type { TreeCache } from "@quorate/core";
-import { hex, nodeName, pause } from "@quorate/core/internal";
+import { hex, nodeName, parentPath, pause } from "@quorate/core/internal";
 import { isContender, type LockState, locksAt } from "@quorate/inspector/parts";
 import { contenderOf, type LockContender } from "@quorate/lock";
 import { columns, type Output } from "../../cli/output.ts";
@@ -43,7 +43,8 @@ function locksIn(cache: TreeCache): HeldLock[] {
   const contendersAt = (paths: readonly string[]): LockContender[] =>
     paths.flatMap((path) => {
       const znode = cache.get(path);
-      return znode === undefined ? [] : [contenderOf(path, znode.unreadable === true ? "unreadable" : znode)];
+      if (znode === undefined) return [];
+      return [contenderOf(path, znode.unreadable === true ? "unreadable" : znode, cache.get(parentPath(path)))];
     });
   return [...cache.entries()]
     .flatMap(([path]) => locksAt(path, (at) => cache.children(at)))
@@ -93,7 +94,7 @@ function lockRow({ path, kind, holders, queue }: HeldLock): readonly string[] {
 
 function contenderRows({ holders, queue }: HeldLock): readonly (readonly string[])[] {
   return [
-    ...holders.map((contender) => contenderRow("holds", contender)),
+    ...holders.map((contender) => contenderRow(contender.revoked ? "holds, asked to release" : "holds", contender)),
     ...queue.map((contender, index) => contenderRow(`waits, ${index + 1}`, contender)),
   ];
 }
@@ -104,19 +105,20 @@ function contenderRow(state: string, contender: LockContender): readonly string[
   return [state, nameOf(contender), safeLine(host ?? ""), ageOf(contender), ...numbers];
 }
 
-function contenderJson({ path, id, host, sessionId, fencingToken, since, unreadable }: LockContender): object {
+export function contenderJson(contender: LockContender): object {
+  const { path, id, host, sessionId, fencingToken, since, unreadable, revoked } = contender;
   if (unreadable === true) return { path, unreadable };
-  return { id, host, since: isoTime(since), fencingToken, session: hex(sessionId), path };
+  return { id, host, since: isoTime(since), fencingToken, session: hex(sessionId), path, revoked };
 }
 
 /** The name of the first contender, and the number of the others. */
-function namesOf([first, ...others]: readonly LockContender[]): string {
+export function namesOf([first, ...others]: readonly LockContender[]): string {
   if (first === undefined) return "no one";
   return `${nameOf(first)}${others.length === 0 ? "" : ` and ${others.length} more`}`;
 }
 
-function nameOf({ id, host, unreadable }: LockContender): string {
-  return unreadable === true ? "(no read permission)" : safeLine(id ?? host ?? "(unknown)");
+function nameOf({ id, host, sessionId, unreadable }: LockContender): string {
+  return unreadable === true ? "(no read permission)" : safeLine(id ?? host ?? `session ${hex(sessionId)}`);
 }
 
 function ageOf({ since, unreadable }: LockContender): string {

@@ -15,12 +15,13 @@ export function listQueue(): Command {
   const command = serverCommand(
     {
       name: "list",
-      arguments: [["<path>", "the queue"]],
+      arguments: [["<path>", "a queue, or an ancestor of queues"]],
       summary: "List ready, claimed and dead-lettered items",
       details:
         "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it.",
       examples: [
         ["queue list /queues/mail", "counts, and the first items"],
+        ["queue list /queues", "one row per queue"],
         ["queue list /queues/mail --json | jq .stats.ready", "queue depth, for monitoring"],
       ],
     },
@@ -34,6 +35,8 @@ export function listQueue(): Command {
   );
   return setConnectedAction<[string], Options>(command, async (run, [path], { limit }) => {
     const { client, out, signal } = run;
+    const { listQueues } = await import("../listings/queues.ts");
+    if (await listQueues(run, path)) return;
     const { Queue } = await import("@quorate/sync");
     const queue = new Queue<Uint8Array>(client, path, { codec: "bytes" });
     await client.sync(path, { signal });
