@@ -11,6 +11,7 @@ import { prepareDocker, stopDocker } from "./environment/docker.mjs";
 import { prepareImage } from "./environment/image.mjs";
 import { removeLeftovers } from "./environment/leftovers.mjs";
 import { installPeers } from "./environment/peers.mjs";
+import { preparePromtool } from "./environment/promtool.mjs";
 import { prepareReleases } from "./environment/releases.mjs";
 import { EnvironmentError, say } from "./environment/shell.mjs";
 
@@ -20,6 +21,7 @@ async function up() {
   if (!process.argv.includes("--docker-only")) {
     Object.assign(environment, await prepareReleases());
     await installPeers();
+    await preparePromtool();
   }
   const runId = process.env["QUORATE_TEST_RUN"] ?? `${process.pid}-${Math.floor(performance.timeOrigin)}`;
   for (const [name, value] of Object.entries({ ...environment, QUORATE_TEST_RUN: runId }))

@@ -19,3 +19,29 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Queue {{ $labels.quorate_queue_path }} has dead-lettered items"
+      # The subqueries keep the last value after every exporting process is gone. They aggregate first, so that an old
+      # value of a process that has ended never outlasts a newer one.
+      - alert: QuorateScheduleOverdue
+        # The due time is 0 while the schedule is paused.
+        expr: |
+          time() - (
+            (
+              max by (job, quorate_schedule_path) ({__name__=~"quorate_schedule_due_time(_seconds)?"})
+              or last_over_time((max by (job, quorate_schedule_path) ({__name__=~"quorate_schedule_due_time(_seconds)?"}))[8d:1m])
+            ) > 0
+          ) > 300
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A run of schedule {{ $labels.quorate_schedule_path }} is more than five minutes late"
+      - alert: QuorateQueueStalled
+        expr: |
+          (
+            max by (job, quorate_queue_path) (quorate_queue_item_waiting)
+            or last_over_time((max by (job, quorate_queue_path) (quorate_queue_item_waiting))[1d:1m])
+          ) > 0
+          unless max by (job, quorate_queue_path) (changes(quorate_queue_item_removed[5m])) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Queue {{ $labels.quorate_queue_path }} has waiting items, and no item has left it for five minutes"

@@ -1,9 +1,12 @@
 import { subscribe, tracingChannel, unsubscribe } from "node:diagnostics_channel";
-import type { LeaseTrace, OperationTrace, StateTrace, WaitTrace } from "@quorate/core";
+import type { LeasedResource, LeaseTrace, OperationTrace, SharedTrace, StateTrace, WaitTrace } from "@quorate/core";
 
 interface Events {
   readonly "quorate:state": StateTrace;
   readonly "quorate:lease": LeaseTrace;
+  readonly "quorate:contender": LeasedResource;
+  readonly "quorate:caller": object;
+  readonly "quorate:shared": SharedTrace;
 }
 
 interface Actions {

@@ -1,2 +1,2 @@
+export type { ObservedQueue, ObservedSchedule, ObservedService, QueueCounts } from "./gauges.ts";
 export { QuorateInstrumentation, type QuorateInstrumentationConfig } from "./instrumentation.ts";
-export type { ObservedQueue, ObservedService, QueueCounts } from "./metrics.ts";

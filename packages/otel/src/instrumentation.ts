@@ -1,7 +1,8 @@
 import { type Meter, type MeterProvider, metrics, type Tracer, type TracerProvider, trace } from "@opentelemetry/api";
 import type { LeasedResource } from "@quorate/core";
 import { scopeName } from "./attributes.ts";
-import { type ObservedQueue, type ObservedService, recordMetrics } from "./metrics.ts";
+import type { Observed, ObservedQueue, ObservedSchedule, ObservedService } from "./gauges.ts";
+import { recordMetrics } from "./metrics.ts";
 import { recordSpans } from "./spans.ts";
 import { scopeVersion } from "./version.ts";
 
@@ -16,8 +17,8 @@ export interface QuorateInstrumentationConfig {
    */
   readonly metricPath?: (resource: LeasedResource) => string | undefined;
   /**
-   * Whether to trace requests only if there is an active span. This excludes a recipe's background requests. Default
-   * false.
+   * Whether to trace requests only if there is an active span. This excludes a recipe's background requests, and
+   * requests that the callers of several spans share. Default false.
    */
   readonly requireParentSpan?: boolean;
 }
@@ -36,8 +37,7 @@ export interface QuorateInstrumentationConfig {
 export class QuorateInstrumentation {
   readonly instrumentationName: string = scopeName;
   readonly instrumentationVersion: string = scopeVersion;
-  readonly #queues = new Set<ObservedQueue>();
-  readonly #services = new Set<ObservedService>();
+  readonly #observed: Observed = { queues: new Set(), schedules: new Set(), services: new Set() };
   #config: QuorateInstrumentationConfig = {};
   #tracer: Tracer | undefined;
   #meter: Meter | undefined;
@@ -52,7 +52,7 @@ export class QuorateInstrumentation {
   enable(): void {
     if (this.#stop !== undefined) return;
     const { metricPath = () => undefined, requireParentSpan = false } = this.#config;
-    const measured = { queues: this.#queues, services: this.#services, pathOf: metricPath };
+    const measured = { observed: this.#observed, pathOf: metricPath };
     const stopMetrics = recordMetrics(this.#meter ?? metrics.getMeter(scopeName, scopeVersion), measured);
     const stopSpans = recordSpans(this.#tracer ?? trace.getTracer(scopeName, scopeVersion), { requireParentSpan });
     this.#stop = () => {
@@ -87,23 +87,35 @@ export class QuorateInstrumentation {
   }
 
   /**
-   * Exports a queue's item counts. Each export reads the queue, so call this in only one process.
+   * Exports a queue's item counts and progress, until its client is closed. Each export lists the queue, so call this
+   * in only one process, preferably one that outlives the consumers.
    *
    * @returns a function that stops the export
    */
   observeQueue(queue: ObservedQueue): () => void {
-    this.#queues.add(queue);
-    return () => void this.#queues.delete(queue);
+    this.#observed.queues.add(queue);
+    return () => void this.#observed.queues.delete(queue);
   }
 
   /**
-   * Exports a discovered service's instance counts, from its local cache.
+   * Exports the time at which a schedule's next run is due, until its client is closed. Each export costs two reads.
+   * This process does not have to call `run()`.
+   *
+   * @returns a function that stops the export
+   */
+  observeSchedule(schedule: ObservedSchedule): () => void {
+    this.#observed.schedules.add(schedule);
+    return () => void this.#observed.schedules.delete(schedule);
+  }
+
+  /**
+   * Exports a discovered service's instance counts, from its local cache, until the service or its client is closed.
    *
    * @returns a function that stops the export
    */
   observeService(service: ObservedService): () => void {
-    this.#services.add(service);
-    return () => void this.#services.delete(service);
+    this.#observed.services.add(service);
+    return () => void this.#observed.services.delete(service);
   }
 
   /** Resets the counts of clients and leases. */

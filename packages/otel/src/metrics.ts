@@ -1,37 +1,16 @@
-import type { Attributes, Meter, Observable, ObservableCallback } from "@opentelemetry/api";
+import type { Attributes, Meter } from "@opentelemetry/api";
 import type { LeasedResource, LeaseLostReason } from "@quorate/core";
 import { errorType, operationAttributes } from "./attributes.ts";
 import { listen, subscribeToActions } from "./channels.ts";
 import { Counts } from "./counts.ts";
-
-/** A `Queue` of `@quorate/sync`. */
-export interface ObservedQueue {
-  readonly path: string;
-  stats(options: { readonly timeoutMs: number }): Promise<QueueCounts>;
-}
-
-export interface QueueCounts {
-  readonly ready: number;
-  readonly delayed: number;
-  readonly claimed: number;
-  readonly failed: number;
-}
-
-/** A `Service` that a registry of `@quorate/registry` has discovered. */
-export interface ObservedService {
-  readonly name: string;
-  readonly instances: readonly { readonly enabled: boolean }[];
-}
+import { type Observed, observeRecipes } from "./gauges.ts";
+import { observe } from "./observe.ts";
 
 export interface Measured {
-  readonly queues: ReadonlySet<ObservedQueue>;
-  readonly services: ReadonlySet<ObservedService>;
+  readonly observed: Observed;
   /** The value of a resource's path attribute, or undefined to omit it. */
   readonly pathOf: (resource: LeasedResource) => string | undefined;
 }
-
-/** One unresponsive queue must not delay the export of all other metrics for long. */
-const statsTimeoutMs = 2_000;
 
 const lossReasons: readonly LeaseLostReason[] = ["session-ended", "deadline-passed", "node-deleted", "suspended"];
 
@@ -45,14 +24,13 @@ const waitBoundaries = [0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 1_80
  *
  * @returns a function that stops the recording
  */
-export function recordMetrics(meter: Meter, { queues, services, pathOf }: Measured): () => void {
+export function recordMetrics(meter: Meter, { observed, pathOf }: Measured): () => void {
   const stops = [
     recordOperations(meter),
     recordClients(meter),
     recordWaits(meter, pathOf),
     recordLeases(meter, pathOf),
-    observeQueues(meter, queues),
-    observeServices(meter, services),
+    ...observeRecipes(meter, observed),
   ];
   return () => {
     for (const stop of stops) stop();
@@ -123,13 +101,26 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"]): () => void {
   });
   const lose = (times: 0 | 1, attributes: Attributes, reason: LeaseLostReason | undefined): void =>
     losses.add(times, { ...attributes, "quorate.lease.loss.reason": reason });
+  // Prometheus sees no increase in a series that begins with its first event.
+  const startAtZero = (attributes: Attributes): void => {
+    acquisitions.add(0, attributes);
+    for (const reason of lossReasons) lose(0, attributes, reason);
+  };
+  startAtZero({ "quorate.lease.kind": "leadership" });
+  const started = new Set<string>();
+  // The series of other kinds, and those with a path, are known only when a contender starts to wait.
+  const stopContenders = listen("quorate:contender", (resource) => {
+    const attributes = leaseAttributes(resource, pathOf);
+    const key = JSON.stringify(attributes);
+    if (!started.has(key)) startAtZero(attributes);
+    started.add(key);
+  });
   const leases = new Counts();
   const stopListening = listen("quorate:lease", (message) => {
     const attributes = leaseAttributes(message, pathOf);
     if (message.state === "acquired") {
       acquisitions.add(1, attributes);
-      // Start each loss series at zero, so that Prometheus sees the first increase.
-      if (leases.put(message.lease, attributes)) for (const reason of lossReasons) lose(0, attributes, reason);
+      if (leases.put(message.lease, attributes)) startAtZero(attributes);
       return;
     }
     leases.remove(message.lease);
@@ -137,44 +128,10 @@ function recordLeases(meter: Meter, pathOf: Measured["pathOf"]): () => void {
   });
   const stopObserving = observe(count, leases.report);
   return () => {
+    stopContenders();
     stopListening();
     stopObserving();
   };
-}
-
-function observeQueues(meter: Meter, queues: Measured["queues"]): () => void {
-  const count = meter.createObservableGauge("quorate.queue.item.count", {
-    description: "Items in a queue, by state.",
-    unit: "{item}",
-  });
-  return observe(count, async (result) => {
-    const readings = await Promise.allSettled(
-      [...queues].map(async (queue) => {
-        const { ready, delayed, claimed, failed } = await queue.stats({ timeoutMs: statsTimeoutMs });
-        for (const [state, items] of Object.entries({ ready, delayed, claimed, failed })) {
-          result.observe(items, { "quorate.queue.path": queue.path, "quorate.queue.item.state": state });
-        }
-      }),
-    );
-    // The SDK logs the error and exports the last known values.
-    const failed = readings.find(({ status }) => status === "rejected");
-    if (failed?.status === "rejected") throw failed.reason;
-  });
-}
-
-function observeServices(meter: Meter, services: Measured["services"]): () => void {
-  const count = meter.createObservableGauge("quorate.service.instance.count", {
-    description: "Instances of a service, as this process sees them.",
-    unit: "{instance}",
-  });
-  return observe(count, (result) => {
-    for (const { name, instances } of services) {
-      const enabled = instances.filter((instance) => instance.enabled).length;
-      const attributes = { "quorate.service.name": name };
-      result.observe(enabled, { ...attributes, "quorate.service.instance.state": "enabled" });
-      result.observe(instances.length - enabled, { ...attributes, "quorate.service.instance.state": "drained" });
-    }
-  });
 }
 
 function leaseAttributes(resource: LeasedResource, pathOf: Measured["pathOf"]): Attributes {
@@ -182,11 +139,6 @@ function leaseAttributes(resource: LeasedResource, pathOf: Measured["pathOf"]): 
   const attributes: Attributes = { "quorate.lease.kind": resource.kind };
   if (path !== undefined) attributes["quorate.lease.path"] = path;
   return attributes;
-}
-
-function observe(instrument: Observable, report: ObservableCallback): () => void {
-  instrument.addCallback(report);
-  return () => instrument.removeCallback(report);
 }
 
 function now(): number {

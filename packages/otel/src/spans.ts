@@ -3,6 +3,7 @@ import { tracingChannel } from "node:diagnostics_channel";
 import { type Context, context, type Span, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
 import type { WaitTrace } from "@quorate/core";
 import { errorType, isError, operationAttributes } from "./attributes.ts";
+import { attributeSharedWork, linksOf } from "./callers.ts";
 import { listen, subscribeToActions } from "./channels.ts";
 
 export interface SpanOptions {
@@ -28,7 +29,7 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
    * The wait that the current code belongs to. OpenTelemetry's own context cannot carry it, because only a wrapping
    * function can set that.
    */
-  const current = new AsyncLocalStorage<Wait>();
+  const current = new AsyncLocalStorage<Wait | undefined>();
   const activeWaits = new Set<Wait>();
 
   const begin = (message: unknown): Wait => {
@@ -59,15 +60,20 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
     }
   });
 
+  const parentContext = (): Context => {
+    const wait = current.getStore();
+    // Work that outlives the wait, such as a watch, no longer belongs to it.
+    return wait !== undefined && activeWaits.has(wait) ? wait.context : context.active();
+  };
+  const stopSharedWork = attributeSharedWork(current, parentContext);
+
   const stopOperations = subscribeToActions(
     "quorate:operation",
     (message) => {
-      const wait = current.getStore();
-      // Work that outlives the wait, such as a watch, no longer belongs to it.
-      const parent = wait !== undefined && activeWaits.has(wait) ? wait.context : context.active();
+      const parent = parentContext();
       if (requireParentSpan && trace.getSpan(parent) === undefined) return undefined;
       const attributes = { ...operationAttributes(message, undefined), "quorate.znode.path": message.path };
-      return tracer.startSpan(message.op, { kind: SpanKind.CLIENT, attributes }, parent);
+      return tracer.startSpan(message.op, { kind: SpanKind.CLIENT, attributes, links: linksOf(parent) }, parent);
     },
     (span, message) => {
       const attributes = operationAttributes(message, message.error);
@@ -80,6 +86,7 @@ export function recordSpans(tracer: Tracer, { requireParentSpan }: SpanOptions):
     starting.unbindStore(current);
     stopWaits();
     stopEvents();
+    stopSharedWork();
     stopOperations();
   };
 }

@@ -1,5 +1,6 @@
 import { channel, tracingChannel } from "node:diagnostics_channel";
 import { context, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
+import * as conventions from "@opentelemetry/semantic-conventions";
 import { type Client, connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
@@ -148,8 +149,31 @@ describe("lease metrics", () => {
     await eventually(() => lost.signal.aborted);
     await lost.release();
     expect(await exported.values("quorate.lease.count")).toEqual([{ attributes: leased, value: 0 }]);
-    expect(await exported.values("quorate.lease.acquisitions")).toEqual([{ attributes: leased, value: 2 }]);
+    expect(await exported.values("quorate.lease.acquisitions")).toEqual([
+      { attributes: { "quorate.lease.kind": "leadership" }, value: 0 },
+      { attributes: leased, value: 2 },
+    ]);
     expect(await lossReasons()).toEqual(["session-ended"]);
+  });
+
+  it("start the series of leadership terms at 0 before any election", async () => {
+    await begin();
+    expect(await exported.values("quorate.lease.acquisitions")).toEqual([
+      { attributes: { "quorate.lease.kind": "leadership" }, value: 0 },
+    ]);
+  });
+
+  it("start the series of a waiting candidate's metricPath at 0", async () => {
+    await begin({ metricPath: ({ path }) => path });
+    // A leader in another process.
+    await client.create("/leaders/a/latch-", "other", { mode: "ephemeral-sequential", parents: true });
+    await expect(new LeaderLatch(client, "/leaders/a").run(() => {}, { timeoutMs: 200 })).rejects.toThrow();
+    const attributes = { "quorate.lease.kind": "leadership", "quorate.lease.path": "/leaders/a" };
+    expect(await exported.values("quorate.lease.acquisitions")).toContainEqual({ attributes, value: 0 });
+    expect(await exported.values("quorate.lease.losses")).toContainEqual({
+      attributes: { ...attributes, "quorate.lease.loss.reason": "session-ended" },
+      value: 0,
+    });
   });
 
   it("count a leader's term as a lease of kind leadership", async () => {
@@ -159,6 +183,29 @@ describe("lease metrics", () => {
       { attributes: { "quorate.lease.kind": "leadership" }, value: 1 },
     ]);
   });
+});
+
+it("every name outside the quorate namespace is a stable semantic convention", async () => {
+  await begin();
+  await new Mutex(client, "/locks/a").run(() => {});
+  await client.close();
+  await expect(client.get("/a")).rejects.toThrow("closed");
+  const metrics = (await exported.metrics()).scopeMetrics.flatMap((scope) => scope.metrics);
+  const attributes = [
+    ...exported.spans,
+    ...metrics.flatMap(({ dataPoints }): readonly { attributes: object }[] => dataPoints),
+  ].flatMap((each) => Object.keys(each.attributes));
+  const names = [...metrics.map(({ descriptor }) => descriptor.name), ...attributes];
+  expect(new Set(names.filter((name) => !name.startsWith("quorate.")))).toEqual(
+    new Set([
+      conventions.METRIC_DB_CLIENT_OPERATION_DURATION,
+      conventions.ATTR_DB_SYSTEM_NAME,
+      conventions.ATTR_DB_OPERATION_NAME,
+      conventions.ATTR_DB_RESPONSE_STATUS_CODE,
+      conventions.ATTR_ERROR_TYPE,
+    ]),
+  );
+  expect(names.filter((name) => !/^[a-z]+(?:[._][a-z]+)+$/.test(name))).toEqual([]);
 });
 
 it("quorate.client.count counts clients by connection state", async () => {
@@ -220,9 +267,10 @@ it("disable() unsubscribes from all diagnostics channels", async () => {
     tracingChannel("quorate:wait").hasSubscribers,
     channel("quorate:lease").hasSubscribers,
     channel("quorate:state").hasSubscribers,
+    ...["contender", "caller", "shared"].map((name) => channel(`quorate:${name}`).hasSubscribers),
   ];
   exported.instrumentation.enable();
-  expect(hasSubscribers()).toEqual([true, true, true, true]);
+  expect(hasSubscribers()).toEqual(Array(7).fill(true));
   exported.instrumentation.disable();
-  expect(hasSubscribers()).toEqual([false, false, false, false]);
+  expect(hasSubscribers()).toEqual(Array(7).fill(false));
 });

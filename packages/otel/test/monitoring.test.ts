@@ -4,6 +4,7 @@ import { connect } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
+import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
 import { beforeAll, expect, test } from "vitest";
@@ -45,6 +46,7 @@ beforeAll(async () => {
   const registry = new ServiceRegistry(client);
   exported.instrumentation.observeService(await registry.discover("orders"));
   exported.instrumentation.observeQueue(new Queue(client, "/queues/a"));
+  exported.instrumentation.observeSchedule(new Schedule(client, "/schedules/a", { every: "1h" }));
   await expect(client.create("/")).rejects.toThrow();
   const closed = await connect(server.connectString);
   await closed.close();
@@ -65,9 +67,9 @@ test.for([...panels, ...alerts])("$name: $query matches exported series", ({ que
   }
 });
 
-test("the dashboard shows every metric, and there are three alerts", () => {
+test("the dashboard shows every metric, and there are five alerts", () => {
   const names = [...text.matchAll(/^# TYPE (?!target_info)(\w+)/gm)].map(([, name = ""]) => name);
-  expect(names).toHaveLength(9);
+  expect(names).toHaveLength(12);
   expect(names.filter((name) => !read("dashboard.json").includes(name))).toEqual([]);
-  expect(alerts).toHaveLength(3);
+  expect(alerts).toHaveLength(5);
 });

@@ -96,6 +96,11 @@ export class Service<Payload = unknown> implements AsyncDisposable {
     return this.#stop.signal.aborted || this.#cache.stale;
   }
 
+  /** Whether the view has stopped changing permanently, because the service, its registry or the client was closed, or its watch failed. */
+  get closed(): boolean {
+    return this.#stop.signal.aborted || this.#end !== undefined;
+  }
+
   /** Where the instances come from. It is always `"server"` without `keepLastMs` and `snapshotFile`. */
   get source(): InstanceSource {
     return this.#cache.source ?? "server";

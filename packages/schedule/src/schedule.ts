@@ -13,6 +13,7 @@ import {
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, type ErrorContext, retryTransient } from "@quorate/core/recipe";
+import { readDueTime } from "./due-time.ts";
 import type { MisfirePolicy, ScheduleSettings } from "./next-step.ts";
 import { ScheduleOperations } from "./operations.ts";
 import { Participant } from "./participant.ts";
@@ -185,6 +186,18 @@ export class Schedule {
    */
   trigger(options: CallOptions = {}): Promise<Date> {
     return this.#operations.trigger(options);
+  }
+
+  /**
+   * The time of the oldest run that no process has started or skipped, according to the stored schedule. A time in the
+   * past means that the run is late: no process calls `run()`, or the previous run has not ended.
+   *
+   * Resolves with undefined if the schedule is paused, has no further run, or no process has ever called `run()`.
+   *
+   * @throws ScheduleInvalidError; the errors of any read
+   */
+  dueAt(options: CallOptions = {}): Promise<Date | undefined> {
+    return readDueTime(this.#client, this.path, options);
   }
 
   /** The recent runs, newest first, including running and skipped ones. */

@@ -29,6 +29,7 @@ export type {
   PutOptions,
   PutResult,
   QueueOptions,
+  QueueProgress,
   QueueRunOptions,
   QueueStats,
 } from "./queue/options.ts";

@@ -1,4 +1,4 @@
-import { onAbort } from "@quorate/core/internal";
+import { onAbort, onBehalfOf, recordCaller } from "@quorate/core/internal";
 import { type CallOptions } from "@quorate/core/recipe";
 
 interface Waiter {
@@ -44,6 +44,7 @@ export class SharedWait {
         reject(signal?.reason);
       });
       const waiter = { resolve, reject, off };
+      recordCaller(waiter);
       waiters.add(waiter);
     });
   }
@@ -54,7 +55,7 @@ export class SharedWait {
     const { controller, waiters } = group;
     if (waiters.size === 0) return;
     try {
-      await this.#wait({ signal: controller.signal, timeoutMs: Number.POSITIVE_INFINITY });
+      await onBehalfOf(waiters, () => this.#wait({ signal: controller.signal, timeoutMs: Number.POSITIVE_INFINITY }));
       for (const { resolve } of waiters) resolve();
     } catch (error) {
       for (const { reject } of waiters) reject(error);

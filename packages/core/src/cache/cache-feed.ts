@@ -1,4 +1,5 @@
 import type { Stat } from "@quorate/protocol";
+import { onBehalfOf, recordCaller } from "../diagnostics/callers.ts";
 import { AbortedError, ClosedError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
@@ -85,10 +86,13 @@ export class CacheFeed implements Pollable {
     this.#reader = reader;
     this.#scope = scope;
     this.#store = store;
+    recordCaller(this);
     this.#work = new WorkQueue<Task>({
       concurrency,
       retryDelayMs,
-      work: (task, path, isRound) => this.#runTask(task, path, isRound),
+      // Only the initial load has a caller.
+      work: (task, path, isRound) =>
+        onBehalfOf(this.#settleLoaded === undefined ? [] : [this], () => this.#runTask(task, path, isRound)),
       roundDone: () => this.#complete(),
       idle: () => this.#notifyIdle(),
     });

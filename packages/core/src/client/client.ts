@@ -13,6 +13,7 @@ import { LatestValue } from "../async/latest-value.ts";
 import { AclPoller } from "../cache/acl-poller.ts";
 import { cacheReader } from "../cache/cache-reader.ts";
 import { type CacheMode, type CacheOptions, type CacheTypes, openCache } from "../cache/znode-cache.ts";
+import { inBackground } from "../diagnostics/callers.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { traceState } from "../diagnostics/tracing.ts";
 import type { Connected, DriverOptions, ServerVersion } from "../driver/driver.ts";
@@ -96,8 +97,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
       this.#settleClosed = resolve;
     });
     traceState(this, this.state, undefined);
-    this.#core = this.#openSession();
-    this.#startServerDiscovery();
+    // Sockets and timers inherit the context of this call, and pass it on to every event and reconnect.
+    this.#core = inBackground(() => this.#openSession());
+    inBackground(() => this.#startServerDiscovery());
   }
 
   /** The current state of the connection. */
@@ -399,7 +401,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     this.#gate.close();
     this.#watches.sessionEnded();
     this.#transition("session-ended");
-    this.#core = this.#openSession();
+    this.#core = inBackground(() => this.#openSession());
   }
 
   #transition(event: ConnectionEvent): void {

@@ -7,7 +7,7 @@ import type { LeaseLostReason } from "../errors/client-errors.ts";
  * or secrets.
  */
 export interface OperationTrace {
-  /** The request's name in ZooKeeper's protocol, such as `getData`. */
+  /** The request's name in ZooKeeper's protocol, such as `getData`. A quorum sync is a `sync`. */
   readonly op: string;
   /** The path on the server, including the chroot. */
   readonly path: string | undefined;
@@ -53,6 +53,8 @@ export interface LeaseTrace extends LeasedResource {
 export const operationChannel: TracingChannel = tracingChannel("quorate:operation");
 export const waitChannel: TracingChannel = tracingChannel("quorate:wait");
 export const leaseChannel: Channel = channel("quorate:lease");
+/** Publishes the `LeasedResource` of each contender that starts to wait for a lease. */
+export const contenderChannel: Channel = channel("quorate:contender");
 const stateChannel: Channel = channel("quorate:state");
 
 /** Publishes the start, the end and the failure of `run`. */

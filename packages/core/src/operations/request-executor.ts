@@ -40,6 +40,7 @@ export interface ExecutorOptions {
 const sent: unique symbol = Symbol.for("@quorate/sent");
 export const errorTarget: unique symbol = Symbol.for("@quorate/subject");
 export const beforeLateWrite: unique symbol = Symbol.for("@quorate/beforeLateWrite");
+export const isTraced: unique symbol = Symbol.for("@quorate/isTraced");
 export const storedVersion: unique symbol = Symbol.for("@quorate/storedVersion");
 
 /**
@@ -60,6 +61,8 @@ export interface InternalCallOptions extends CallOptions {
    * not allow.
    */
   readonly [storedVersion]?: number;
+  /** Whether the compound operation is published on `quorate:operation`, instead of this request. */
+  readonly [isTraced]?: boolean;
 }
 
 /**
@@ -145,7 +148,8 @@ export class RequestExecutor {
         );
       });
     };
-    return operationChannel.hasSubscribers ? traced(operationChannel, traceOf(operation as Operation), run) : run();
+    if (!operationChannel.hasSubscribers || callOptions[isTraced] === true) return run();
+    return traced(operationChannel, traceOf(operation as Operation), run);
   }
 
   /**

@@ -9,6 +9,7 @@ import {
   validatePath,
 } from "../arguments/arguments.ts";
 import type { CallOptions } from "../async/deadline.ts";
+import { operationChannel, traced } from "../diagnostics/tracing.ts";
 import type { Capability } from "../driver/capability.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { ignoreNoNode, NoNodeError, NotEmptyError } from "../errors/server-errors.ts";
@@ -32,6 +33,7 @@ import { quorumSync } from "./quorum-read.ts";
 import {
   errorTarget,
   type InternalCallOptions,
+  isTraced,
   type RequestExecutor,
   storedVersion,
   withWriteDeadline,
@@ -293,13 +295,16 @@ export abstract class ZnodeOperations implements BasicOperations {
     const { executor } = this;
     const onServer = executor.chroot.toServer(path);
     if (checkedFlag("quorum", quorum, { op: "sync", path })) {
-      const inner = { signal, timeoutMs, [errorTarget]: { op: "sync", path } };
-      return quorumSync(
-        (operation) => executor.call(operation, "read", inner),
-        executor.capabilities,
-        onServer,
-        executor.random.uuid(),
-      );
+      const inner = { signal, timeoutMs, [errorTarget]: { op: "sync", path }, [isTraced]: true };
+      const run = (): Promise<void> =>
+        quorumSync(
+          (operation) => executor.call(operation, "read", inner),
+          executor.capabilities,
+          onServer,
+          executor.random.uuid(),
+        );
+      // The request is a write that is meant to fail, so its error must not count as one.
+      return operationChannel.hasSubscribers ? traced(operationChannel, { op: "sync", path: onServer }, run) : run();
     }
     await executor.call({ op: "sync", path: onServer }, "read", options);
   }

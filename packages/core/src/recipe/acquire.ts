@@ -9,7 +9,7 @@
  */
 import type { Data } from "../arguments/arguments.ts";
 import type { Logger } from "../diagnostics/logger.ts";
-import type { LeasedResource } from "../diagnostics/tracing.ts";
+import { contenderChannel, type LeasedResource } from "../diagnostics/tracing.ts";
 import type { Created } from "../operations/znode-types.ts";
 import { batched, coreOf, type Session } from "../session/session.ts";
 import { joinPath, nodeName } from "../znode/path.ts";
@@ -101,6 +101,7 @@ export async function acquireLease(
   queue: WaitQueue,
   options: AcquireLeaseOptions,
 ): Promise<NodeLease | undefined> {
+  if (contenderChannel.hasSubscribers && options.resource !== undefined) contenderChannel.publish(options.resource);
   const admission = admit(session, queue, options);
   if (admission === undefined) {
     options.onWait?.();

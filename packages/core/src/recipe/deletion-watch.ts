@@ -1,4 +1,5 @@
 import { onAbort } from "../async/abort.ts";
+import { inBackground } from "../diagnostics/callers.ts";
 import type { WatchEvent } from "../driver/driver.ts";
 import { ConnectionLossError } from "../errors/client-errors.ts";
 import { NoAuthError, NoNodeError, ServerError } from "../errors/server-errors.ts";
@@ -347,7 +348,7 @@ class Poller {
 
   #wait(delayMs: number): void {
     timers.clearTimeout(this.#timer);
-    this.#timer = timers.setTimeout(() => this.#pollDue(), delayMs);
+    this.#timer = timers.setTimeout(() => inBackground(() => this.#pollDue()), delayMs);
     this.#timer.unref();
   }
 

@@ -3,6 +3,7 @@ import type { Data } from "../arguments/arguments.ts";
 import { invalidArgument } from "../arguments/ranges.ts";
 import { onAbort } from "../async/abort.ts";
 import { type CallOptions } from "../async/deadline.ts";
+import { inBackground } from "../diagnostics/callers.ts";
 import type { Logger } from "../diagnostics/logger.ts";
 import { type LeasedResource, type LeaseTrace, leaseChannel } from "../diagnostics/tracing.ts";
 import { ClosedError, LeaseLostError, type LeaseLostReason, SessionExpiredError } from "../errors/client-errors.ts";
@@ -155,7 +156,7 @@ class DelayedWatches {
   }
 
   #checkIn(delayMs: number): void {
-    this.#timer = timers.setTimeout(() => this.#check(), delayMs);
+    this.#timer = timers.setTimeout(() => inBackground(() => this.#check()), delayMs);
     this.#timer.unref();
   }
 

@@ -1,4 +1,5 @@
 import { soon } from "../async/promises.ts";
+import { onBehalfOf, recordCaller } from "../diagnostics/callers.ts";
 import { ignoreNoNode } from "../errors/server-errors.ts";
 import { batched, type Session } from "../session/session.ts";
 import { retryOnConnectionLoss } from "./in-session.ts";
@@ -29,7 +30,11 @@ export function shareListing(session: Session, directory: string, onSent?: () =>
   }
   const calls = batch.get(directory) ?? [];
   batch.set(directory, calls);
-  return new Promise((resolve, reject) => void calls.push({ resolve, reject, onSent }));
+  return new Promise((resolve, reject) => {
+    const call = { resolve, reject, onSent };
+    recordCaller(call);
+    calls.push(call);
+  });
 }
 
 /** Like `shareListing()`, but retries on connection loss, and treats a missing directory as empty. */
@@ -44,11 +49,19 @@ export function emptyListing(): Listing {
 function sendListings(session: Session, batch: ReadonlyMap<string, readonly ListingCall[]>): void {
   unsent.delete(session);
   const operations = batched(session);
-  const send = (): void => batch.forEach((calls, directory) => void settle(calls, operations.children(directory)));
+  const send = (): void =>
+    batch.forEach(
+      (calls, directory) =>
+        void settle(
+          calls,
+          onBehalfOf(calls, () => operations.children(directory)),
+        ),
+    );
   // Most locks are acquired one at a time, and gather() costs an extra promise.
   if (batch.size === 1) send();
   else operations.gather(send);
-  for (const calls of batch.values()) for (const { onSent } of calls) onSent?.();
+  for (const calls of batch.values())
+    for (const call of calls) if (call.onSent !== undefined) onBehalfOf([call], call.onSent);
 }
 
 async function settle(calls: readonly ListingCall[], names: Promise<string[]>): Promise<void> {

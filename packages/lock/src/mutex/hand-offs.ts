@@ -1,5 +1,13 @@
 import { type Client, type Lease, type LeaseTransaction, QuorateError, type Session } from "@quorate/core";
-import { checkInteger, LinkedQueue, onAbort, onceAborted, timers } from "@quorate/core/internal";
+import {
+  checkInteger,
+  LinkedQueue,
+  onAbort,
+  onBehalfOf,
+  onceAborted,
+  recordCaller,
+  timers,
+} from "@quorate/core/internal";
 import { type NodeLease, retryAcrossSessions, type WaitQueue } from "@quorate/core/recipe";
 import type { Acquirer, Attempt } from "./layers.ts";
 import { LeaseHandle } from "./lease-handle.ts";
@@ -71,6 +79,7 @@ export class HandOffs implements Acquirer {
         this.#waitController.abort(signal?.reason);
         void this.#handingOff.then(() => reject(signal?.reason));
       });
+      recordCaller(task);
       this.#waiting.add(task);
       this.#enqueue();
     });
@@ -94,7 +103,7 @@ export class HandOffs implements Acquirer {
     if (this.#isEnqueued || this.#waiting.size === 0) return;
     this.#isEnqueued = true;
     this.#waitController = new AbortController();
-    this.#handingOff = this.#waitForLock(this.#waitController.signal);
+    this.#handingOff = onBehalfOf(this.#waiting, () => this.#waitForLock(this.#waitController.signal));
   }
 
   /** Gives up on the current znode, and enqueues a new one if tasks are waiting. */

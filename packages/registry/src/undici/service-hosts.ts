@@ -1,5 +1,5 @@
 import { ClosedError, type Logger, NoAuthError } from "@quorate/core";
-import { invalidArgument } from "@quorate/core/internal";
+import { inBackground, invalidArgument } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { type AvailabilityOptions, checkAvailabilityOptions } from "../availability-options.ts";
 import { AmbiguousNameError } from "../errors.ts";
@@ -195,7 +195,7 @@ export class NamesByHost {
         else if (change.type === "removed") this.#remove(change.name);
       }
     };
-    applyChanges().catch((error: unknown) => logger.error(`stopped watching ${basePath}`, { error }));
+    inBackground(applyChanges).catch((error: unknown) => logger.error(`stopped watching ${basePath}`, { error }));
   }
 
   #add(name: string): void {

@@ -6,8 +6,10 @@ import {
   isSameWrite,
   isServerUnavailable,
   onAbort,
+  onBehalfOf,
   pause,
   readBase,
+  recordCaller,
   timers,
   withCallerSignal,
 } from "@quorate/core/internal";
@@ -126,6 +128,7 @@ export class ChangeBatcher {
             isSettled: false,
           };
           pending = waiting;
+          recordCaller(waiting);
           this.#waiting.add(waiting);
           void this.#drain();
         }),
@@ -143,7 +146,7 @@ export class ChangeBatcher {
     // Changes of the same tick share one write.
     await Promise.resolve();
     while (this.#hasWork()) {
-      if (await this.#attempt()) continue;
+      if (await onBehalfOf(this.#waiting, () => this.#attempt())) continue;
       const delayMs = this.#contention.conflicted();
       if (delayMs > 0) await pause(delayMs, this.#idle.signal);
     }
@@ -180,7 +183,7 @@ export class ChangeBatcher {
     const batch = this.#takeWaiting();
     if (batch.length === 0) return true;
     try {
-      return await this.#write(batch, base.node);
+      return await onBehalfOf(batch, () => this.#write(batch, base.node));
     } catch (error) {
       this.#known = undefined;
       this.#fail(batch, error);

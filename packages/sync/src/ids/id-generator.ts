@@ -11,6 +11,8 @@ import {
   LinkedQueue,
   type OptionNames,
   onAbort,
+  onBehalfOf,
+  recordCaller,
   validatePath,
   withCallerSignal,
 } from "@quorate/core/internal";
@@ -119,6 +121,7 @@ export class IdGenerator {
         },
       };
       const removeListener = onAbort(signal, leave);
+      recordCaller(waiter);
       this.#waiters.add(waiter);
     });
   }
@@ -134,7 +137,7 @@ export class IdGenerator {
     this.#isFetching = true;
     while (this.#needsBlock()) {
       try {
-        this.#blocks.push(await this.#reserve());
+        this.#blocks.push(await onBehalfOf(this.#waiters, () => this.#reserve()));
         this.#hasFailed = false;
         this.#serveWaiters();
       } catch (error) {

@@ -1,5 +1,5 @@
 import { ServerError, type Session, SessionExpiredError, TooLargeError } from "@quorate/core";
-import { elapsedSince, errorFromServer, timers } from "@quorate/core/internal";
+import { elapsedSince, errorFromServer, onBehalfOf, recordCaller, timers } from "@quorate/core/internal";
 import type { Committed, Marker, MarkerPool } from "./marker.ts";
 import type { RecordedWrites } from "./recorded-writes.ts";
 
@@ -65,7 +65,9 @@ export class ClaimBatcher {
    */
   commit(step: Step): Promise<Committed | undefined> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ step, resolve, reject });
+      const pending = { step, resolve, reject };
+      recordCaller(pending);
+      this.#waiting.push(pending);
       if (!this.#isRunning) this.#continue();
     });
   }
@@ -78,9 +80,9 @@ export class ClaimBatcher {
 
   async #sendNext(): Promise<void> {
     try {
-      if (this.marker.isNew) await this.marker.open();
+      if (this.marker.isNew) await onBehalfOf(this.#waiting, () => this.marker.open());
       const batch = this.#nextBatch();
-      if (batch.length > 0) await this.#send(batch);
+      if (batch.length > 0) await onBehalfOf(batch, () => this.#send(batch));
     } catch (error) {
       for (const { reject } of this.#waiting.splice(0)) reject(error);
     }

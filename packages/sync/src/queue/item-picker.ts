@@ -1,5 +1,5 @@
 import { type Client, type Session, systemRandom, type Znode } from "@quorate/core";
-import { batched, joinPath, timers } from "@quorate/core/internal";
+import { batched, inBackground, joinPath, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { ItemIndex } from "./item-index.ts";
 import type { ItemName } from "./item-name.ts";
@@ -71,7 +71,9 @@ export class ItemPicker {
     const { session } = this.#client;
     const picked = batched(session).gather(() => items.map((item) => this.#readOnce(session, item)));
     // After the consumers' microtasks, so that the reads share a socket write with the claims.
-    void Promise.resolve().then(() => timers.nextTick(() => this.#readAhead(session, index, items.length)));
+    void Promise.resolve().then(() =>
+      timers.nextTick(() => inBackground(() => this.#readAhead(session, index, items.length))),
+    );
     return picked;
   }
 

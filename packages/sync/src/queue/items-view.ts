@@ -1,5 +1,5 @@
 import { type Client, ClosedError, type Session, type Watch, type ZnodeChange } from "@quorate/core";
-import { LinkedQueue, onAbort, pause, timers } from "@quorate/core/internal";
+import { inBackground, LinkedQueue, onAbort, onBehalfOf, pause, recordCaller, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
 import { ItemIndex } from "./item-index.ts";
@@ -55,7 +55,7 @@ export class ItemsView {
       this.#isListed = false;
       this.#failure = undefined;
       this.#afterListing = undefined;
-      this.#watch(running.signal).catch((error: unknown) => this.#fail(error, running.signal));
+      inBackground(() => this.#watch(running.signal)).catch((error: unknown) => this.#fail(error, running.signal));
     }
     return () => {
       if (--this.#users > 0) return;
@@ -89,6 +89,7 @@ export class ItemsView {
         },
       };
       const unsubscribe = onAbort(signal, () => waiter.reject(signal.reason));
+      recordCaller(waiter);
       this.#waiters.add(waiter);
       this.#scheduleDispatch();
     });
@@ -124,10 +125,11 @@ export class ItemsView {
     if (!this.#isListed || this.#waiters.size === 0) return;
     if (this.#index.nextDueMs !== undefined) {
       // A due item may have a higher priority than the others.
-      if (!this.#clock.isFresh) return void this.#readClock();
+      if (!this.#clock.isFresh) return void inBackground(() => this.#readClock());
       this.#index.advanceTo(this.#clock.earliestMs);
     }
-    for (const item of this.#picker.pick(this.#index, this.#waiters.size)) this.#waiters.first?.resolve(item);
+    const items = onBehalfOf(this.#waiters, () => this.#picker.pick(this.#index, this.#waiters.size));
+    for (const item of items) this.#waiters.first?.resolve(item);
     if (this.#waiters.size > 0) this.#dispatchWhenDue();
   }
 

@@ -1,12 +1,12 @@
 import { type Client, TooLargeError } from "@quorate/core";
-import { DecodedSize, type Format, joinPath } from "@quorate/core/internal";
+import { DecodedSize, type Format, joinPath, wallClockMs } from "@quorate/core/internal";
 import { type CallOptions, ignoreNoNode } from "@quorate/core/recipe";
 import { claimPath } from "./claim.ts";
 import { readDetails } from "./details.ts";
 import { attemptsSoFar, compareItems, type ItemName, itemId, parseItemName } from "./item-name.ts";
 import { keyRecordPath } from "./keys.ts";
 import type { Layout } from "./layout.ts";
-import type { QueueStats } from "./options.ts";
+import type { QueueProgress, QueueStats } from "./options.ts";
 
 /** An item that was read without being claimed. */
 export interface SeenItem<Value> {
@@ -129,6 +129,25 @@ export async function listItems<Value>(
 }
 
 export async function readStats(client: Client, layout: Layout, callOptions: CallOptions): Promise<QueueStats> {
+  return (await countItems(client, layout, callOptions)).stats;
+}
+
+export async function readProgress(client: Client, layout: Layout, callOptions: CallOptions): Promise<QueueProgress> {
+  const [{ stats, due }, directory] = await Promise.all([
+    countItems(client, layout, callOptions),
+    client.exists(layout.items, callOptions),
+  ]);
+  // `cversion` counts creations and deletions of children, as an int32 that wraps.
+  const removed = directory === undefined ? 0 : (directory.cversion - directory.numChildren) >>> 1;
+  return { ...stats, waiting: stats.ready + due, removed };
+}
+
+/** `due` is the number of delayed items whose delay has passed. */
+async function countItems(
+  client: Client,
+  layout: Layout,
+  callOptions: CallOptions,
+): Promise<{ readonly stats: QueueStats; readonly due: number }> {
   const [names = [], claims = [], failed] = await Promise.all([
     ignoreNoNode(client.children(layout.items, callOptions)),
     ignoreNoNode(client.children(layout.claims, callOptions)),
@@ -136,12 +155,18 @@ export async function readStats(client: Client, layout: Layout, callOptions: Cal
   ]);
   const claimed = new Set(claims);
   const stats = { ready: 0, delayed: 0, claimed: 0, failed: failed?.numChildren ?? 0 };
+  const nowMs = wallClockMs();
+  let due = 0;
   for (const name of names) {
+    const dueMs = parseItemName(name)?.dueMs;
     if (claimed.has(name)) stats.claimed++;
-    else if (parseItemName(name)?.dueMs === undefined) stats.ready++;
-    else stats.delayed++;
+    else if (dueMs === undefined) stats.ready++;
+    else {
+      stats.delayed++;
+      if (dueMs <= nowMs) due++;
+    }
   }
-  return stats;
+  return { stats, due };
 }
 
 async function holderOf(client: Client, claim: string, callOptions: CallOptions): Promise<ItemHolder | undefined> {

@@ -13,6 +13,7 @@ import {
 } from "@quorate/core";
 import {
   deleteOwnNode,
+  inBackground,
   isPromise,
   isStoredIn,
   joinPath,
@@ -212,7 +213,7 @@ export class MarkerPool {
   }
 
   async #remove(marker: Marker): Promise<void> {
-    const removing = marker.remove();
+    const removing = inBackground(() => marker.remove());
     while (this.#idle.at(-1)?.marker.isReusable === false) this.#idle.pop();
     await removing.catch((error: unknown) => {
       if (this.#client.state !== "closed") this.#client.logger.error(`could not delete ${marker.path}`, { error });

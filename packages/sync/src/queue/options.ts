@@ -162,6 +162,17 @@ export interface QueueStats {
   readonly failed: number;
 }
 
+/** The counts that show whether consumers keep up with a queue. */
+export interface QueueProgress extends QueueStats {
+  /** Unclaimed items that a consumer could take now: the ready ones, and the delayed ones that are due by the local clock. */
+  readonly waiting: number;
+  /**
+   * How many items have been acked, dead-lettered, deleted or requeued with a delay, by any process. Only a change is
+   * meaningful: the count restarts when the servers remove the directory of an empty queue.
+   */
+  readonly removed: number;
+}
+
 const maxPriority = 9_999;
 /** Ten years. The limit keeps a due time within the range of a safe integer and of an item's name. */
 const maxDelayMs = 315_360_000_000;

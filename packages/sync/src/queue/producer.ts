@@ -8,7 +8,16 @@ import {
   TooLargeError,
   type Transaction,
 } from "@quorate/core";
-import { asNotApplied, elapsedSince, joinPath, onAbort, timers } from "@quorate/core/internal";
+import {
+  asNotApplied,
+  elapsedSince,
+  inBackground,
+  joinPath,
+  onAbort,
+  onBehalfOf,
+  recordCaller,
+  timers,
+} from "@quorate/core/internal";
 import { isConflict } from "@quorate/core/recipe";
 import type { Capacity, Vacancy } from "./capacity.ts";
 import type { QueueClock } from "./clock.ts";
@@ -99,6 +108,7 @@ export class Producer {
         reject(signal?.reason as Error);
         this.#withdraw([request], false);
       });
+      recordCaller(request);
       this.#pending.set(request, (result) => {
         unsubscribe();
         if (typeof result === "boolean") resolve(result);
@@ -118,9 +128,10 @@ export class Producer {
     // Items of the same tick share a transaction.
     await Promise.resolve();
     for (let [first] = this.#pending.keys(); first !== undefined; [first] = this.#pending.keys()) {
-      this.#step = { first, controller: new AbortController() };
-      const isSettled = await this.#putNext(first, this.#step.controller.signal);
-      if (isSettled || this.#pending.size === 0) await this.#leaveWaitQueue();
+      const step = { first, controller: new AbortController() };
+      this.#step = step;
+      const isSettled = await onBehalfOf(this.#pending.keys(), () => this.#putNext(step.first, step.controller.signal));
+      if (isSettled || this.#pending.size === 0) await inBackground(() => this.#leaveWaitQueue());
     }
     this.#step = undefined;
     this.#isRunning = false;
@@ -148,7 +159,7 @@ export class Producer {
       if (batch.some(({ items }) => items.some(({ delayMs }) => delayMs > 0))) await clock.read(session);
       // Callers that gave up meanwhile have already received an error with `outcome: "not-applied"`.
       batch = batch.filter((request) => this.#pending.has(request));
-      return batch.length > 0 && (await this.#commit(marker, vacancy, batch));
+      return batch.length > 0 && (await onBehalfOf(batch, this.#commit.bind(this, marker, vacancy, batch)));
     } catch (error) {
       if (batch === undefined && signal.aborted) return false;
       const { outcome } = error as { readonly outcome?: Outcome };
@@ -188,7 +199,8 @@ export class Producer {
         this.#unchecked.delete(request);
         if (requests.push(request) === maxBatchItems) break;
       }
-      await this.#settleDuplicates(this.#blockedIn, requests);
+      const session = this.#blockedIn;
+      await onBehalfOf(requests, () => this.#settleDuplicates(session, requests));
     }
     this.#isChecking = false;
   }

@@ -26,7 +26,7 @@ import { ItemPicker } from "./item-picker.ts";
 import { ItemsView } from "./items-view.ts";
 import { checkKey } from "./keys.ts";
 import { Layout } from "./layout.ts";
-import { type ListedItem, listItems, readStats } from "./listed-item.ts";
+import { type ListedItem, listItems, readProgress, readStats } from "./listed-item.ts";
 import { MarkerPool } from "./marker.ts";
 import {
   type ConsumeOptions,
@@ -40,6 +40,7 @@ import {
   type PutResult,
   putOptions,
   type QueueOptions,
+  type QueueProgress,
   type QueueRunOptions,
   type QueueStats,
   queueOptions,
@@ -216,6 +217,13 @@ export class Queue<Value = unknown, Input = Value> {
   stats(options: CallOptions = {}): Promise<QueueStats> {
     return withDeadline(options, { op: "stats", path: this.path, options: callOptionNames }, (inner) =>
       readStats(this.#client, this.#layout, inner),
+    );
+  }
+
+  /** Like `stats()`, with the counts that show whether the queue is stalled. Costs one more request. */
+  progress(options: CallOptions = {}): Promise<QueueProgress> {
+    return withDeadline(options, { op: "progress", path: this.path, options: callOptionNames }, (inner) =>
+      readProgress(this.#client, this.#layout, inner),
     );
   }
 

@@ -1,5 +1,5 @@
 import { ConnectionLossError, type Session, type Stat } from "@quorate/core";
-import { elapsedSince, isPromise, pause, statAt, timers } from "@quorate/core/internal";
+import { elapsedSince, inBackground, isPromise, pause, statAt, timers } from "@quorate/core/internal";
 import { ignoreNoNode, isConflict, readNewest, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { type Claim, type Completion, claimPath, completionOf, type ReadItem } from "./claim.ts";
 import { determineOutcome } from "./errors.ts";
@@ -39,7 +39,7 @@ export class RenewedClaim implements Claim {
     this.attempts = attemptsSoFar(read.item, stat);
     const checks = [{ path, version: stat.version }];
     this.lease = { path, czxid: stat.czxid, fencingToken: stat.mzxid, checks, deadline: () => this.#deadline };
-    void this.#keepRenewing();
+    void inBackground(() => this.#keepRenewing());
   }
 
   /** @returns undefined if another consumer has the item, or the item has changed or is gone */

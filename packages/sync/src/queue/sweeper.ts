@@ -1,5 +1,5 @@
 import type { Logger, Session } from "@quorate/core";
-import { elapsedSince, joinPath, timers } from "@quorate/core/internal";
+import { elapsedSince, inBackground, joinPath, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { freeStaleKey, namesByToken, readKey } from "./keys.ts";
 import type { Layout } from "./layout.ts";
@@ -29,14 +29,15 @@ export class Sweeper {
     const checkedAt = this.#checkedAt.get(records);
     if (checkedAt !== undefined && elapsedSince(checkedAt) < sweepIntervalMs) return;
     this.#checkedAt.set(records, timers.performance.now());
-    void this.#logFailure(session, records, async () => {
+    const sweepIfNeeded = async (): Promise<void> => {
       const [znodes = 0, items = 0] = await Promise.all(
         [this.#layout[records], this.#itemsOf(records)].map(
           async (path) => (await retryOnConnectionLoss(() => session.exists(path)))?.numChildren,
         ),
       );
       if (znodes > items * (records === "keys" ? 2 : 1)) await this.#sweep(session, records);
-    });
+    };
+    void inBackground(() => this.#logFailure(session, records, sweepIfNeeded));
   }
 
   /** Never rejects. */

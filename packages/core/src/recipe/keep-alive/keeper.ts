@@ -4,6 +4,7 @@ import { onAbort, pause } from "../../async/abort.ts";
 import { LatestValue } from "../../async/latest-value.ts";
 import { Notifier } from "../../async/notifier.ts";
 import type { Client } from "../../client/client.ts";
+import { inBackground, onBehalfOf, recordCaller } from "../../diagnostics/callers.ts";
 import { ClosedError, ConnectionLossError, SessionExpiredError } from "../../errors/client-errors.ts";
 import { NoAuthError, NotEmptyError } from "../../errors/server-errors.ts";
 import { coreOf, type Session } from "../../session/session.ts";
@@ -65,8 +66,10 @@ export class Keeper {
     this.#ownership = new Ownership(creation);
     this.#desired = { data, revision: 0 };
     this.#accepted = data;
-    this.#gate = healthCheck && new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger);
-    this.#ended = this.#run();
+    recordCaller(this);
+    this.#gate =
+      healthCheck && inBackground(() => new HealthGate(healthCheck, () => this.#wakeup.notify(), client.logger));
+    this.#ended = inBackground(() => this.#run());
   }
 
   get data(): Data {
@@ -99,6 +102,7 @@ export class Keeper {
         resolve(outcome);
       };
       const removeListener = onAbort(signal, settle);
+      recordCaller(settle);
       this.#writers.set(settle, revision);
     });
   }
@@ -151,11 +155,12 @@ export class Keeper {
           this.#skipWriteIfSuperseded();
           await this.#wakeup.wait();
         } else if (this.#node !== undefined) {
-          await this.#maintain(this.#node);
+          const node = this.#node;
+          await onBehalfOf(this.#writers.keys(), () => this.#maintain(node));
         } else if (this.#gate !== undefined && this.#gate.isHealthy === undefined) {
           await this.#wakeup.wait();
         } else {
-          await this.#create(session);
+          await onBehalfOf(this.#wasCreated ? this.#writers.keys() : [this], () => this.#create(session));
         }
       }
     } finally {

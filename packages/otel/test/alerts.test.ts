@@ -1,0 +1,216 @@
+import { execFile } from "node:child_process";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { PrometheusSerializer } from "@opentelemetry/exporter-prometheus";
+import { connect } from "@quorate/core";
+import { Schedule } from "@quorate/schedule";
+import { Queue } from "@quorate/sync";
+import { EmbeddedServer } from "@quorate/testing";
+import { beforeAll, describe, expect, test } from "vitest";
+import { findPromtool } from "../../../scripts/environment/promtool.mjs";
+import { Exported } from "./support/exported.ts";
+
+const promtool = findPromtool();
+const monitoring = join(import.meta.dirname, "../monitoring");
+
+/** The lines of a real Prometheus export. */
+let lines: string[];
+
+beforeAll(async () => {
+  await using server = await EmbeddedServer.start();
+  await using exported = new Exported();
+  const client = await connect(server.connectString);
+  await using other = await connect(server.connectString);
+  exported.instrumentation.observeQueue(new Queue(other, "/queue"));
+  exported.instrumentation.observeSchedule(new Schedule(other, "/backup", { every: "1h" }));
+  await client.close();
+  await expect(client.get("/a")).rejects.toThrow("closed");
+  lines = new PrometheusSerializer().serialize(await exported.metrics()).split("\n");
+});
+
+/** The pattern of an exported series, its values in promtool's notation with one sample per minute, and its instance. */
+type Input = readonly [series: string, values: string, instance?: string];
+
+/** Runs `promtool test rules`, and resolves with its report if the test fails. */
+async function evaluate(inputs: readonly Input[], expectations: object, interval = "1m"): Promise<string | undefined> {
+  const series = inputs.map(([pattern, values, instance = "a"]) => {
+    const line = lines.find((each) => new RegExp(`^${pattern}`).test(each)) ?? "";
+    return { series: line.replace(/\} \S+$/, `,job="app",instance="${instance}"}`), values };
+  });
+  const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
+  const file = join(directory, "test.json");
+  const tests = [{ interval: "1m", input_series: series, ...expectations }];
+  try {
+    await writeFile(
+      file,
+      JSON.stringify({ rule_files: [join(monitoring, "alerts.yaml")], evaluation_interval: interval, tests }),
+    );
+    return await new Promise((resolve) =>
+      execFile(promtool as string, ["test", "rules", file], (error, stdout) =>
+        resolve(error ? `${error.message}${stdout}` : undefined),
+      ),
+    );
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+/** Whether the alert fires, by minute. */
+type Firing = Readonly<Record<number, boolean>>;
+
+function alertTests(alertname: string, labels: object, summary: string, firing: Firing): object {
+  const alert = { exp_labels: { job: "app", severity: "critical", ...labels }, exp_annotations: { summary } };
+  return {
+    alert_rule_test: Object.entries(firing).map(([minute, fires]) => ({
+      alertname,
+      eval_time: `${minute}m`,
+      exp_alerts: fires ? [alert] : [],
+    })),
+  };
+}
+
+describe.skipIf(promtool === undefined)("with promtool", () => {
+  const due = "quorate_schedule_due_time";
+  test.for<[string, Input[], Firing]>([
+    ["is silent while runs start on time", [[due, "60+60x60"]], { 30: false, 60: false }],
+    ["fires if a run does not start, until it does", [[due, "600x29 3600x10"]], { 15: false, 17: true, 30: false }],
+    [
+      "fires after all processes and their series are gone",
+      [
+        [due, "600x3 stale"],
+        [due, "600x5 stale", "b"],
+      ],
+      { 15: false, 17: true, 60: true },
+    ],
+    [
+      "fires for a daily run whose processes were gone a day earlier",
+      [[due, "86400x5 stale"]],
+      { 1440: false, 1680: true },
+    ],
+    [
+      "is silent if one process is gone and another continues",
+      [
+        [due, "300x3 stale"],
+        [due, "300+60x60", "b"],
+      ],
+      { 30: false, 60: false },
+    ],
+    [
+      "is silent during a pause that began after one process was gone",
+      [
+        [due, "600x3 stale"],
+        [due, "600x5 0x60", "b"],
+      ],
+      { 30: false },
+    ],
+    ["is silent if the processes of a paused schedule are gone", [[due, "600x3 0x2 stale"]], { 30: false, 60: false }],
+    [
+      "fires if a process that is gone had a later due time",
+      [
+        [due, "86400x3 stale"],
+        [due, "_x5 600x5 stale", "b"],
+      ],
+      { 17: true },
+    ],
+  ])("QuorateScheduleOverdue %s", async ([, inputs, firing]) => {
+    const summary = "A run of schedule /backup is more than five minutes late";
+    const tests = alertTests("QuorateScheduleOverdue", { quorate_schedule_path: "/backup" }, summary, firing);
+    // Evaluating a whole day minute by minute is slow.
+    expect(await evaluate(inputs, tests, 1440 in firing ? "2h" : "1m")).toBeUndefined();
+  });
+
+  const [waiting, removed] = ["quorate_queue_item_waiting", "quorate_queue_item_removed"];
+  test.for<[string, Input[], Firing]>([
+    [
+      "is silent for an empty queue",
+      [
+        [waiting, "0x60"],
+        [removed, "7x60"],
+      ],
+      { 60: false },
+    ],
+    [
+      "is silent for a long queue that makes progress",
+      [
+        [waiting, "300+10x60"],
+        [removed, "0+1x60"],
+      ],
+      { 30: false, 60: false },
+    ],
+    [
+      "is silent if an item waits for a moment in an idle queue",
+      [
+        [waiting, "0x29 1 0x20"],
+        [removed, "0x30 1x20"],
+      ],
+      { 30: false, 36: false },
+    ],
+    [
+      "fires if items wait and there has never been a consumer",
+      [
+        [waiting, "300x30"],
+        [removed, "0x30"],
+      ],
+      { 4: false, 6: true },
+    ],
+    [
+      "fires if progress stops, until it resumes",
+      [
+        [waiting, "300x40"],
+        [removed, "0+1x9 9x19 10+1x10"],
+      ],
+      { 15: false, 21: true, 31: false },
+    ],
+    [
+      "fires after all processes and their series are gone",
+      [
+        [waiting, "300x9 stale"],
+        [removed, "0+1x9 stale"],
+      ],
+      { 15: false, 21: true, 60: true },
+    ],
+    [
+      "is silent after another process has drained the queue",
+      [
+        [waiting, "300x3 stale"],
+        [removed, "0x3 stale"],
+        [waiting, "_x4 0x5 stale", "b"],
+      ],
+      { 30: false },
+    ],
+  ])("QuorateQueueStalled %s", async ([, inputs, firing]) => {
+    const summary = "Queue /queue has waiting items, and no item has left it for five minutes";
+    const tests = alertTests("QuorateQueueStalled", { quorate_queue_path: "/queue" }, summary, firing);
+    expect(await evaluate(inputs, tests)).toBeUndefined();
+  });
+
+  const failures = "db_client_operation_duration_count.*CLOSED";
+  test.for<[string, string, Input[], string, number]>([
+    [
+      "Leader elections",
+      "the first term of a process",
+      [['quorate_lease_acquisitions_total.*"leadership"', "0x8 1x5"]],
+      "{}",
+      1,
+    ],
+    ["Failed requests", "the first failure of a kind", [[failures, "_x9 1x5"]], '{error_type="CLOSED"}', 1],
+    ["Failed requests", "0 after that", [[failures, "1x15"]], '{error_type="CLOSED"}', 0],
+    [
+      "Schedule delay",
+      "a schedule whose processes are gone",
+      [[due, "120x1 stale"]],
+      '{quorate_schedule_path="/backup"}',
+      480,
+    ],
+  ])("the panel %s shows %s", async ([title, , inputs, labels, value]) => {
+    const { panels } = JSON.parse(await readFile(join(monitoring, "dashboard.json"), "utf8")) as {
+      panels: { title: string; targets: { expr: string }[] }[];
+    };
+    const query = panels.find((panel) => panel.title === title)?.targets[0]?.expr ?? "";
+    // Rounded, because releases of Prometheus extrapolate an increase differently.
+    const expr = `round(${query.replaceAll("$job", ".*").replaceAll("$__rate_interval", "5m")})`;
+    const tests = { promql_expr_test: [{ expr, eval_time: "10m", exp_samples: [{ labels, value }] }] };
+    expect(await evaluate(inputs, tests)).toBeUndefined();
+  });
+});
