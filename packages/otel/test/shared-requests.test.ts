@@ -53,7 +53,7 @@ it("locks that are acquired together have their listings in their own traces", a
   const tenants = ["a", "b", "c"];
   await Promise.all(tenants.map((name) => inTrace(name, () => new Mutex(client, `/${name}`).run(() => {}))));
   const listings = requests().filter(({ op }) => op === "getChildren");
-  expect(new Set(listings.map((listing) => `${listing.path} ${listing.in}`))).toEqual(
+  expect(new Set(listings.map((listing) => `${String(listing.path)} ${listing.in}`))).toEqual(
     new Set(["/a a", "/b b", "/c c"]),
   );
 });
