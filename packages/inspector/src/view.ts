@@ -271,6 +271,32 @@ export interface HoldRecord {
   readonly end?: "released" | "lost" | "unknown";
 }
 
+/** Something that needs an operator's attention. */
+export interface Problem {
+  /** Stable across releases, unlike the texts. */
+  readonly code:
+    | "schedule-no-processes"
+    | "schedule-overdue"
+    | "schedule-run-failed"
+    | "queue-stalled"
+    | "queue-failed-items"
+    | "lock-blocked"
+    | "shards-unowned"
+    | "election-no-candidates"
+    | "service-no-instances"
+    | "server-unreachable"
+    | "server-no-quorum";
+  readonly kind: ItemKind;
+  readonly path: string;
+  /** A few words, for a tile. */
+  readonly summary: string;
+  readonly message: string;
+  /** What to do next. */
+  readonly advice: string;
+  /** When the condition began, by the servers' clock, if that is known. */
+  readonly sinceMs?: number;
+}
+
 /** The changes since the last message. The first message is a full snapshot. */
 export interface Update {
   /** True if this is a full snapshot, which replaces all earlier state. */
@@ -285,6 +311,8 @@ export interface Update {
   readonly put: readonly Item[];
   readonly gone: readonly { readonly kind: ItemKind; readonly path: string }[];
   readonly tenures: readonly HoldRecord[];
+  /** All current problems, up to 1,000 of recipes. Missing if they have not changed. */
+  readonly problems?: readonly Problem[];
 }
 
 /** A page of a znode's children, sorted by name. */

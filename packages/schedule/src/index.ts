@@ -1,6 +1,7 @@
 export * from "./deprecated.ts";
 export type { MisfirePolicy } from "./next-step.ts";
 export { pauseSchedule, resumeSchedule, TriggerLimitError, triggerSchedule } from "./operations.ts";
+export { firstPendingRun } from "./pending-run.ts";
 export { type RunCoordinator, runCoordinator } from "./run-coordinator.ts";
 export { Schedule, type ScheduleOptions } from "./schedule.ts";
 export type { ScheduledRun } from "./scheduled-run.ts";

@@ -107,7 +107,7 @@ type Stored<T> = { readonly [Key in keyof T]?: unknown };
 const maxRecords = 1000;
 const maxNameLength = 300;
 
-function parseState(value: unknown): ScheduleState | undefined {
+export function parseState(value: unknown): ScheduleState | undefined {
   const stored = (value ?? {}) as Stored<ScheduleState>;
   const settledUntil = parseInstant(stored.settledUntil);
   const timetable = parseSpec(stored.timetable);

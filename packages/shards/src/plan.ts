@@ -99,7 +99,7 @@ export function encodePlan({ count, shards, probes = new Map(), reservations = n
   return JSON.stringify({ count, shards: Object.fromEntries(shards), ...pendingProbes, ...delays });
 }
 
-/** @returns undefined if the data is not a plan */
+/** Decodes the data of the `members` znode, for tools. Returns undefined if the data is not a plan. */
 export function decodePlan(data: Uint8Array | null): Plan | undefined {
   const { count, shards, probes, reservations } = tryParseJson(data);
   if (!isCount(count) || typeof shards !== "object" || shards === null) return undefined;

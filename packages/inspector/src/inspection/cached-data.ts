@@ -30,6 +30,7 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;
   if (has(data.subarray(0, 12), "__REVOKED__ ")) return data.length <= 2 * maxIdBytes ? data : null;
   if (stat.ephemeralOwner === 0n && isSyncData(path, data)) return new Uint8Array(data);
+  if (nodeName(path) === "members" && has(data, '{"count":')) return data;
   const text = unpacked(data);
   if (text === undefined) return null;
   if (text.length > maxEntryBytes)

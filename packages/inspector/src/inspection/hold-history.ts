@@ -34,6 +34,11 @@ export class HoldHistory {
     return [...corrected, ...changes.flatMap((change) => this.#applyChange(change, sessions, nowMs))];
   }
 
+  /** When a current holder acquired its hold, or undefined if it holds nothing. */
+  heldSinceMs(party: Participant): number | undefined {
+    return this.#active.get(identityOf(party))?.fromMs;
+  }
+
   /** Records that this hold ended because its session did. */
   lost(id: number): readonly HoldRecord[] {
     const hold = this.#ended.get(id);

@@ -16,13 +16,15 @@ import type { Change, ConfigVersion, SearchResult, ServerItem, TreePage, Update,
 import { applyChange } from "./changes/apply-change.ts";
 import { ChangeRefusedError } from "./changes/change-refused-error.ts";
 import { versionsOf } from "./changes/config-text.ts";
+import { serverProblems } from "./diagnosis/diagnose.ts";
+import { type ThresholdOptions, type Thresholds, thresholdsOf } from "./diagnosis/thresholds.ts";
 import { watchServers } from "./servers/server-watch.ts";
 import { search, treePage } from "./tree/tree-page.ts";
 import { znodeView } from "./tree/znode-view.ts";
 import { TreeModel } from "./tree-model.ts";
 import { UpdateFeed } from "./update-feed.ts";
 
-export interface InspectionOptions extends CallOptions {
+export interface InspectionOptions extends CallOptions, ThresholdOptions {
   /** The subtree to inspect. Default `/`. */
   readonly path?: string | undefined;
   /** Whether the page may write to ZooKeeper. Default false. */
@@ -37,6 +39,10 @@ const inspectionOptions: OptionNames<InspectionOptions> = defineCallOptions({
   path: true,
   allowChanges: true,
   tls: true,
+  overdueAfterMs: true,
+  stalledAfterMs: true,
+  blockedAfterMs: true,
+  unownedAfterMs: true,
   signal: true,
   timeoutMs: true,
 });
@@ -71,7 +77,7 @@ export class Inspection implements AsyncDisposable {
   #polling: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
   #servers: readonly ServerItem[] = [];
 
-  private constructor(client: Client, options: InspectionOptions) {
+  private constructor(client: Client, options: InspectionOptions, thresholds: Thresholds) {
     const { path = "/", signal } = options;
     this.path = path;
     this.#client = client;
@@ -79,8 +85,9 @@ export class Inspection implements AsyncDisposable {
     this.#feed = new UpdateFeed(
       () => this.#model.tenures,
       (count) => this.#pollServers(count > 0),
+      () => this.#model.nowMs,
     );
-    this.#model = new TreeModel(client, path, this.#feed, this.#stop.signal);
+    this.#model = new TreeModel(client, path, thresholds, this.#feed, this.#stop.signal);
     this.#watching = Promise.all([this.#model.ended, this.#watchConnection()]);
     onAbort(signal, () => void this.close());
   }
@@ -97,8 +104,9 @@ export class Inspection implements AsyncDisposable {
     checkClient(client, context);
     checkOptions(options, inspectionOptions, context);
     validatePath(path, context.op);
+    const thresholds = thresholdsOf(options, context);
     await client.whenConnected({ signal, timeoutMs });
-    return new Inspection(client, options);
+    return new Inspection(client, options, thresholds);
   }
 
   /**
@@ -214,6 +222,7 @@ export class Inspection implements AsyncDisposable {
       const gone = this.#servers.filter(({ path }) => !servers.some((server) => server.path === path));
       this.#servers = servers;
       this.#feed.publish(servers, gone);
+      this.#feed.setProblems("servers", serverProblems(servers));
     };
     this.#polling = { stop, ended: watchServers(this.#client, this.#options.tls, publish, stop.signal) };
   }

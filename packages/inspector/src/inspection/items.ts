@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CacheChange, CachedNode } from "@quorate/core";
+import { parentPath } from "@quorate/core/internal";
 import type { Item, ItemKind } from "../view.ts";
 import { layouts } from "./layouts/index.ts";
 import type { Layout, LayoutResult, ZnodeTree } from "./layouts/layout.ts";
@@ -34,7 +35,11 @@ export class Items {
   /** Items that will change at a known time without any znode changing. */
   readonly #due = new Map<string, Site & { readonly atMs: number }>();
 
-  constructor(tree: ZnodeTree) {
+  readonly #onRecomputed: ((item: Item) => void) | undefined;
+
+  /** @param onRecomputed called with each item whose znodes have changed, even if the item is the same or is gone */
+  constructor(tree: ZnodeTree, onRecomputed?: (item: Item) => void) {
+    this.#onRecomputed = onRecomputed;
     this.#tree = tree;
   }
 
@@ -67,6 +72,10 @@ export class Items {
   changed(change: CacheChange): void {
     this.found(change.node);
     if (change.type === "updated") this.found(change.before);
+    if (change.type !== "added") return;
+    // A directory that was recognized while it was empty may turn out to be something else.
+    const path = parentPath(change.path);
+    for (const layout of layouts) if (this.#items.has(keyOf(layout.kind, path))) this.#markChanged({ layout, path });
   }
 
   /**
@@ -104,6 +113,8 @@ export class Items {
     const { item, untilMs = Number.POSITIVE_INFINITY } = this.#evaluate(layout, path, before) ?? {};
     if (untilMs === Number.POSITIVE_INFINITY) this.#due.delete(key);
     else this.#due.set(key, { layout, path, atMs: untilMs });
+    const known = item ?? before;
+    if (known !== undefined) this.#onRecomputed?.(known);
     if (isDeepStrictEqual(item, before)) return undefined;
     if (item === undefined) this.#items.delete(key);
     else this.#items.set(key, item);

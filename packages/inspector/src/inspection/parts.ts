@@ -1,10 +1,12 @@
 /** Parts of the inspector that the `quorate` command also uses. They may change in any release. */
 
 export * from "../deprecated.ts";
-export type { ConfigFormat, Item } from "../view.ts";
+export type { ConfigFormat, Item, Problem } from "../view.ts";
 export { configFormats, formatOfName, formatsOfText, storedFormats } from "./formats/detect-format.ts";
 export { describeJsonError } from "./formats/json-syntax.ts";
 export { type ConfigWrite, parseProblem, type TextProblem, writeProblem } from "./formats/validate.ts";
+export { type Checked, checkTree } from "./diagnosis/check-tree.ts";
+export { serverProblems } from "./diagnosis/diagnose.ts";
 export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
 export { type Scan, scanItems } from "./scan.ts";
 export { fourLetterWord, type ServerQuery, WordForbiddenError } from "./servers/four-letter-word.ts";
@@ -17,5 +19,6 @@ export {
   reportOf,
   type ServerReport,
 } from "./servers/server-report.ts";
+export { readServers } from "./servers/server-watch.ts";
 export { permissionLetters, permissionText } from "./tree/permissions.ts";
 export { watchItems } from "./watch-items.ts";

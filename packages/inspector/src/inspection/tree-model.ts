@@ -2,6 +2,10 @@ import type { Client, TreeCache } from "@quorate/core";
 import { clampDelay, Notifier, onAbort, parentPath, pause, wallClockMs } from "@quorate/core/internal";
 import type { HoldRecord, Item, ItemKind } from "../view.ts";
 import { cachedData } from "./cached-data.ts";
+import { LiveDiagnosis } from "./diagnosis/live-diagnosis.ts";
+import { ObservedClock } from "./diagnosis/observed-clock.ts";
+import type { Thresholds } from "./diagnosis/thresholds.ts";
+import { Timeline } from "./diagnosis/timeline.ts";
 import { HoldHistory } from "./hold-history.ts";
 import { Items } from "./items.ts";
 import { Sessions } from "./sessions.ts";
@@ -11,6 +15,8 @@ import type { UpdateFeed } from "./update-feed.ts";
 const batchMs = 100;
 /** The maximum wait for the rest of a transaction, in case changes never pause. */
 const maxSettleMs = 500;
+/** The end of an outage need not change any znode, so it is detected by polling. */
+const stalePollMs = 1_000;
 const znodesPerBatch = 1_000;
 
 /** Watches the tree, interprets its znodes as items and publishes them to the feed. */
@@ -24,12 +30,15 @@ export class TreeModel {
   readonly #signal: AbortSignal;
   readonly #sessions = new Sessions();
   readonly #history = new HoldHistory();
+  readonly #clock = new ObservedClock();
+  readonly #thresholds: Thresholds;
   readonly #wakeup = new Notifier();
   #items: Items | undefined;
   /** Whether the initial scan has finished. */
   #isComplete = false;
 
-  constructor(client: Client, path: string, feed: UpdateFeed, signal: AbortSignal) {
+  constructor(client: Client, path: string, thresholds: Thresholds, feed: UpdateFeed, signal: AbortSignal) {
+    this.#thresholds = thresholds;
     this.#client = client;
     this.#feed = feed;
     this.#signal = signal;
@@ -45,6 +54,11 @@ export class TreeModel {
     return this.#history;
   }
 
+  /** An estimate of the servers' time. */
+  get nowMs(): number {
+    return this.#clock.nowMs;
+  }
+
   itemAt(kind: ItemKind, path: string): Item | undefined {
     return this.#items?.at(kind, path);
   }
@@ -52,24 +66,34 @@ export class TreeModel {
   async #watch(): Promise<void> {
     await using cache = await this.tree;
     const changes = cache.changes({ signal: this.#signal });
-    const items = new Items(cache);
+    const timeline = new Timeline(Array.from(cache.entries(), ([, znode]) => znode));
+    const diagnosis = new LiveDiagnosis(
+      { tree: cache, timeline, thresholds: this.#thresholds },
+      (kind, path) => this.itemAt(kind, path),
+      (holder) => this.#history.heldSinceMs(holder),
+    );
+    const items = new Items(cache, (item) => diagnosis.changed(item));
     this.#items = items;
     await this.#findAll(cache, items);
     let isOver = false;
-    const listening = this.#listen(changes, items).finally(() => {
+    const listening = this.#listen(cache, changes, items, diagnosis).finally(() => {
       isOver = true;
       this.#wakeup.notify();
     });
     listening.catch(() => {});
     const removeListener = onAbort(this.#signal, () => this.#wakeup.notify());
     while (!isOver) {
-      const timer = setTimeout(() => this.#wakeup.notify(), clampDelay(items.nextMs - wallClockMs()));
+      const diagnoseInMs = cache.stale ? stalePollMs : diagnosis.nextMs - this.nowMs;
+      const timer = setTimeout(
+        () => this.#wakeup.notify(),
+        clampDelay(Math.min(items.nextMs - wallClockMs(), diagnoseInMs)),
+      );
       await this.#wakeup.wait();
       clearTimeout(timer);
       if (isOver) break;
       await this.#settled(cache);
       const startedAt = performance.now();
-      this.#refresh(items);
+      this.#refresh(items, cache.stale ? undefined : diagnosis);
       // Limits very large items, or very many changes, to a fifth of the CPU.
       const restMs = Math.max(batchMs, 4 * (performance.now() - startedAt));
       await pause(this.#isComplete ? restMs : 0, this.#signal);
@@ -88,14 +112,24 @@ export class TreeModel {
       for (const [, znode] of all.slice(start, start + znodesPerBatch)) {
         items.found(znode);
         this.#sessions.found(znode);
+        this.#clock.found(znode.stat);
       }
       await pause(0);
     }
     this.#wakeup.notify();
   }
 
-  async #listen(changes: ReturnType<TreeCache["changes"]>, items: Items): Promise<void> {
+  async #listen(
+    cache: TreeCache,
+    changes: ReturnType<TreeCache["changes"]>,
+    items: Items,
+    diagnosis: LiveDiagnosis,
+  ): Promise<void> {
     for await (const change of changes) {
+      if (change.type === "removed") diagnosis.deleted(change.node, this.nowMs);
+      // A change that is found after a reconnect can be of any age.
+      else if (cache.stale) this.#clock.found(change.node.stat);
+      else this.#clock.written(change.node.stat);
       items.changed(change);
       this.#sessions.changed(change);
       this.#wakeup.notify();
@@ -112,9 +146,10 @@ export class TreeModel {
     over.abort();
   }
 
-  #refresh(items: Items): void {
-    const nowMs = wallClockMs();
-    const changes = items.refresh(nowMs);
+  /** @param diagnosis undefined while the cache is stale: every recipe would seem to have stopped */
+  #refresh(items: Items, diagnosis: LiveDiagnosis | undefined): void {
+    const { nowMs } = this;
+    const changes = items.refresh(wallClockMs());
     const tenures = this.#history.apply(changes, this.#sessions, nowMs);
     for (const hold of tenures) {
       const witness = hold.end === "unknown" ? this.#sessions.witnessOf(hold.party.session) : undefined;
@@ -125,6 +160,8 @@ export class TreeModel {
       this.#sessions.settle();
       this.#isComplete = true;
     }
+    const problems = diagnosis?.refresh(nowMs);
+    if (problems !== undefined) this.#feed.setProblems("recipes", problems);
     this.#feed.setStatus({ complete: this.#isComplete, sessions: this.#sessions.count });
     const put = changes.flatMap(({ item }) => item ?? []);
     const gone = changes.flatMap(({ item, before }) => (item === undefined && before !== undefined ? before : []));

@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from "node:util";
 import { Notifier, onAbort, stoppable, wallClockMs } from "@quorate/core/internal";
-import type { HoldRecord, Item, Update } from "../view.ts";
+import type { HoldRecord, Item, Problem, Update } from "../view.ts";
 import { keyOf } from "./items.ts";
 
 /** The fields of an update that describe the inspector itself. */
@@ -16,14 +17,22 @@ export class UpdateFeed {
   readonly #holdRecords: () => Iterable<HoldRecord>;
   readonly #subscribers = new Set<Subscriber>();
   readonly #onSubscriberCount: (count: number) => void;
+  readonly #now: () => number;
+  readonly #problems: Record<"servers" | "recipes", readonly Problem[]> = { servers: [], recipes: [] };
   #status: Status = { connection: "suspended", complete: false, sessions: 0 };
   #end: { readonly error: Error | undefined } | undefined;
 
   /**
    * @param holdRecords returns all hold records, for snapshots
    * @param onSubscriberCount called when a subscriber is added or removed
+   * @param now returns the time of an update
    */
-  constructor(holdRecords: () => Iterable<HoldRecord>, onSubscriberCount: (count: number) => void) {
+  constructor(
+    holdRecords: () => Iterable<HoldRecord>,
+    onSubscriberCount: (count: number) => void,
+    now: () => number = wallClockMs,
+  ) {
+    this.#now = now;
     this.#holdRecords = holdRecords;
     this.#onSubscriberCount = onSubscriberCount;
   }
@@ -34,6 +43,16 @@ export class UpdateFeed {
     if (names.every((name) => next[name] === this.#status[name])) return;
     this.#status = next;
     for (const subscriber of this.#subscribers) subscriber.wakeup.notify();
+  }
+
+  /** Replaces the problems from one source. */
+  setProblems(source: "servers" | "recipes", problems: readonly Problem[]): void {
+    if (isDeepStrictEqual(problems, this.#problems[source])) return;
+    this.#problems[source] = problems;
+    for (const subscriber of this.#subscribers) {
+      subscriber.needsProblems = true;
+      subscriber.wakeup.notify();
+    }
   }
 
   /** @param gone the keys of removed items */
@@ -70,6 +89,7 @@ export class UpdateFeed {
       items: new Map(),
       tenures: new Map(),
       needsSnapshot: true,
+      needsProblems: true,
       wakeup: new Notifier(),
     };
     subscriber.wakeup.notify();
@@ -81,8 +101,10 @@ export class UpdateFeed {
         const update = subscriber.needsSnapshot ? this.#snapshot() : this.#changesFor(subscriber);
         subscriber.items.clear();
         subscriber.tenures.clear();
+        const hasProblems = subscriber.needsSnapshot || subscriber.needsProblems;
         subscriber.needsSnapshot = false;
-        yield update;
+        subscriber.needsProblems = false;
+        yield hasProblems ? { ...update, problems: [...this.#problems.servers, ...this.#problems.recipes] } : update;
       }
       if (this.#end?.error !== undefined) throw this.#end.error;
     } finally {
@@ -94,7 +116,7 @@ export class UpdateFeed {
 
   #snapshot(): Update {
     const put = [...this.#items.values()];
-    return { anew: true, atMs: wallClockMs(), ...this.#status, put, gone: [], tenures: [...this.#holdRecords()] };
+    return { anew: true, atMs: this.#now(), ...this.#status, put, gone: [], tenures: [...this.#holdRecords()] };
   }
 
   #changesFor({ items, tenures }: Subscriber): Update {
@@ -104,7 +126,7 @@ export class UpdateFeed {
       if (item === undefined) gone.push(id);
       else put.push(item);
     }
-    return { atMs: wallClockMs(), ...this.#status, put, gone, tenures: [...tenures.values()] };
+    return { atMs: this.#now(), ...this.#status, put, gone, tenures: [...tenures.values()] };
   }
 }
 
@@ -114,5 +136,7 @@ interface Subscriber {
   readonly tenures: Map<number, HoldRecord>;
   /** True if the subscriber is new or has fallen too far behind. */
   needsSnapshot: boolean;
+  /** True if the problems have changed since its last update. */
+  needsProblems: boolean;
   readonly wakeup: Notifier;
 }

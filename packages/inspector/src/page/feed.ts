@@ -19,6 +19,7 @@ const notResponding =
 
 /** The inspector sends a heartbeat every 10 s. */
 const silenceMs = 25_000;
+const maxDriftMs = 2_000;
 const retryMs = 2_000;
 
 /**
@@ -64,7 +65,9 @@ export function subscribe(): void {
     source.addEventListener("update", ({ data }: MessageEvent<string>) => {
       const update = JSON.parse(data) as Update;
       outage.value = undefined;
-      if (update.anew === true) setClock(update.atMs);
+      // The inspector corrects its clock when it sees a write.
+      if (update.anew === true || update.atMs > preciseNow() + maxDriftMs || update.atMs < preciseNow() - silenceMs)
+        setClock(update.atMs);
       apply(update);
       onMessage();
     });

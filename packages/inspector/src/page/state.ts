@@ -1,5 +1,5 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import type { HoldRecord, Item, ItemKind, Participant, Update } from "../view.ts";
+import type { HoldRecord, Item, ItemKind, Participant, Problem, Update } from "../view.ts";
 import { inOrder } from "./format.ts";
 
 export type ItemOf<Kind extends ItemKind> = Extract<Item, { readonly kind: Kind }>;
@@ -71,6 +71,9 @@ export const inspector: Signal<Pick<Update, "connection" | "complete" | "session
 /** The past and current holders of locks, leaderships and shards, oldest first. */
 export const tenures: Signal<ReadonlyMap<number, HoldRecord>> = signal(new Map());
 
+/** All current problems. */
+export const problems: Signal<readonly Problem[]> = signal([]);
+
 const heldSince = new Map<string, number>();
 
 /** When a current holder acquired its hold. The znode's creation time only shows when it joined the wait queue. */
@@ -108,6 +111,7 @@ export function apply(update: Update): void {
       for (const tenure of update.tenures) known.set(tenure.id, tenure);
       tenures.value = capped(known);
     }
+    if (update.problems !== undefined) problems.value = update.problems;
     inspector.value = { connection, complete, sessions };
   });
 }

@@ -149,6 +149,11 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("../commands/ensemble/index.ts")).ensemble(),
       },
       {
+        name: "check",
+        summary: "Report stuck locks, queues, schedules and other recipes",
+        load: async () => (await import("../commands/check/index.ts")).check(),
+      },
+      {
         name: "doctor",
         summary: "Diagnose connection, ensemble and data problems",
         load: async () => (await import("../commands/doctor/index.ts")).doctor(),

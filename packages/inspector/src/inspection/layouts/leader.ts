@@ -4,6 +4,7 @@ import { decodeProclamation } from "@quorate/leader";
 import type { LeaderItem, Participant } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 import { listParticipants, omittedCount, participantOf, textIn } from "./participant.ts";
+import { isVacant, looksLikeElection } from "./vacant.ts";
 
 const marker = "latch-";
 
@@ -11,9 +12,14 @@ const marker = "latch-";
 export const leaderLayout: Layout<LeaderItem> = {
   kind: "leader",
 
-  itemPathsOf: ({ path }) => (sortContenders([nodeName(path)], marker).length > 0 ? [parentPath(path)] : []),
+  itemPathsOf: (znode) => {
+    if (sortContenders([nodeName(znode.path)], marker).length > 0) return [parentPath(znode.path)];
+    return looksLikeElection(znode) ? [znode.path] : [];
+  },
 
-  itemAt(path, tree) {
+  itemAt(path, tree, before) {
+    if (isVacant(path, tree, before !== undefined, looksLikeElection))
+      return { item: { kind: "leader", path, standby: [] } };
     const [first, ...others] = sortContenders(tree.children(path), marker).map(({ name }) => joinPath(path, name));
     const chosen = first === undefined ? undefined : tree.get(first);
     if (chosen === undefined) return undefined;

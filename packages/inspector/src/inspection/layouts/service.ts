@@ -5,20 +5,24 @@ import type { Instance, ServiceItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 import { memoize } from "./memoize.ts";
 import { listParticipants, omittedCount, participantOf, truncate } from "./participant.ts";
+import { isVacant, looksLikeService } from "./vacant.ts";
 
 /** Services of `@quorate/registry`, Apache Curator's ServiceDiscovery and Spring Cloud Zookeeper. */
 export const serviceLayout: Layout<ServiceItem> = {
   kind: "service",
 
-  itemPathsOf: (znode) => (entryOf(znode) === undefined ? [] : [parentPath(znode.path)]),
+  itemPathsOf: (znode) => {
+    if (entryOf(znode) !== undefined) return [parentPath(znode.path)];
+    return looksLikeService(znode) ? [znode.path] : [];
+  },
 
-  itemAt(path, tree) {
+  itemAt(path, tree, before) {
     const znodes = tree
       .children(path)
       .toSorted()
       .flatMap((name) => tree.get(joinPath(path, name)) ?? [])
       .filter((znode) => entryOf(znode) !== undefined);
-    if (znodes.length === 0) return undefined;
+    if (znodes.length === 0 && !isVacant(path, tree, before !== undefined, looksLikeService)) return undefined;
     const instances = listParticipants(znodes, instanceOf);
     return { item: { kind: "service", path, name: nodeName(path), instances, ...omittedCount(znodes) } };
   },

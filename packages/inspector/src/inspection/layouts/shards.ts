@@ -1,6 +1,6 @@
 import { joinPath, nodeName, parentPath } from "@quorate/core/internal";
 import { sortContenders } from "@quorate/core/recipe";
-import { decodeMember } from "@quorate/shards";
+import { decodeMember, decodePlan } from "@quorate/shards";
 import type { Participant, ShardsItem } from "../../view.ts";
 import type { Layout } from "./layout.ts";
 import { listParticipants, omittedCount, participantOf, textIn } from "./participant.ts";
@@ -12,8 +12,9 @@ const member = "member-";
 export const shardsLayout: Layout<ShardsItem> = {
   kind: "shards",
 
-  itemPathsOf({ path }) {
+  itemPathsOf({ path, data }) {
     const [name, directory] = [nodeName(path), parentPath(path)];
+    if (name === "members" && data !== null && decodePlan(data) !== undefined) return [directory];
     const isOwner = isShard(nodeName(directory)) && sortContenders([name], owner).length > 0;
     const isMember = nodeName(directory) === "members" && sortContenders([name], member).length > 0;
     return isOwner || isMember ? [parentPath(directory)] : [];
@@ -30,14 +31,16 @@ export const shardsLayout: Layout<ShardsItem> = {
       const znode = first && tree.get(joinPath(path, `${shard}/${first.name}`));
       if (znode !== undefined) owners[shard] = participantOf(znode, textIn(znode.data));
     }
-    if (memberNodes.length === 0 && Object.keys(owners).length === 0) return undefined;
+    // The plan outlives the members.
+    const plan = decodePlan(tree.get(directory)?.data ?? null);
+    if (memberNodes.length === 0 && Object.keys(owners).length === 0 && plan === undefined) return undefined;
     const memberInfos = memberNodes.map(({ data }) => decodeMember(data));
     return {
       item: {
         kind: "shards",
         path,
         // Use the first member's count. Members with a different count joined later and are waiting.
-        count: memberInfos.find((one) => one !== undefined)?.count ?? 0,
+        count: memberInfos.find((one) => one !== undefined)?.count ?? plan?.count ?? 0,
         members: listParticipants(memberNodes, (znode) => participantOf(znode, decodeMember(znode.data)?.id)),
         ...omittedCount(memberNodes),
         owners,

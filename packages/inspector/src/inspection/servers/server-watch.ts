@@ -18,13 +18,22 @@ export async function watchServers(
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const servers = client.servers.flatMap((server) => parseConnectString(server).servers);
-    const queries = servers.map((server) => reportOf({ server, tls, timeoutMs: queryTimeoutMs, signal }));
-    const reports = await Promise.all(queries).catch(() => undefined);
-    if (reports === undefined || signal.aborted) return;
-    onServers(reports.map(itemOf));
+    const servers = await readServers(client, tls, signal).catch(() => undefined);
+    if (servers === undefined || signal.aborted) return;
+    onServers(servers);
     await pause(intervalMs, signal);
   }
+}
+
+/** The role and health of each of the client's servers. Rejects only if the signal aborts. */
+export async function readServers(
+  client: Client,
+  tls: TlsOptions | undefined,
+  signal: AbortSignal,
+): Promise<ServerItem[]> {
+  const servers = client.servers.flatMap((server) => parseConnectString(server).servers);
+  const queries = servers.map((server) => reportOf({ server, tls, timeoutMs: queryTimeoutMs, signal }));
+  return (await Promise.all(queries)).map(itemOf);
 }
 
 function itemOf({ server, mode, version, connections, latencyMs }: ServerReport): ServerItem {

@@ -4,9 +4,10 @@ import type { Item, ItemKind } from "../../view.ts";
 import { counted } from "../format.ts";
 import { Fold, PathLink, SearchField, Switch } from "../parts.tsx";
 import { parameter, search } from "../route.ts";
-import { type ItemOf, type ItemState, inspector, kinds, listOf } from "../state.ts";
+import { type ItemOf, type ItemState, inspector, listOf, problems } from "../state.ts";
 import { orderedLocks } from "./lock-order.ts";
-import { problemOf, problemsByKind } from "./problems.ts";
+import { ProblemList, RowProblems } from "./problem-list.tsx";
+import { problemsOf } from "./problems.ts";
 import { QueueRow } from "./queue-row.tsx";
 import { ConfigRow, GroupRow, LeaderRow, LockRow, ServerRow, ServiceRow } from "./rows.tsx";
 import { ScheduleRow } from "./schedule-row.tsx";
@@ -26,7 +27,7 @@ function matching<Kind extends ItemKind>(list: List<Kind>): List<Kind> {
     return list.value.filter(
       ({ item }) =>
         (text === "" || textOf(item.value).includes(text)) &&
-        (onlyProblems.text.value === "" || problemOf(item.value) !== undefined),
+        (onlyProblems.text.value === "" || problemsOf(item.value).length > 0),
     );
   });
 }
@@ -80,6 +81,7 @@ function ItemRow<Kind extends ItemKind>({ state, Row }: ItemRowProps<Kind>): JSX
         {noteOn(item) !== undefined && <span class="muted">{noteOn(item)}</span>}
       </h3>
       <div class="picture">
+        <RowProblems item={item} />
         {state.isGone.value ? <span class="muted">released or removed</span> : <Row item={item} />}
       </div>
     </li>
@@ -109,12 +111,16 @@ const sections = [
   sectionOf("config", "Configuration", ConfigRow),
 ];
 
-const problemCount = computed(() => kinds.reduce((sum, kind) => sum + problemsByKind[kind].value.length, 0));
+const heading = computed(() => {
+  if (problems.value.length > 0) return counted(problems.value.length, "problem");
+  return inspector.value?.complete === false ? "Looking for problems" : "No problems";
+});
 
 export function Now(): JSX.Element {
   return (
     <>
-      <h1>{problemCount.value === 0 ? "No problems" : counted(problemCount.value, "problem")}</h1>
+      <h1>{heading.value}</h1>
+      <ProblemList />
       <Tiles />
       <div class="tools">
         <SearchField label="Filter by path, process or host" />

@@ -5,8 +5,9 @@ import { CommandError, codeOf, ExitStatus } from "../../cli/exit-status.ts";
 import { untilAborted } from "../../cli/interrupt.ts";
 import { parsePort } from "../../cli/option-values.ts";
 import { tlsOptionsOf } from "../../cli/tls-files.ts";
+import { addThresholdOptions, type ThresholdFlags, thresholdsIn } from "../check/threshold-options.ts";
 
-interface Options {
+interface Options extends ThresholdFlags {
   readonly port: number;
   readonly open: boolean;
   readonly allowChanges?: true;
@@ -28,7 +29,7 @@ export function ui(): Command {
       ],
     },
     (own) =>
-      own
+      addThresholdOptions(own)
         .option("-p, --port <port>", "local port to listen on; 0 for any free port", parsePort, 0)
         .option("--no-open", "print the URL without opening a browser")
         .option("--allow-changes", "allow changes from the page, each after a confirmation")
@@ -39,7 +40,13 @@ export function ui(): Command {
     const tls = await tlsOptionsOf(options);
     const { createInspector } = await import("@quorate/inspector");
     const { PrivateServer } = await import("./server.ts");
-    await using inspector = await createInspector(client, { allowChanges, path, tls, signal });
+    await using inspector = await createInspector(client, {
+      allowChanges,
+      path,
+      tls,
+      signal,
+      ...thresholdsIn(options),
+    });
     await using page = await PrivateServer.serve(inspector.handle, port).catch((error: unknown) => {
       const text = codeOf(error) === "EADDRINUSE" ? "address already in use" : codeOf(error);
       throw new CommandError(`cannot listen on port ${port}: ${text}`, ExitStatus.failed, { cause: error });

@@ -1,0 +1,114 @@
+import type { Checked, Problem } from "@quorate/inspector/parts";
+import { type Command, Option } from "commander";
+import { serverCommand, setConnectedAction } from "../../cli/command.ts";
+import { ExitStatus } from "../../cli/exit-status.ts";
+import { parseDuration, parsePositive } from "../../cli/option-values.ts";
+import type { Output } from "../../cli/output.ts";
+import { safeLine } from "../../cli/safe-text.ts";
+import { formatDuration, isoTime } from "../../cli/time.ts";
+import { tlsOptionsOf } from "../../cli/tls-files.ts";
+import { addThresholdOptions, type ThresholdFlags, thresholdsIn } from "./threshold-options.ts";
+
+interface Options extends ThresholdFlags {
+  readonly ignore?: readonly string[];
+  readonly timeout: number;
+  readonly maxNodes: number;
+}
+
+const codes: Readonly<Record<Problem["code"], true>> = {
+  "schedule-no-processes": true,
+  "schedule-overdue": true,
+  "schedule-run-failed": true,
+  "queue-stalled": true,
+  "queue-failed-items": true,
+  "lock-blocked": true,
+  "shards-unowned": true,
+  "election-no-candidates": true,
+  "service-no-instances": true,
+  "server-unreachable": true,
+  "server-no-quorum": true,
+};
+
+export function check(): Command {
+  const command = serverCommand(
+    {
+      name: "check",
+      arguments: [["[path]", "a recipe, or an ancestor of recipes; default /"]],
+      summary: "Report stuck locks, queues, schedules and other recipes",
+      details:
+        "Reports the same problems as 'quorate ui', each with what to do next. Exits with status 0 if there are none and 1 if there are some. If it finds none but could not read everything, it exits with 5 for missing permissions, or 8 at --max-nodes.",
+      examples: [
+        ["check", "check the whole tree"],
+        ["check /queues --stalled-after 5m", "allow the consumers a longer break"],
+        ["check /apps/orders --json", "for a probe; each problem has a stable code"],
+      ],
+    },
+    (own) =>
+      addThresholdOptions(own)
+        .addOption(new Option("--ignore <code...>", "do not report these problems").choices(Object.keys(codes)))
+        .option("-t, --timeout <duration>", "give up this long after connecting", parseDuration, 30_000)
+        .option("--max-nodes <number>", "maximum number of znodes to read", parsePositive, 100_000),
+  );
+  return setConnectedAction<[string?], Options>(command, async (run, [path = "/"], options) => {
+    const { client, out } = run;
+    const { ignore = [], timeout: timeoutMs, maxNodes } = options;
+    const { checkTree, readServers, serverProblems } = await import("@quorate/inspector/parts");
+    const { withDeadline } = await import("@quorate/core/recipe");
+    const tls = await tlsOptionsOf(options);
+    const [checked, servers] = await out.progress(
+      `checking ${safeLine(path)}`,
+      withDeadline({ signal: run.signal, timeoutMs }, { op: "check", path }, ({ signal = run.signal }) =>
+        Promise.all([
+          checkTree(client, path, { ...thresholdsIn(options), maxNodes, signal }),
+          readServers(client, tls, signal),
+        ]),
+      ),
+    );
+    const problems = [...serverProblems(servers), ...checked.problems].filter(({ code }) => !ignore.includes(code));
+    return report(out, path, { ...checked, problems });
+  });
+}
+
+function report(out: Output, path: string, checked: Checked): number {
+  const { problems, items, unreadable, truncated, clock, nowMs } = checked;
+  const isComplete = unreadable.length === 0 && !truncated;
+  const json = {
+    path,
+    healthy: isComplete && problems.length === 0,
+    problems: problems.map(({ code, kind, path: at, message, advice, sinceMs }) => {
+      return { code, kind, path: at, message, advice, since: sinceMs === undefined ? undefined : isoTime(sinceMs) };
+    }),
+    checked: items.length,
+    unreadable,
+    truncated,
+    clock,
+  };
+  out.result(json, () => {
+    const { bold, dim } = out.colors;
+    for (const { code, path: at, message, advice, sinceMs } of problems) {
+      const age = sinceMs === undefined ? "" : ` (${formatDuration(Math.max(0, nowMs - sinceMs))})`;
+      out.line(`${bold(safeLine(at))}  ${safeLine(message)}${age}  ${dim(`[${code}]`)}`);
+      out.line(`  ${advice}`);
+    }
+    const found = problems.length === 0 ? "no problems" : counted(problems.length, "problem");
+    out.line(
+      `${isComplete ? "" : "incomplete: "}${found}; checked ${counted(items.length, "recipe")} in ${safeLine(path)}`,
+    );
+    warnIfIncomplete(out, checked);
+  });
+  if (problems.length > 0) return ExitStatus.no;
+  if (unreadable.length > 0) return ExitStatus.denied;
+  return truncated ? ExitStatus.failed : ExitStatus.ok;
+}
+
+function warnIfIncomplete(out: Output, { unreadable: [first, ...others], truncated, tree }: Checked): void {
+  if (first !== undefined) {
+    const more = others.length === 0 ? "" : ` and ${others.length} more`;
+    out.warn(`no permission to read ${safeLine(first)}${more}; pass credentials, or check a narrower path`);
+  }
+  if (truncated) out.warn(`stopped after ${counted(tree.size, "znode")}; raise --max-nodes, or check a narrower path`);
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
