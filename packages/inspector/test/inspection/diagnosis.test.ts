@@ -69,7 +69,7 @@ async function runShards(on: Client, id: string, rebalanceDelayMs?: number): Pro
     const [item] = (await scanItems(client, "/work")).items;
     const ids = item?.kind === "shards" ? Object.values(item.owners).map((owner) => owner.id) : [];
     expect(ids).toHaveLength(4);
-    expect(ids.filter((owner) => owner === id).length).toBeGreaterThanOrEqual(2);
+    return expect(ids.filter((owner) => owner === id).length).toBeGreaterThanOrEqual(2);
   });
 }
 
@@ -241,7 +241,7 @@ describe("the problems of an inspection", () => {
     return (expected) =>
       eventually(() => {
         const { problems } = reader.updates.findLast((update) => update.problems !== undefined) ?? {};
-        expect(problems?.map(({ code, path }) => `${code} ${path}`)).toEqual(expected);
+        return expect(problems?.map(({ code, path }) => `${code} ${path}`)).toEqual(expected);
       });
   }
 

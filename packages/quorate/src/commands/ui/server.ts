@@ -74,7 +74,9 @@ export class PrivateServer implements AsyncDisposable {
     if (token === this.#singleUseToken) this.#singleUseToken = undefined;
     response.setHeader("set-cookie", `${cookie}; HttpOnly; SameSite=Strict; Path=/`);
     // Use a meta refresh: after a cross-site link, browsers do not send a SameSite=Strict cookie on an HTTP redirect.
-    send(response, 200, "text/html", '<!doctype html><meta http-equiv="refresh" content="0;url=/">');
+    // The script keeps the fragment, which holds the view and its search.
+    const script = '<script>location.replace("/" + location.hash)</script>';
+    send(response, 200, "text/html", `<!doctype html>${script}<meta http-equiv="refresh" content="0;url=/">`);
     return false;
   }
 }
