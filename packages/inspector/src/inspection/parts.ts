@@ -2,11 +2,11 @@
 
 export * from "../deprecated.ts";
 export type { ConfigFormat, Item, Problem } from "../view.ts";
+export { type Checked, checkTree } from "./diagnosis/check-tree.ts";
+export { serverProblems } from "./diagnosis/diagnose.ts";
 export { configFormats, formatOfName, formatsOfText, storedFormats } from "./formats/detect-format.ts";
 export { describeJsonError } from "./formats/json-syntax.ts";
 export { type ConfigWrite, parseProblem, type TextProblem, writeProblem } from "./formats/validate.ts";
-export { type Checked, checkTree } from "./diagnosis/check-tree.ts";
-export { serverProblems } from "./diagnosis/diagnose.ts";
 export { isContender, type LockState, locksAt } from "./layouts/lock-state.ts";
 export { type Scan, scanItems } from "./scan.ts";
 export { fourLetterWord, type ServerQuery, WordForbiddenError } from "./servers/four-letter-word.ts";

@@ -175,7 +175,15 @@ test("updates() reports the owner of each shard, with one hold record per shard"
   expect(new Set(reader.tenures.map(({ shard }) => shard))).toEqual(new Set(["0", "1", "2"]));
   stop.abort();
   await running;
-  await eventually(() => reader.item("shards", "/shards") === undefined);
+  await eventually(() =>
+    expect(reader.item("shards", "/shards")).toEqual({
+      kind: "shards",
+      path: "/shards",
+      count: 3,
+      members: [],
+      owners: {},
+    }),
+  );
   expect(reader.tenures.every(({ toMs }) => toMs !== undefined)).toBe(true);
 });
 

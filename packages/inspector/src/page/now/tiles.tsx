@@ -89,10 +89,11 @@ const tiles = [
   })),
   tileOf("schedule", "Schedules", (schedules) => {
     const next = Math.min(...schedules.flatMap(({ nextMs }) => nextMs));
+    const upcoming = next - now.value < 1_000 ? "due now" : `next in ${duration(next - now.value)}`;
     return {
       number: schedules.length,
       unit: schedules.length === 1 ? "schedule" : "schedules",
-      detail: Number.isFinite(next) ? `next in ${duration(next - now.value)}` : "no upcoming runs",
+      detail: Number.isFinite(next) ? upcoming : "no upcoming runs",
     };
   }),
   tileOf("shards", "Shards", (shards) => ({
