@@ -190,7 +190,9 @@ describe("checkTree()", () => {
     await runShards(client, "anna");
     await runShards(app, "boris", 10 * minute);
     await app.close();
-    await eventually(async () => expect(String((await client.get("/work/members")).data)).toContain("leftAt"));
+    await eventually(async () =>
+      expect(Buffer.from((await client.get("/work/members")).data ?? []).toString()).toContain("leftAt"),
+    );
     moveServerClock(5 * minute);
     expect(await codes()).toEqual([]);
     // The planner's timer has not fired, as if it were stuck.
