@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useRef } from "preact/hooks";
 import type { ConfigFormat, ConfigVersion } from "../view.ts";
 import { confirmChange } from "./changes.tsx";
-import { DiffLines, summaryOf } from "./diff-lines.tsx";
+import { DiffLines } from "./diff-lines.tsx";
 import { isJson, isJsonLine, minify, prettyPrint } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
 import { server } from "./server.ts";
@@ -55,7 +55,7 @@ export function ConfigEditor({ path, newest, close }: EditorProps): JSX.Element 
     problem.value = "";
     confirmChange({
       title: `Save a new version of ${path}?`,
-      text: `Compared with version ${base.version}: ${summaryOf(lines)}. Every process that watches this configuration applies the change immediately.`,
+      text: `These are the changes to version ${base.version}. Every process that watches this configuration applies the change immediately.`,
       details: (
         <>
           {warning !== undefined && <p class="trouble">{warning}</p>}
@@ -120,7 +120,7 @@ export function ConfigEditor({ path, newest, close }: EditorProps): JSX.Element 
           Save…
         </button>
       </div>
-      {lines.length > 0 && <DiffLines lines={lines} />}
+      {lines.length > 0 && <DiffLines lines={lines} isTabStop />}
     </form>
   );
 }

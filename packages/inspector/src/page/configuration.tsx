@@ -3,7 +3,8 @@ import type { JSX } from "preact";
 import type { ConfigItem, ConfigVersion } from "../view.ts";
 import { ChangeButton } from "./changes.tsx";
 import { ConfigEditor } from "./config-editor.tsx";
-import { DiffLines, summaryOf } from "./diff-lines.tsx";
+import { DiffLines } from "./diff-lines.tsx";
+import { counted } from "./format.ts";
 import { prettyPrint } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
 import { useLoaded } from "./loaded.ts";
@@ -116,14 +117,15 @@ interface DifferenceProps {
 /** The full text, as a diff against the previous version. */
 function Difference({ before, after }: DifferenceProps): JSX.Element {
   const lines = linesBetween(prettyPrint((before ?? after).text), prettyPrint(after.text));
+  const [added, removed] = ["+", "-"].map((sign) => lines.filter((line) => line.startsWith(sign)).length);
   return (
     <>
       <p class="muted">
         {before === undefined
           ? `version ${after.version}, the oldest in the history`
-          : `version ${after.version}: ${summaryOf(lines)} since version ${before.version}`}
+          : `version ${after.version}: ${counted(added ?? 0, "line")} added, ${removed} removed since version ${before.version}`}
       </p>
-      <DiffLines lines={lines} isTruncated={after.truncated === true || before?.truncated === true} />
+      <DiffLines lines={lines} isTabStop isTruncated={after.truncated === true || before?.truncated === true} />
     </>
   );
 }

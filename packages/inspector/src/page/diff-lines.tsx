@@ -1,5 +1,4 @@
 import type { JSX } from "preact";
-import { counted } from "./format.ts";
 
 /** Limits the size of the DOM, in which each changed line is an element. */
 const maxShownLines = 50_000;
@@ -8,13 +7,15 @@ interface DiffLinesProps {
   /** As `linesBetween()` returns them. */
   readonly lines: readonly string[];
   readonly isTruncated?: boolean;
+  /** Off in a dialog, where the first focus belongs to the Cancel button. */
+  readonly isTabStop?: boolean;
 }
 
-export function DiffLines({ lines, isTruncated = false }: DiffLinesProps): JSX.Element {
+export function DiffLines({ lines, isTruncated = false, isTabStop = false }: DiffLinesProps): JSX.Element {
   return (
     <>
       {(isTruncated || lines.length > maxShownLines) && <p class="trouble">The text is too long to show in full.</p>}
-      <pre class="difference" tabIndex={0}>
+      <pre class="difference" tabIndex={isTabStop ? 0 : undefined}>
         {lines.slice(0, maxShownLines).map((line, index) => {
           const sign = line[0];
           const text = `${line}\n`;
@@ -24,10 +25,4 @@ export function DiffLines({ lines, isTruncated = false }: DiffLinesProps): JSX.E
       </pre>
     </>
   );
-}
-
-/** As in `1 line added, 2 removed`. */
-export function summaryOf(lines: readonly string[]): string {
-  const count = (sign: string): number => lines.filter((line) => line.startsWith(sign)).length;
-  return `${counted(count("+"), "line")} added, ${count("-")} removed`;
 }

@@ -202,6 +202,13 @@ describe("config diff", () => {
     expect(applyPatch(await textOf("/d"), result.diff)).toBe(text);
   });
 
+  test("--format exits with 2 if the file does not parse", async () => {
+    expect(await config("diff", "/d", "--format", "json", "--file", await file("a", '{"a": 1,}'))).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining("trailing comma before the bracket at line 1, column 9"),
+    });
+  });
+
   test("exits with 3 for a missing version or znode", async () => {
     expect(await config("diff", "/d", "9", "--json")).toMatchObject({
       status: 3,

@@ -1,5 +1,5 @@
 /** The first syntax error in a text. `reason` never quotes the text, which may contain secrets. */
-export interface SyntaxIssue {
+interface SyntaxIssue {
   readonly reason: string;
   readonly offset: number;
 }
@@ -44,7 +44,15 @@ class JsonScanner {
     while (reason === undefined && this.#closers.length > 0);
     if (reason === undefined && this.#peek() === "") return undefined;
     if (this.#at >= this.#text.length) return { reason: "unexpected end of the text", offset: this.#at };
-    return { reason: reason ?? "unexpected text after the value", offset: this.#at };
+    return { reason: this.#commonMistake() ?? reason ?? "unexpected text after the value", offset: this.#at };
+  }
+
+  /** Names what other formats allow and JSON does not, if it is at the position of the error. */
+  #commonMistake(): string | undefined {
+    const rest = this.#text.slice(this.#at, this.#at + 2);
+    if (/^(?:\/[/*]|#)/.test(rest)) return "comments are not allowed";
+    const isAfterComma = this.#text.slice(0, this.#at).trimEnd().endsWith(",");
+    return isAfterComma && rest[0] === this.#closers.at(-1) ? "trailing comma before the bracket" : undefined;
   }
 
   /** Consumes opening brackets up to and including the first complete value. */

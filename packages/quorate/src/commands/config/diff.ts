@@ -1,5 +1,6 @@
 import type { KeptVersion } from "@quorate/config";
-import type { Command } from "commander";
+import { type ConfigFormat, configFormats } from "@quorate/inspector/parts";
+import { type Command, Option } from "commander";
 import { type StructuredPatchHunk, structuredPatch } from "diff";
 import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { CommandError, ExitStatus, UsageError } from "../../cli/exit-status.ts";
@@ -9,9 +10,11 @@ import { parseCount } from "../../cli/option-values.ts";
 import type { Output } from "../../cli/output.ts";
 import { safeLine, safeText } from "../../cli/safe-text.ts";
 import { requireStat } from "../../cli/stat.ts";
-import { addConfigOptions, type ConfigOptions, openConfig } from "./store.ts";
+import { openConfig } from "./store.ts";
+import { assertWritable } from "./validation.ts";
 
-interface Options extends ConfigOptions {
+interface Options {
+  readonly format?: ConfigFormat;
   readonly file?: string;
 }
 
@@ -50,19 +53,22 @@ export function diffConfig(): Command {
         ["config diff /config/app --file app.yaml", "what 'config set --file' would change"],
       ],
     },
-    (own) => addConfigOptions(own).option("-f, --file <file>", "compare with a file; - for stdin"),
+    (own) =>
+      own
+        .option("-f, --file <file>", "compare with a file; - for stdin")
+        .addOption(
+          new Option("--format <format>", "fail unless the second text parses in this format").choices(configFormats),
+        ),
   );
   return setConnectedAction<[string, number?, number?], Options>(command, async (run, [path, from, to], options) => {
     const { client, out, signal } = run;
-    const { file } = options;
+    const { file, format } = options;
     if (file !== undefined && to !== undefined) throw new UsageError("specify at most one version with --file");
     await requireStat(client, path, signal);
-    // Nothing is written, so a longer history only makes more versions visible.
-    const keep = Math.max(options.keep, maxVersions);
     await using watcher = await openConfig(
       client,
       path,
-      { ...options, keep },
+      { keep: maxVersions },
       { signal, fallback: "", isLenient: true },
     );
     const versions = await watcher.history({ signal });
@@ -76,6 +82,8 @@ export function diffConfig(): Command {
           );
     const [before, after] =
       file === undefined ? [side(from, 1), side(to, 0)] : [side(from, 0), await fileSide(out, file)];
+    if (format !== undefined)
+      await assertWritable(out, { path, stored: "", text: after.text, format, fallback: format });
 
     const lines = unifiedDiff(before, after);
     const diff = lines.map((line) => `${line}\n`).join("");

@@ -35,7 +35,7 @@ interface OpenOptions {
 export function openConfig(
   client: Client,
   path: string,
-  { keep, author }: ConfigOptions,
+  { keep, author }: { readonly keep: number; readonly author?: string },
   { signal, fallback, isLenient = false }: OpenOptions,
 ): Promise<ConfigWatcher<string>> {
   const codec = textCodec(isLenient);
