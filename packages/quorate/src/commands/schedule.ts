@@ -1,4 +1,6 @@
 import type { Client } from "@quorate/core";
+import { catchNoAuth } from "@quorate/core/internal";
+import type { Problem } from "@quorate/inspector/parts";
 import type { MisfirePolicy, ScheduledRun, ScheduleSpec } from "@quorate/schedule";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, type LeaseOptions, runUnderLease } from "../cli/child.ts";
@@ -99,7 +101,8 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   }
   const { timetable, history, pausedAt, pendingTriggers = [] } = stored;
   const next = timetable === undefined || pausedAt !== undefined ? [] : nextRuns(timetable, upcomingRuns);
-  if (out.isJson) return out.result({ path, timetable, pausedAt, pendingTriggers, next, history }, () => {});
+  const problems = await stallsOf({ client, signal }, path);
+  if (out.isJson) return out.result({ path, timetable, pausedAt, pendingTriggers, next, history, problems }, () => {});
   const { cron, timeZone, every } = timetable ?? {};
   if (timetable !== undefined)
     out.line(cron === undefined ? safeLine(`every ${every}`) : safeLine(`${cron}, ${timeZone}`));
@@ -118,7 +121,21 @@ async function show({ client, out, signal }: Connected, path: string): Promise<n
   });
   const head = ["SCHEDULED", "STATE", "BY", "DURATION", ...(history.some(({ error }) => error) ? ["ERROR"] : [])];
   await out.table(head, [...upcoming, ...waiting, ...past]);
+  for (const { message, advice } of problems) out.warn(safeLine(`${message}. ${advice}`));
 }
+
+/** The problems that keep the schedule's runs from starting, as `quorate check` reports them. */
+async function stallsOf(
+  { client, signal }: Pick<Connected, "client" | "signal">,
+  path: string,
+): Promise<readonly Problem[]> {
+  const { checkTree } = await import("@quorate/inspector/parts");
+  const checked = await catchNoAuth(checkTree(client, path, { signal, confirmMs: 0 }));
+  if (checked === "unreadable") return [];
+  return checked.problems.filter((one) => one.path === path && stallCodes.includes(one.code));
+}
+
+const stallCodes: readonly Problem["code"][] = ["schedule-no-processes", "schedule-overdue"];
 
 /** The number of upcoming runs to show. */
 const upcomingRuns = 3;

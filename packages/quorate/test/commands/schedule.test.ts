@@ -59,6 +59,16 @@ test("schedule shows no upcoming runs while the schedule is paused", async () =>
   expect(stdout).not.toContain("upcoming");
 });
 
+test("schedule warns and exits with status 0 if all processes of the schedule are gone", async () => {
+  await using client = await connect(server.connectString);
+  const stop = new AbortController();
+  await new Schedule(client, "/orphan", { every: "100ms" }).run(() => stop.abort(), { signal: stop.signal });
+  const shown = await call(["schedule", "/orphan"], server);
+  expect(shown).toMatchObject({ status: 0, stderr: expect.stringContaining("warning: no process runs this schedule") });
+  const { problems } = JSON.parse((await call(["schedule", "/orphan", "--json"], server)).stdout);
+  expect(problems).toMatchObject([{ code: "schedule-no-processes" }]);
+});
+
 test("schedule pause, resume and trigger change the stored schedule, and schedule shows the result", async () => {
   await using client = await connect(server.connectString);
   const schedule = new Schedule(client, "/controlled", { cron: "0 0 1 1 *", id: "a" });

@@ -1,11 +1,11 @@
 import type { JSX } from "preact";
-import type { ScheduleItem, ScheduleRun } from "../../view.ts";
+import type { Problem, ScheduleItem, ScheduleRun } from "../../view.ts";
 import { ChangeButton } from "../changes.tsx";
 import { now } from "../clock.ts";
 import { counted, duration, shortDuration, timeOf } from "../format.ts";
 import { Fold, Name, Time } from "../parts.tsx";
 import { allowChanges } from "../state.ts";
-import { isFailure } from "./problems.ts";
+import { isFailure, problemsOf } from "./problems.ts";
 import { UserText } from "./user-text.tsx";
 
 const shownPast = 8;
@@ -15,9 +15,11 @@ const shownErrors = 3;
 /** Past and upcoming runs on a time axis, with a marker for the current time. */
 export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Element {
   const past = item.past.slice(0, shownPast);
-  const next = item.nextMs.slice(0, shownNext);
+  const stall = problemsOf(item).find(({ code }) => code === "schedule-overdue" || code === "schedule-no-processes");
+  const next = stall === undefined ? item.nextMs.slice(0, shownNext) : [];
   const from = Math.min(now.value, ...past.map(({ atMs }) => atMs));
-  const span = Math.max(now.value, ...next) - from || 1;
+  // By the browser's clock, a past run may lie in the future.
+  const span = Math.max(now.value, ...next, ...past.map(({ atMs }) => atMs)) - from || 1;
   const left = (atMs: number): { readonly left: string } => ({ left: `${(100 * (atMs - from)) / span}%` });
   const [last] = past;
   const errors = item.past.filter(({ error }) => error !== undefined && error !== "");
@@ -40,7 +42,7 @@ export function ScheduleRow({ item }: { readonly item: ScheduleItem }): JSX.Elem
       <p class="ends">
         <span>{last === undefined ? <span class="muted">has not run yet</span> : <RunSummary run={last} />}</span>
         {item.pendingTriggers !== undefined && <span>{counted(item.pendingTriggers, "triggered run")} waiting</span>}
-        <Upcoming item={item} />
+        <Upcoming item={item} stall={stall} />
       </p>
       {errors.length > 0 && (
         <Fold
@@ -89,7 +91,13 @@ function RunSummary({ run }: { readonly run: ScheduleRun }): JSX.Element {
   );
 }
 
-function Upcoming({ item }: { readonly item: ScheduleItem }): JSX.Element | null {
+interface UpcomingProps {
+  readonly item: ScheduleItem;
+  /** The problem that keeps the next run from starting. */
+  readonly stall: Problem | undefined;
+}
+
+function Upcoming({ item, stall }: UpcomingProps): JSX.Element | null {
   const [due] = item.nextMs;
   if (item.pausedMs !== undefined) {
     return (
@@ -101,7 +109,17 @@ function Upcoming({ item }: { readonly item: ScheduleItem }): JSX.Element | null
       </span>
     );
   }
-  if (due === undefined) return null;
+  if (stall?.sinceMs !== undefined) {
+    return (
+      <span>
+        <span class="trouble">overdue</span>{" "}
+        <span class="muted">
+          since <Time at={stall.sinceMs} />
+        </span>
+      </span>
+    );
+  }
+  if (due === undefined || stall !== undefined) return null;
   return (
     <span>
       {due - now.value < 1_000 ? "due now" : `next in ${duration(due - now.value)}`}{" "}
