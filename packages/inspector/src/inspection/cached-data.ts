@@ -2,7 +2,6 @@ import { gunzipSync } from "node:zlib";
 import type { CachedNode } from "@quorate/core";
 import { nodeName } from "@quorate/core/internal";
 import { barrierMarker } from "./layouts/barrier.ts";
-import { isRevokedHolder } from "./layouts/config.ts";
 import { cachedDeadLetterData } from "./layouts/dead-letters.ts";
 import { shortenedEntry } from "./layouts/service.ts";
 
@@ -24,7 +23,6 @@ export function cachedData({ path, data, stat }: CachedNode): Uint8Array | null 
   const deadLetter = data === null ? undefined : cachedDeadLetterData(path, data);
   if (deadLetter !== undefined) return deadLetter;
   if (data === null || data.length > maxScheduleBytes) return null;
-  if (isRevokedHolder(data)) return data.slice(0, 2 * maxIdBytes);
   if (isProclamation(data)) return data.slice(0, maxProclamationBytes);
   if (nodeName(path) === "state" && has(data, "settledUntil")) return data;
   if (nodeName(path) === "control" && has(data, '{"pauses":')) return data;

@@ -45,7 +45,7 @@ export const configLayout: Layout<ConfigItem> = {
 };
 
 /** After a revocation request, a lock's own znode has data: the id of the holder. */
-export function isRevokedHolder(data: Uint8Array | null): boolean {
+function isRevokedHolder(data: Uint8Array | null): boolean {
   return data !== null && revokedPrefix.equals(data.subarray(0, revokedPrefix.length));
 }
 
