@@ -54,7 +54,7 @@ export async function checkTree(client: Client, path: string, options: CheckOpti
       const same = second?.items.find((other) => other.kind === item.kind && other.path === item.path);
       if (second?.truncated === true) again = conditions;
       else if (second !== undefined && same !== undefined) again = diagnose(same, second);
-      else again = [conditionAfterRemoval(item) ?? []].flat();
+      else again = conditions.filter(({ code }) => code === conditionAfterRemoval(item)?.code);
     }
     const lasts = ({ code, fingerprint }: Condition): boolean =>
       again.some((other) => other.code === code && other.fingerprint === fingerprint);

@@ -20,10 +20,12 @@ export function conditionsOf(item: Item, context: DiagnosisContext): readonly Co
   if (item.kind === "queue") return [...ifReadable(stalledQueue(item, context)), ...failedItems(item)];
   if (item.kind === "schedule") return [...ifReadable(lateSchedule(item, context)), ...failedRun(item)];
   if (item.kind === "shards") return ifReadable(unownedShards(item, context));
-  if (item.kind === "leader") return item.leader === undefined ? ifReadable([noCandidates]) : [];
+  // Changes whenever a candidate or an instance comes or goes.
+  const fingerprint = String(tree.get(item.path)?.stat.pzxid);
+  if (item.kind === "leader") return item.leader === undefined ? ifReadable([{ ...noCandidates, fingerprint }]) : [];
   if (item.kind !== "service") return [];
   const isServed = item.more !== undefined || item.instances.some(({ enabled }) => enabled);
-  return isServed ? [] : ifReadable([noInstances(item.instances.length)]);
+  return isServed ? [] : ifReadable([{ ...noInstances(item.instances.length), fingerprint }]);
 }
 
 /** The condition of an item whose directory is gone. The servers remove it within a minute of its last process. */
@@ -60,7 +62,7 @@ const noMembers: Condition = {
   summary: "no members",
   message: "all shards without an owner: no members",
   advice: "Start a member.",
-  fingerprint: "0",
+  fingerprint: "",
 };
 
 function noInstances(drained: number): Condition {

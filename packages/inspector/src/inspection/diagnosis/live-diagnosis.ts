@@ -100,7 +100,9 @@ export class LiveDiagnosis {
         : this.#afterRemoval(key, item, nowMs < forgetMs);
     const conditions = found.map((condition) => {
       const { code, fingerprint } = condition;
-      const same = before?.conditions.find((other) => other.code === code && other.fingerprint === fingerprint);
+      const same = before?.conditions.find(
+        (other) => other.code === code && (current === undefined || other.fingerprint === fingerprint),
+      );
       const isCertain = fingerprint === undefined || this.#isFirst;
       return { ...condition, confirmedMs: same?.confirmedMs ?? (isCertain ? 0 : nowMs + confirmMs) };
     });

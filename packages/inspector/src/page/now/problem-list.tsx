@@ -11,7 +11,11 @@ export function ProblemList(): JSX.Element | null {
   if (problems.value.length === 0) return null;
   return (
     <section class="problems" aria-label="Problems">
-      <Fold all={problems.value} row={(one) => <ProblemRow key={`${one.code} ${one.path}`} problem={one} />} />
+      <Fold
+        first={10}
+        all={problems.value}
+        row={(one) => <ProblemRow key={`${one.code} ${one.path}`} problem={one} />}
+      />
     </section>
   );
 }

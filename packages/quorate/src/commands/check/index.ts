@@ -94,6 +94,8 @@ function report(out: Output, path: string, checked: Checked): number {
     out.line(
       `${isComplete ? "" : "incomplete: "}${found}; checked ${counted(items.length, "recipe")} in ${safeLine(path)}`,
     );
+    if (clock === "local")
+      out.note("ages are by this machine's clock, because reading the servers' clock needs a write");
     warnIfIncomplete(out, checked);
   });
   if (problems.length > 0) return ExitStatus.no;
