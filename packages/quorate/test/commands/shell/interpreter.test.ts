@@ -40,7 +40,8 @@ afterEach(async () => {
 async function outputOf(line: string): Promise<string> {
   output = "";
   expect({ status: await shell.execute(line), told: output }).toMatchObject({ status: 0 });
-  return output;
+  // A progress line appears after a second, which any step can take on a busy machine.
+  return output.replace(/^waiting for a response .* \.\.\.\n/gm, "");
 }
 
 test("the shell runs all lines in one session, which owns their ephemeral znodes", async () => {
@@ -114,6 +115,8 @@ test("the shell completes commands, options, choices and znode paths", async () 
   const offered = async (line: string): Promise<string[]> => (await shell.complete(line))[0];
   expect(await offered("pw")).toEqual(["pwd "]);
   expect(await offered("queue re")).toEqual(["retry "]);
+  expect(await offered("schedule pa")).toEqual(["pause "]);
+  expect(await offered("schedule /conf")).toEqual(["/config"]);
   expect(await offered("ls --rec")).toEqual(["--recursive "]);
   expect(await offered("counter get /x --layout int")).toEqual(["int32", "int64"]);
   expect(await offered("get /conf")).toEqual(["/config"]);
