@@ -61,6 +61,11 @@ export const lines: Readonly<Record<string, Line>> = {
   "quorate ui": { shows: /^http:/, endless: showsPage },
   "quorate ui --path /apps/orders": { shows: /^http:/, endless: showsPage },
   "quorate ui --allow-changes": { shows: /^http:/, endless: showsPage },
+  "quorate check": { shows: /^no problems/ },
+  "quorate check /queues --stalled-after 5m": {
+    before: ({ client }) => new Queue(client, "/queues/mail").put("hello"),
+    shows: /^no problems; checked 1 recipe in \/queues\n$/,
+  },
   "quorate status": { shows: /quorum: yes/ },
   "quorate lock /locks/backup -- ./backup.sh": { shows: /^backed up\n$/ },
   "quorate lock /locks/backup --timeout 30s -- ./backup.sh": { shows: /^backed up\n$/ },

@@ -11,7 +11,7 @@ export function failedItems({ failedCount }: QueueItem): Condition[] {
       code: "queue-failed-items",
       summary: `${failedCount} failed`,
       message: counted(failedCount, "failed item"),
-      advice: "Read the reasons with 'quorate queue list --failed', then retry or discard the items.",
+      advice: "Read the reasons with 'quorate queue list', then retry or discard the items.",
     },
   ];
 }
