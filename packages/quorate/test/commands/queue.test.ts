@@ -48,7 +48,8 @@ test("queue put rejects an item that is not JSON unless --format allows it", asy
   const { status, stderr } = await call(["queue", "put", "/text", "hello"], server);
   expect({ status, stderr }).toEqual({
     status: 2,
-    stderr: "quorate: the item is not JSON; use --format text to add it unchanged\n",
+    stderr:
+      "quorate: the item is not JSON: expected a value at line 1, column 1; use --format text to add it unchanged\n",
   });
   expect(await call(["queue", "put", "/text", "hello", "--format", "text"], server)).toMatchObject({ status: 0 });
   expect((await listed("/text")).items).toMatchObject([{ data: "hello" }]);
@@ -58,7 +59,10 @@ test("queue put --lines adds all lines or none", async () => {
   const file = join(directory, "lines");
   await writeFile(file, "1\r\n\r\n2\nthree\n");
   const rejected = await call(["queue", "put", "/lines", "--lines", "--file", file], server);
-  expect(rejected).toMatchObject({ status: 2, stderr: expect.stringContaining("line 4 is not JSON") });
+  expect(rejected).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("line 4 is not JSON: expected a value at line 4, column 1"),
+  });
   expect((await listed("/lines")).items).toEqual([]);
   const put = await call(["queue", "put", "/lines", "--lines", "--format", "text", "--file", file, "--json"], server);
   expect(JSON.parse(put.stdout)).toEqual({ path: "/lines", put: 3 });

@@ -1,4 +1,5 @@
 import { LimitError, parseJson } from "@quorate/core/internal";
+import { describeJsonError } from "@quorate/inspector/parts";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { awaitWrite, serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { UsageError } from "../../cli/exit-status.ts";
@@ -70,12 +71,12 @@ export function putItems(): Command {
 function itemsIn(data: Buffer, { format, lines }: Options): readonly Uint8Array[] {
   if (format === "bytes" && lines !== true) return [data];
   const text = decodeText(data, "the item");
-  if (lines !== true) return [checked(text, format, "the item")];
+  if (lines !== true) return [checked(text, format)];
   const items: Uint8Array[] = [];
   let number = 0;
   for (const [, line = ""] of text.matchAll(/([^\n]*?)(?:\r?\n|$)/g)) {
     number++;
-    if (line !== "" && items.push(checked(line, format, `line ${number}`)) > maxLines) {
+    if (line !== "" && items.push(checked(line, format, number)) > maxLines) {
       throw new UsageError(
         `--lines puts all items in one transaction and accepts at most ${maxLines}: split the input`,
       );
@@ -84,12 +85,16 @@ function itemsIn(data: Buffer, { format, lines }: Options): readonly Uint8Array[
   return items;
 }
 
-function checked(text: string, format: Format, name: string): Uint8Array {
+/** @param line the item's line in the input, with `--lines` */
+function checked(text: string, format: Format, line?: number): Uint8Array {
+  const name = line === undefined ? "the item" : `line ${line}`;
   try {
     if (format === "json") parseJson(text);
   } catch (cause) {
     if (cause instanceof LimitError) throw new UsageError(`${name} ${cause.message}`, { cause });
-    throw new UsageError(`${name} is not JSON; use --format text to add it unchanged`, { cause });
+    const precedingLines = "\n".repeat((line ?? 1) - 1);
+    const problem = text.trim() === "" ? "is empty" : `is not JSON: ${describeJsonError(precedingLines + text)}`;
+    throw new UsageError(`${name} ${problem}; use --format text to add it unchanged`, { cause });
   }
   return Buffer.from(text);
 }
