@@ -97,7 +97,7 @@ describe.skipIf(!hasChromium)("the appearance of quorate ui in Chromium", () => 
     await client.create(`${path}/${name}`, "the data");
     await page.goto("about:blank");
     await page.context().clearCookies();
-    await page.goto(`${ui.serving.stdout.trim()}#tree?${new URLSearchParams({ q: "workers" })}`);
+    await page.goto(`${ui.serving.stdout.trim()}#tree?q=workers`);
     await page.getByRole("region", { name: "Results" }).getByRole("link").first().click();
     await page.getByRole("region", { name: "Children" }).waitFor();
     await page.goBack();
