@@ -77,7 +77,7 @@ function itemsIn(tree: ScannedTree): Item[] {
   return found.sort((a, b) => (a.path < b.path ? -1 : Number(a.path > b.path)));
 }
 
-export class ScannedTree implements ZnodeTree {
+class ScannedTree implements ZnodeTree {
   readonly #znodes = new Map<string, CachedNode>();
   readonly #children = new Map<string, string[]>();
 

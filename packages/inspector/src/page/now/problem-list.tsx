@@ -25,7 +25,8 @@ function ProblemRow({ problem }: { readonly problem: Problem }): JSX.Element {
   return (
     <li>
       <p>
-        {kind === "server" ? path : <PathLink path={path} />} <span class="trouble">{message}</span>
+        {kind === "server" ? <span class="path">{path}</span> : <PathLink path={path} />}{" "}
+        <span class="trouble">{message}</span>
         {sinceMs !== undefined && ` (${duration(now.value - sinceMs)})`}
       </p>
       <p class="muted">{advice}</p>
