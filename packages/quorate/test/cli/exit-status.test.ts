@@ -30,8 +30,12 @@ test.each([
 
 test("docs/operating/command.md lists exactly the exit statuses in use", async () => {
   const text = await readFile(new URL("../../../../docs/operating/command.md", import.meta.url), "utf8");
-  const cells = [...text.matchAll(/^\| (\d+(?:, \d+)*) +\|/gm)].flatMap(([, cell = ""]) => cell.split(", "));
+  const listedIn = (part: string): number[] =>
+    [...part.matchAll(/^\| (\d+(?:, \d+)*) +\|/gm)].flatMap(([, cell = ""]) => cell.split(", ").map(Number));
+  const scripting = listedIn(text.split(/^## /m).find((section) => section.startsWith("Scripting")) ?? "");
   const ofSignals = ["SIGHUP", "SIGINT", "SIGTERM"].map((name) => 128 + constants.signals[name as NodeJS.Signals]);
   const ascending = (statuses: readonly number[]) => [...statuses].sort((a, b) => a - b);
-  expect(ascending(cells.map(Number))).toEqual(ascending([...Object.values(ExitStatus), ...ofSignals]));
+  expect(ascending(scripting)).toEqual(ascending([...Object.values(ExitStatus), ...ofSignals]));
+  // The tables of single commands.
+  expect(scripting).toEqual(expect.arrayContaining(listedIn(text)));
 });
