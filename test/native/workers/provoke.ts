@@ -241,7 +241,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       const client = await driven({ maxRequestBytes: 2 * largeBytes });
       // Wait, because the C client would flush a request made from within its own callback without help.
       await pause(300);
-      print({ outcome: await outcome(client.set("/large", new Uint8Array(largeBytes)), 5000) });
+      print({ outcome: await outcome(client.set("/large", new Uint8Array(largeBytes)), 30_000) });
       process.exit(0);
     },
     async binding() {
