@@ -1,7 +1,7 @@
 import type { CacheChange, CachedNode } from "@quorate/core";
-import { decodeInstance, type PayloadSchema } from "./entry.ts";
 import { InvalidEntryError } from "./errors.ts";
 import { type InstanceFilter, matchesFilter } from "./filter.ts";
+import type { Layout } from "./layout.ts";
 import type { ServiceInstance } from "./service-instance.ts";
 
 /**
@@ -60,12 +60,12 @@ export interface InvalidEntry {
 /** The result of decoding and filtering an entry. */
 export type DecodedEntry<Payload> =
   | { readonly kind: "instance"; readonly instance: ServiceInstance<Payload> }
-  /** The instance does not pass the filter. */
+  /** The instance does not pass the filter, or belongs to another service. */
   | { readonly kind: "filtered" }
   | { readonly kind: "invalid"; readonly error: InvalidEntryError };
 
 export interface EntryDecoderOptions<Payload> {
-  readonly schema: PayloadSchema<Payload> | undefined;
+  readonly decode: Layout<Payload>["decode"];
   readonly filter: InstanceFilter<Payload> | undefined;
   /** Called once for each version of an invalid entry. */
   onInvalid(entry: InvalidEntry): void;
@@ -89,11 +89,14 @@ export class EntryDecoder<Payload> {
     return entry;
   }
 
-  #entryOf({ path, data }: CachedNode): DecodedEntry<Payload> {
-    const { schema, filter } = this.#options;
+  #entryOf(node: CachedNode): DecodedEntry<Payload> {
+    const { path } = node;
+    const { decode, filter } = this.#options;
     try {
-      const instance = decodeInstance(path, data, schema);
-      return matchesFilter(instance, filter) ? { kind: "instance", instance } : { kind: "filtered" };
+      const instance = decode(node);
+      return instance !== undefined && matchesFilter(instance, filter)
+        ? { kind: "instance", instance }
+        : { kind: "filtered" };
     } catch (error) {
       if (error instanceof InvalidEntryError) return { kind: "invalid", error };
       const details = { op: "discover", path, cause: error };

@@ -1,7 +1,7 @@
-import { type CacheChange, type CachedNode, type ChildrenCache, ClosedError, type Logger } from "@quorate/core";
+import { type CacheChange, type CachedNode, ClosedError, type Logger } from "@quorate/core";
 import { ChangeStreams, clampDelay, NodeStore, timers } from "@quorate/core/internal";
 import type { LastInstances, Updates } from "./last-instances.ts";
-import type { Children, InstanceSource, SharedCache } from "./shared-caches.ts";
+import type { Children, InstanceSource, SharedSource, SourceCache } from "./shared-caches.ts";
 import type { ViewSnapshot } from "./view-snapshot.ts";
 
 export interface FallbackViewOptions {
@@ -21,7 +21,7 @@ export class FallbackView implements Children {
   readonly #streams = new ChangeStreams();
   /** The last change of each path that has not been applied yet. */
   readonly #batch = new Map<string, CacheChange>();
-  #cache: ChildrenCache | undefined;
+  #cache: SourceCache | undefined;
   #revision = 0;
   #isEnded = false;
   #batchTimer: ReturnType<typeof setTimeout> | undefined;
@@ -68,8 +68,8 @@ export class FallbackView implements Children {
   }
 
   /** Follows the cache until it ends or the signal aborts, and then completes the snapshot file. Never rejects. */
-  async follow(opening: SharedCache | Promise<SharedCache>, signal: AbortSignal): Promise<void> {
-    let shared: SharedCache | undefined;
+  async follow(opening: SharedSource | Promise<SharedSource>, signal: AbortSignal): Promise<void> {
+    let shared: SharedSource | undefined;
     let failure: Error | undefined;
     try {
       shared = "cache" in opening ? opening : await opening;
@@ -86,7 +86,7 @@ export class FallbackView implements Children {
     await Promise.all([shared?.release(), this.#options.snapshot?.close()]);
   }
 
-  #attach(cache: ChildrenCache): void {
+  #attach(cache: SourceCache): void {
     this.#cache = cache;
     for (const [path, node] of this.#store.entries()) this.#batch.set(path, { type: "removed", path, node });
     for (const [path, node] of cache.entries()) this.#batch.set(path, { type: "added", path, node });
@@ -95,7 +95,7 @@ export class FallbackView implements Children {
   }
 
   /** Applies the removals of one resync or transaction together, so that the view does not shrink before it is kept. */
-  #enqueue(change: CacheChange, cache: ChildrenCache): void {
+  #enqueue(change: CacheChange, cache: SourceCache): void {
     this.#batch.set(change.path, change);
     if (this.#batchTimer !== undefined) return;
     const mayBeLoss = change.type === "removed" || cache.stale;

@@ -1,6 +1,7 @@
 export type { HealthCheck, HealthCheckOptions, HealthCheckResult, NodeState } from "@quorate/core/internal";
 export type { AvailabilityOptions } from "./availability-options.ts";
 export * from "./deprecated.ts";
+export type { ServiceSource, ViewOptions } from "./discovery.ts";
 export type { CallOutcome, EjectionPolicy } from "./ejection.ts";
 export type { PayloadSchema } from "./entry.ts";
 export { decodeInstance, entryWithEnabled } from "./entry.ts";

@@ -20,6 +20,7 @@ const maxGapMs = 2_500;
 export class LastInstances {
   readonly #keepMs: number;
   readonly #instanceOf: (node: CachedNode) => ServiceInstance | undefined;
+  readonly #isKeyedById: boolean;
   /** The enabled instances that ZooKeeper has, by path. */
   readonly #enabled = new Map<string, CachedNode>();
   /** The instances that the current burst has removed, oldest first. */
@@ -30,8 +31,9 @@ export class LastInstances {
   /** Whether a kept instance has registered again, which shows that the processes have outlived their znodes. */
   #hasSurvivor = false;
 
-  constructor(keepMs: number, instanceOf: (node: CachedNode) => ServiceInstance | undefined) {
+  constructor(keepMs: number, instanceOf: (node: CachedNode) => ServiceInstance | undefined, isKeyedById = false) {
     this.#keepMs = keepMs;
+    this.#isKeyedById = isKeyedById;
     this.#instanceOf = instanceOf;
   }
 
@@ -127,6 +129,7 @@ export class LastInstances {
   /** A sequential instance returns under another path. */
   #keyOf(node: CachedNode): string {
     const instance = this.#instanceOf(node);
-    return instance?.serviceType === "DYNAMIC_SEQUENTIAL" ? `id ${instance.id}` : node.path;
+    if (instance === undefined) return node.path;
+    return this.#isKeyedById || instance.serviceType === "DYNAMIC_SEQUENTIAL" ? `id ${instance.id}` : node.path;
   }
 }

@@ -2,11 +2,11 @@ import { type CachedNode, type Logger, TimeoutError } from "@quorate/core";
 import { type CallOptions, type ErrorContext, withDeadline } from "@quorate/core/recipe";
 import { FallbackView } from "./fallback-view.ts";
 import type { LastInstances } from "./last-instances.ts";
-import type { SharedCache, SharedView } from "./shared-caches.ts";
+import type { SharedSource, SharedView } from "./shared-caches.ts";
 import type { ViewSnapshot } from "./view-snapshot.ts";
 
 export interface OpenViewOptions extends CallOptions {
-  open(options: CallOptions): Promise<SharedCache>;
+  open(options: CallOptions): Promise<SharedSource>;
   readonly last: LastInstances | undefined;
   readonly snapshot: ViewSnapshot | undefined;
   readonly logger: Logger;
@@ -27,7 +27,7 @@ export async function openView(
   const stop = new AbortController();
   const opening = open({ signal: stop.signal });
   opening.catch(() => {});
-  let shared: SharedCache | undefined;
+  let shared: SharedSource | undefined;
   try {
     shared = await withDeadline({ signal, timeoutMs: waitMs }, context, () => opening);
   } catch (error) {

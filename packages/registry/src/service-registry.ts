@@ -1,25 +1,19 @@
 import { type Client, InvalidArgumentError, type Logger, type RandomSource, systemRandom } from "@quorate/core";
 import {
-  callOptionNames,
   checkClient,
   checkOptions,
   cleanupTimeoutMs,
   defineCallOptions,
   defineOptions,
-  guarded,
   guardedRandom,
-  invalidArgument,
   type OptionNames,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, withDeadline } from "@quorate/core/recipe";
-import { type AvailabilityOptions, checkAvailabilityOptions } from "./availability-options.ts";
-import { type EjectionPolicy, resolvedPolicy } from "./ejection.ts";
-import type { PayloadSchema } from "./entry.ts";
-import { EntryDecoder, type InvalidEntry, instanceIn } from "./entry-decoder.ts";
-import { checkFilter, type InstanceFilter } from "./filter.ts";
-import { LastInstances } from "./last-instances.ts";
-import { openView } from "./open-view.ts";
+import { Discovery, type ViewOptions, viewOptionNames } from "./discovery.ts";
+import { decodeInstance, type PayloadSchema } from "./entry.ts";
+import type { InvalidEntry } from "./entry-decoder.ts";
+import type { Layout } from "./layout.ts";
 import {
   localAddress,
   newInstance,
@@ -28,12 +22,9 @@ import {
   Registration,
   registerOptions,
 } from "./registration.ts";
-import { Service } from "./service.ts";
-import { ServiceNames } from "./service-names.ts";
+import type { Service } from "./service.ts";
+import type { ServiceNames } from "./service-names.ts";
 import { SharedCaches } from "./shared-caches.ts";
-import { roundRobin, type Strategy } from "./strategies.ts";
-import { namesSnapshot, type SnapshotSettings, ViewSnapshot } from "./view-snapshot.ts";
-import { WarmUp } from "./warm-up.ts";
 
 export interface RegistryOptions<Payload = unknown> {
   /** The parent znode of all services. Default `/services`, as in Spring Cloud. */
@@ -64,28 +55,14 @@ const registryOptions: OptionNames<RegistryOptions> = defineOptions({
 });
 
 /** The options of `discover()`. `signal` and `timeoutMs` apply only to the initial load. */
-export interface DiscoverOptions<Payload = unknown> extends CallOptions, AvailabilityOptions {
-  /** The strategy of `pick()`. Default `roundRobin()`. */
-  readonly strategy?: Strategy<NoInfer<Payload>> | undefined;
-  /** Ignores instances that do not pass this filter. Default: no filter. */
-  readonly filter?: InstanceFilter<NoInfer<Payload>> | undefined;
+export interface DiscoverOptions<Payload = unknown> extends ViewOptions<Payload> {
   /** Skips entries whose payload fails validation. Default: the registry's schema. */
   readonly schema?: PayloadSchema<Payload> | undefined;
-  /** When to eject a failing instance. `false` disables ejection. */
-  readonly ejection?: EjectionPolicy | false | undefined;
 }
 
 const discoverOptions: OptionNames<DiscoverOptions> = defineCallOptions({
-  strategy: true,
-  filter: true,
+  ...viewOptionNames,
   schema: true,
-  ejection: true,
-  keepLastMs: true,
-  snapshotFile: true,
-  snapshotAfterMs: true,
-  warmUpMs: true,
-  signal: true,
-  timeoutMs: true,
 });
 
 /**
@@ -107,6 +84,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   readonly #options: RegistryOptions<Payload>;
   readonly #random: RandomSource;
   readonly #caches: SharedCaches;
+  readonly #discovery: Discovery;
   readonly #open = new Set<AsyncDisposable>();
   /**
    * The registered paths. Two registrations of one path in one session would each mistake the other's znode for their
@@ -125,6 +103,7 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
     this.#options = options;
     this.#random = guardedRandom(random, client.logger);
     this.#caches = new SharedCaches(client, basePath);
+    this.#discovery = new Discovery({ logger: client.logger, random: this.#random, onInvalid: options.onInvalid });
   }
 
   /** The client's logger. */
@@ -184,48 +163,14 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
   async discover<Own>(name: string, options: DiscoverOptions<Own> = {}): Promise<Service<Own>> {
     const path = pathOf(this.basePath, name, "name");
     checkOptions(options, discoverOptions, { op: "discover", path });
-    const { strategy = roundRobin(), filter, ejection = {}, signal, timeoutMs } = options;
-    if (typeof strategy !== "function") {
-      throw invalidArgument("strategy", "a function", strategy, { op: "discover", path });
-    }
-    checkFilter(filter, "discover");
-    const policy = ejection === false ? undefined : resolvedPolicy(ejection);
-    const context = { op: "discover", path };
-    const { keepLastMs, warmUpMs, snapshot: settings } = checkAvailabilityOptions(options, context);
-    const { logger } = this.#client;
-    const entries = new EntryDecoder<Own>({
-      schema: this.#schemaOr(options.schema),
-      filter,
-      onInvalid: (entry) => {
-        logger.warn(`skipping the invalid entry ${entry.path}`, { error: entry.error });
-        const { onInvalid } = this.#options;
-        guarded(
-          logger,
-          "onInvalid",
-          () => onInvalid?.(entry),
-          () => undefined,
-        );
-      },
-    });
-    const last = keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)));
-    const snapshot = settings && new ViewSnapshot(settings, "service", path, logger);
-    const open = (inner: CallOptions) => this.#caches.open(path, true, inner, context);
-    const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, context);
-    const service = new Service<Own>({
+    const schema = this.#schemaOr(options.schema);
+    const layout: Layout<Own> = {
       name,
       path,
-      shared,
-      entries,
-      strategy,
-      ejection: policy,
-      warmUp: warmUpMs === 0 ? undefined : new WarmUp(warmUpMs),
-      snapshot,
-      random: this.#random,
-      logger,
-      onClose: (closed) => this.#open.delete(closed),
-    });
-    this.#open.add(service);
-    return service;
+      open: (inner) => this.#caches.open(path, true, inner, { op: "discover", path }),
+      decode: (node) => decodeInstance(node.path, node.data, schema),
+    };
+    return this.#discovery.discover(layout, options);
   }
 
   /**
@@ -234,24 +179,16 @@ export class ServiceRegistry<Payload = unknown> implements AsyncDisposable {
    * @throws NoAuthError without read permission for the base path; TimeoutError; AbortedError; ClosedError
    */
   async services(options: CallOptions = {}): Promise<ServiceNames> {
-    const { basePath: path, logger } = this;
-    const context = { op: "services", path };
-    checkOptions(options, callOptionNames, context);
-    const { signal, timeoutMs } = options;
-    const settings = (options as { readonly [namesSnapshot]?: SnapshotSettings })[namesSnapshot];
-    const snapshot = settings && new ViewSnapshot(settings, "names", path, logger);
-    const open = (inner: CallOptions) => this.#caches.open(path, false, inner, context);
-    const shared = await openView({ open, last: undefined, snapshot, logger, signal, timeoutMs }, context);
-    const names = new ServiceNames(shared, (closed) => this.#open.delete(closed));
-    this.#open.add(names);
-    return names;
+    const path = this.basePath;
+    const open = (inner: CallOptions) => this.#caches.open(path, false, inner, { op: "services", path });
+    return this.#discovery.services(path, open, options);
   }
 
   /** Closes all registrations, services and name lists of this registry. Idempotent; never rejects. */
   async close(): Promise<void> {
     const open = [...this.#open];
     this.#open.clear();
-    await Promise.all(open.map((each) => each[Symbol.asyncDispose]()));
+    await Promise.all([...open.map((each) => each[Symbol.asyncDispose]()), this.#discovery.close()]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

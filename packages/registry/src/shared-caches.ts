@@ -24,6 +24,13 @@ export interface SharedView {
   release(): Promise<void>;
 }
 
+/** The cache behind a view: a `ChildrenCache` or a `DerivedCache`. */
+export type SourceCache = Children & Pick<ChildrenCache, "settled">;
+
+export interface SharedSource extends SharedView {
+  readonly cache: SourceCache;
+}
+
 export interface SharedCache extends SharedView {
   readonly cache: ChildrenCache;
 }

@@ -1,4 +1,4 @@
-import type { ServiceRegistry } from "./service-registry.ts";
+import type { ServiceSource } from "./discovery.ts";
 import { checkRuntime } from "./undici/check-runtime.ts";
 import { type ComposedDispatcher, type DispatcherOptions, ServiceDispatcher } from "./undici/service-dispatcher.ts";
 
@@ -14,7 +14,7 @@ export type { ComposedDispatcher, DispatcherOptions, ServiceDispatcher };
  * @throws UnsupportedError on Bun, and on Deno unless the global `fetch` is undici's, because their own `fetch` ignores
  *   dispatchers
  */
-export function createDispatcher(registry: ServiceRegistry, options: DispatcherOptions = {}): ServiceDispatcher {
+export function createDispatcher(registry: ServiceSource, options: DispatcherOptions = {}): ServiceDispatcher {
   checkRuntime("createDispatcher");
   return new ServiceDispatcher(registry, options);
 }

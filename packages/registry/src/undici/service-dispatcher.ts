@@ -10,11 +10,11 @@ import {
 } from "@quorate/core/internal";
 import * as undici from "undici";
 import { Agent, Dispatcher } from "undici";
+import type { ServiceSource } from "../discovery.ts";
 import type { CallOutcome } from "../ejection.ts";
 import { NoInstanceError } from "../errors.ts";
 import type { Service } from "../service.ts";
 import type { ServiceInstance } from "../service-instance.ts";
-import type { ServiceRegistry } from "../service-registry.ts";
 import { resolve } from "../uri.ts";
 import type { Handler, RequestEnd } from "./observed-handler.ts";
 import { observed } from "./observed-handler.ts";
@@ -73,7 +73,7 @@ export class ServiceDispatcher extends Dispatcher implements AsyncDisposable {
   #isClosed = false;
 
   /** Use `createDispatcher()`. */
-  constructor(registry: ServiceRegistry, options: DispatcherOptions) {
+  constructor(registry: ServiceSource, options: DispatcherOptions) {
     super();
     if (typeof registry?.discover !== "function") {
       const message = `registry must be a ServiceRegistry, got ${describeType(registry)}`;

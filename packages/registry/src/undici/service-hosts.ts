@@ -2,14 +2,14 @@ import { ClosedError, type Logger, NoAuthError } from "@quorate/core";
 import { inBackground, invalidArgument } from "@quorate/core/internal";
 import type { CallOptions } from "@quorate/core/recipe";
 import { type AvailabilityOptions, checkAvailabilityOptions } from "../availability-options.ts";
+import type { ServiceSource, ViewOptions } from "../discovery.ts";
 import { AmbiguousNameError } from "../errors.ts";
 import type { Service } from "../service.ts";
 import type { ServiceNames } from "../service-names.ts";
-import type { DiscoverOptions, ServiceRegistry } from "../service-registry.ts";
 import { namesSnapshot, type SnapshotSettings } from "../view-snapshot.ts";
 
 export interface HostOptions
-  extends Pick<DiscoverOptions, "strategy" | "filter" | "ejection" | "timeoutMs">,
+  extends Pick<ViewOptions, "strategy" | "filter" | "ejection" | "timeoutMs">,
     AvailabilityOptions {
   /** The suffix of host names that refer to services. The part before it is the service's name. Default `.service`. */
   readonly suffix?: string | undefined;
@@ -27,7 +27,7 @@ const discoverTimeoutMs = 10_000;
  * non-ASCII characters become Punycode. Services are therefore keyed by their normalized name.
  */
 export class ServiceHosts {
-  readonly #registry: ServiceRegistry;
+  readonly #registry: ServiceSource;
   readonly #logger: Logger;
   readonly #closing = new AbortController();
   readonly #callOptions: CallOptions;
@@ -42,7 +42,7 @@ export class ServiceHosts {
   #names: NamesByHost | undefined;
 
   /** @throws InvalidArgumentError */
-  constructor(registry: ServiceRegistry, options: HostOptions, op: string) {
+  constructor(registry: ServiceSource, options: HostOptions, op: string) {
     const { strategy, filter, ejection, timeoutMs = discoverTimeoutMs, suffix = ".service", names = {} } = options;
     this.#registry = registry;
     this.#logger = registry.logger;
@@ -157,7 +157,7 @@ export class NamesByHost {
   /**
    * The index is empty if the client has no permission to list services. Rejects with any other error of `services()`.
    */
-  static async open(registry: ServiceRegistry, suffix: string, options: CallOptions): Promise<NamesByHost> {
+  static async open(registry: ServiceSource, suffix: string, options: CallOptions): Promise<NamesByHost> {
     const names = await registry.services(options).catch((error: unknown) => {
       if (!(error instanceof NoAuthError)) throw error;
       const { logger, basePath } = registry;
@@ -185,7 +185,7 @@ export class NamesByHost {
   }
 
   /** Resolves when the initial names are indexed. */
-  async #watch(names: ServiceNames, { logger, basePath }: ServiceRegistry): Promise<void> {
+  async #watch(names: ServiceNames, { logger, basePath }: ServiceSource): Promise<void> {
     const changes = names.watch();
     const first = await changes.next();
     if (first.done !== true && first.value.type === "snapshot") for (const name of first.value.names) this.#add(name);
@@ -238,11 +238,11 @@ interface View {
 
 /** The services that requests go to. Each is discovered at its first request. */
 export class ServiceViews {
-  readonly #registry: ServiceRegistry;
-  readonly #optionsOf: (name: string) => DiscoverOptions;
+  readonly #registry: ServiceSource;
+  readonly #optionsOf: (name: string) => ViewOptions;
   readonly #views = new Map<string, View>();
 
-  constructor(registry: ServiceRegistry, optionsOf: (name: string) => DiscoverOptions) {
+  constructor(registry: ServiceSource, optionsOf: (name: string) => ViewOptions) {
     this.#registry = registry;
     this.#optionsOf = optionsOf;
   }
@@ -270,7 +270,7 @@ export class ServiceViews {
   }
 
   #open(name: string): View {
-    const opening = this.#registry.discover(name, this.#optionsOf(name));
+    const opening = this.#registry.discover(name, this.#optionsOf(name)) as Promise<Service>;
     const view: View = { opening, service: undefined };
     this.#views.set(name, view);
     opening.then(

@@ -1,6 +1,6 @@
 import type { CacheChange, CachedNode } from "@quorate/core";
 import { describe, expect, it } from "vitest";
-import { encodeInstance } from "../../src/entry.ts";
+import { decodeInstance, encodeInstance } from "../../src/entry.ts";
 import { changesOf, EntryDecoder, type InvalidEntry } from "../../src/entry-decoder.ts";
 import type { InstanceFilter } from "../../src/filter.ts";
 import { instance } from "../support/instances.ts";
@@ -12,7 +12,11 @@ function node(data: string, { czxid = 1n, mzxid = 1n } = {}): CachedNode {
 }
 
 function entries(filter?: InstanceFilter, reported: InvalidEntry[] = []): EntryDecoder<unknown> {
-  return new EntryDecoder({ schema: undefined, filter, onInvalid: (entry) => reported.push(entry) });
+  return new EntryDecoder({
+    decode: (each) => decodeInstance(each.path, each.data),
+    filter,
+    onInvalid: (entry) => reported.push(entry),
+  });
 }
 
 function collectEvents(change: CacheChange, filter?: InstanceFilter): string[] {

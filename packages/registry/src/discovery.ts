@@ -1,0 +1,129 @@
+import type { Logger, RandomSource } from "@quorate/core";
+import { callOptionNames, checkOptions, guarded, invalidArgument } from "@quorate/core/internal";
+import type { CallOptions } from "@quorate/core/recipe";
+import { type AvailabilityOptions, checkAvailabilityOptions } from "./availability-options.ts";
+import { type EjectionPolicy, resolvedPolicy } from "./ejection.ts";
+import { EntryDecoder, type InvalidEntry, instanceIn } from "./entry-decoder.ts";
+import { checkFilter, type InstanceFilter } from "./filter.ts";
+import { LastInstances } from "./last-instances.ts";
+import type { Layout } from "./layout.ts";
+import { openView } from "./open-view.ts";
+import { Service } from "./service.ts";
+import { ServiceNames } from "./service-names.ts";
+import { roundRobin, type Strategy } from "./strategies.ts";
+import { namesSnapshot, type SnapshotSettings, ViewSnapshot } from "./view-snapshot.ts";
+import { WarmUp } from "./warm-up.ts";
+
+/** The options of `discover()` in every layout. `signal` and `timeoutMs` apply only to the initial load. */
+export interface ViewOptions<Payload = unknown> extends CallOptions, AvailabilityOptions {
+  /** The strategy of `pick()`. Default `roundRobin()`. */
+  readonly strategy?: Strategy<NoInfer<Payload>> | undefined;
+  /** Ignores instances that do not pass this filter. Default: no filter. */
+  readonly filter?: InstanceFilter<NoInfer<Payload>> | undefined;
+  /** When to eject a failing instance. `false` disables ejection. */
+  readonly ejection?: EjectionPolicy | false | undefined;
+}
+
+export const viewOptionNames = {
+  strategy: true,
+  filter: true,
+  ejection: true,
+  keepLastMs: true,
+  snapshotFile: true,
+  snapshotAfterMs: true,
+  warmUpMs: true,
+  signal: true,
+  timeoutMs: true,
+} as const;
+
+/** What the dispatcher needs of a registry: a `ServiceRegistry`, or a registry of another layout. */
+export interface ServiceSource {
+  readonly basePath: string;
+  readonly logger: Logger;
+  /** Resolves with a `Service` of any payload type. */
+  discover(name: string, options?: ViewOptions): Promise<Pick<Service, "name" | "instances" | "close">>;
+  services(options?: CallOptions): Promise<ServiceNames>;
+}
+
+export interface DiscoveryOptions {
+  readonly logger: Logger;
+  readonly random: RandomSource;
+  readonly onInvalid: ((entry: InvalidEntry) => void) | undefined;
+}
+
+/** Opens the services and name lists of one registry, in any layout. */
+export class Discovery {
+  readonly #options: DiscoveryOptions;
+  readonly #open = new Set<AsyncDisposable>();
+
+  constructor(options: DiscoveryOptions) {
+    this.#options = options;
+  }
+
+  /** The caller checks the names of the options. */
+  async discover<Payload>(layout: Layout<Payload>, options: ViewOptions<Payload>): Promise<Service<Payload>> {
+    const { name, path, open, decode, isKeyedById } = layout;
+    const { strategy = roundRobin(), filter, ejection = {}, signal, timeoutMs } = options;
+    if (typeof strategy !== "function") {
+      throw invalidArgument("strategy", "a function", strategy, { op: "discover", path });
+    }
+    checkFilter(filter, "discover");
+    const policy = ejection === false ? undefined : resolvedPolicy(ejection);
+    const context = { op: "discover", path };
+    const { keepLastMs, warmUpMs, snapshot: settings } = checkAvailabilityOptions(options, context);
+    const { logger, random, onInvalid } = this.#options;
+    const entries = new EntryDecoder<Payload>({
+      decode,
+      filter,
+      onInvalid: (entry) => {
+        logger.warn(`skipping the invalid entry ${entry.path}`, { error: entry.error });
+        guarded(
+          logger,
+          "onInvalid",
+          () => onInvalid?.(entry),
+          () => undefined,
+        );
+      },
+    });
+    const last =
+      keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)), isKeyedById);
+    const snapshot = settings && new ViewSnapshot(settings, "service", path, logger);
+    const shared = await openView({ open, last, snapshot, logger, signal, timeoutMs }, context);
+    const service = new Service<Payload>({
+      name,
+      path,
+      shared,
+      entries,
+      strategy,
+      ejection: policy,
+      warmUp: warmUpMs === 0 ? undefined : new WarmUp(warmUpMs),
+      snapshot,
+      random,
+      logger,
+      onClose: (closed) => this.#open.delete(closed),
+    });
+    this.#open.add(service);
+    return service;
+  }
+
+  /** @param open loads one node for each service */
+  async services(path: string, open: Layout<unknown>["open"], options: CallOptions): Promise<ServiceNames> {
+    const { logger } = this.#options;
+    const context = { op: "services", path };
+    checkOptions(options, callOptionNames, context);
+    const { signal, timeoutMs } = options;
+    const settings = (options as { readonly [namesSnapshot]?: SnapshotSettings })[namesSnapshot];
+    const snapshot = settings && new ViewSnapshot(settings, "names", path, logger);
+    const shared = await openView({ open, last: undefined, snapshot, logger, signal, timeoutMs }, context);
+    const names = new ServiceNames(shared, (closed) => this.#open.delete(closed));
+    this.#open.add(names);
+    return names;
+  }
+
+  /** Closes all services and name lists. Idempotent; never rejects. */
+  async close(): Promise<void> {
+    const open = [...this.#open];
+    this.#open.clear();
+    await Promise.all(open.map((each) => each[Symbol.asyncDispose]()));
+  }
+}

@@ -1,0 +1,6 @@
+/**
+ * Registration and discovery in Apache Dubbo's layouts.
+ *
+ * @module
+ */
+export { type DubboPayload, dubboWeight } from "./dubbo/provider.ts";
