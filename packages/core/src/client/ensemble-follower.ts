@@ -1,5 +1,5 @@
 import { onAbort, pause } from "../async/abort.ts";
-import { type CallOptions } from "../async/deadline.ts";
+import { type CallOptions, withDeadlineSignal } from "../async/deadline.ts";
 import { Notifier } from "../async/notifier.ts";
 import { silentLogger } from "../diagnostics/logger.ts";
 import type { ServerAddress } from "../driver/driver.ts";
@@ -48,6 +48,10 @@ export class EnsembleFollower<Probe extends ProbeClient> {
   readonly #notifier = new Notifier();
   /** The members that already have their share of the clients, by name. */
   #settled: ReadonlySet<string> | undefined;
+  /** The number of servers that the clients are spread over. A server that replaces another does not increase it. */
+  #settledCount = 0;
+  /** Aborts the probes in flight when their result is no longer needed. */
+  #probes = new AbortController();
 
   constructor(client: EnsembleFollowerHost<Probe>) {
     this.#client = client;
@@ -57,7 +61,7 @@ export class EnsembleFollower<Probe extends ProbeClient> {
   async run(signal: AbortSignal): Promise<void> {
     const { random, logger, sessionTimeoutMs } = this.#client.options;
     const notify = (): void => this.#notifier.notify();
-    const unsubscribe = onAbort(signal, notify);
+    const unsubscribe = onAbort(signal, () => this.#interrupt());
     void this.#listen(signal);
     let retries = 0;
     while (!signal.aborted) {
@@ -78,38 +82,78 @@ export class EnsembleFollower<Probe extends ProbeClient> {
   async #listen(signal: AbortSignal): Promise<void> {
     const { watches, options } = this.#client;
     try {
-      for await (const _ of watches.watch(configPath, { signal })) this.#notifier.notify();
+      for await (const _ of watches.watch(configPath, { signal })) this.#interrupt();
     } catch (error) {
       options.logger.warn("failed to watch the ensemble's configuration", { error });
     }
   }
 
-  /** Updates the server list. @returns whether every member with a client address is usable */
+  #interrupt(): void {
+    this.#probes.abort();
+    this.#notifier.notify();
+  }
+
+  /**
+   * Updates the server list. Each member is used as soon as its own probe succeeds.
+   *
+   * @returns false if a member has to be probed again later
+   */
   async #refresh(signal: AbortSignal): Promise<boolean> {
-    const { executor, servers, core } = this.#client;
-    const fingerprint = await readFingerprint(executor);
-    const members = membersIn(fingerprint.config, isLoopback(core().info?.localAddress));
-    const isUsable = await Promise.all(members.map(({ address }) => this.#isUsable(address, fingerprint, signal)));
+    const { executor, servers, core, options } = this.#client;
     if (signal.aborted) return true;
-    const usable = members.filter((_, index) => isUsable[index]);
+    this.#probes = new AbortController();
+    const probing = this.#probes.signal;
+    const fingerprint = await readFingerprint(executor);
+    if (signal.aborted) return true;
+    const members = membersIn(fingerprint.config, isLoopback(core().info?.localAddress), options.tls !== undefined);
+    const usable = new Set(members.filter(({ address }) => address !== undefined && servers.has(address)));
+    const usableNow = (): Member[] => members.filter((member) => usable.has(member));
+    this.#learn(usableNow());
+    if (this.#settled === undefined) this.#settledCount = this.#settle(members, []);
+    // One move at a time.
+    let moved = Promise.resolve();
+    await Promise.all(
+      members.map(async (member) => {
+        if (!(await this.#isUsable(member.address, fingerprint, probing)) || signal.aborted) return;
+        usable.add(member);
+        this.#learn(usableNow());
+        if (this.#settled?.has(member.name) === true) return;
+        moved = moved.then(() => this.#rebalance(members, usableNow(), signal));
+        await moved;
+      }),
+    );
+    if (probing.aborted) return true;
+    this.#settledCount = this.#settle(members, usableNow());
+    return members.every((member) => member.address === undefined || usable.has(member));
+  }
+
+  #learn(usable: readonly Member[]): void {
+    const { servers, core } = this.#client;
     const before = servers.all.map(formatServer).join();
     servers.learned = addressesOf(usable);
     if (servers.all.map(formatServer).join() !== before) core().setServers(servers.all);
-    await this.#rebalance(members, usable, signal);
-    return members.every((member) => member.address === undefined || usable.includes(member));
   }
 
   async #isUsable(address: ServerAddress | undefined, fingerprint: Fingerprint, signal: AbortSignal): Promise<boolean> {
     const { servers, options, createProbe, executorOf } = this.#client;
     if (address === undefined) return false;
     if (servers.has(address)) return true;
+    if (signal.aborted) return false;
     // Sends no credentials, because the server is not verified yet.
     const client = createProbe(address, { ...options, credentials: [], followEnsemble: false, logger: silentLogger });
     try {
-      await client.whenConnected({ signal, timeoutMs: options.connectTimeoutMs });
-      const theirs = await readFingerprint(executorOf(client));
+      // The timeout includes the reads, because a server may accept the session and then stop responding.
+      const theirs = await withDeadlineSignal(
+        { signal, timeoutMs: options.connectTimeoutMs },
+        { op: "connect" },
+        async () => {
+          await client.whenConnected({ signal });
+          return readFingerprint(executorOf(client));
+        },
+      );
       return theirs.config === fingerprint.config && theirs.root === fingerprint.root;
     } catch (error) {
+      if (signal.aborted) return false;
       options.logger.debug(`ensemble member ${formatServer(address)} is not reachable from this client`, { error });
       return false;
     } finally {
@@ -125,15 +169,23 @@ export class EnsembleFollower<Probe extends ProbeClient> {
   async #rebalance(members: readonly Member[], usable: readonly Member[], signal: AbortSignal): Promise<void> {
     const { options } = this.#client;
     const before = this.#settled;
-    const isSettled = (member: Member): boolean =>
-      before === undefined || before.has(member.name) || member.address === undefined || usable.includes(member);
-    const now = members.filter(isSettled).map(({ name }) => name);
-    this.#settled = new Set(now);
-    if (before === undefined || now.length <= before.size) return;
+    const countBefore = this.#settledCount;
+    const count = this.#settle(members, usable);
+    if (before === undefined || count <= countBefore) return;
+    this.#settledCount = count;
     const joined = addressesOf(usable.filter(({ name }) => !before.has(name)));
-    if (joined.length === 0 || options.random.float() >= 1 - before.size / now.length) return;
+    if (joined.length === 0 || options.random.float() >= 1 - countBefore / count) return;
     options.logger.info("moving to a server that has joined the ensemble", { servers: joined.map(formatServer) });
     await this.#moveTo(joined, signal);
+  }
+
+  /** Records the members that have their share of the clients. @returns their number */
+  #settle(members: readonly Member[], usable: readonly Member[]): number {
+    const before = this.#settled;
+    const isSettled = (member: Member): boolean =>
+      before === undefined || before.has(member.name) || member.address === undefined || usable.includes(member);
+    this.#settled = new Set(members.filter(isSettled).map(({ name }) => name));
+    return this.#settled.size;
   }
 
   /** A new member often lags behind this client and rejects it. The client then connects elsewhere and retries. */

@@ -22,18 +22,22 @@ const ours = (...ids: readonly number[]): Responses => ({ config: ids.map(member
 let controller: AbortController;
 /** The responses of each reachable server. The clients are connected to the first. */
 let reachable: Map<string, Responses>;
+/** The servers that accept a session and then never respond. */
+const silent = new Set<string>();
 const notifiers = new Set<Notifier>();
 
 beforeEach(() => {
   controller = new AbortController();
   reachable = new Map();
   notifiers.clear();
+  silent.clear();
 });
 
 afterEach(() => controller.abort());
 
 function executorAt(server: string): RequestExecutor {
   const call = async ({ op }: Operation): Promise<unknown> => {
+    if (silent.has(server)) return new Promise(() => {});
     const responses = reachable.get(server);
     if (responses === undefined) throw new Error("no server");
     if (op === "getData") return { data: Buffer.from(responses.config), stat: {} };
@@ -47,7 +51,7 @@ function executorAt(server: string): RequestExecutor {
  *
  * @param rejections how many times a new member rejects the client
  */
-function follow(float: () => number = () => 0, rejections = 0) {
+function follow(float: () => number = () => 0, rejections = 0, overrides: object = {}) {
   const servers = new Servers({ servers: [{ host: "given", port: 2181 }], chroot: "" });
   const moves: string[][] = [];
   const core = {
@@ -70,7 +74,13 @@ function follow(float: () => number = () => 0, rejections = 0) {
     }
   }
   const following = {
-    options: { random: { float, uuid: () => "" }, logger: silentLogger, sessionTimeoutMs: 0, connectTimeoutMs: 100 },
+    options: {
+      random: { float, uuid: () => "" },
+      logger: silentLogger,
+      sessionTimeoutMs: 0,
+      connectTimeoutMs: 3_600_000,
+      ...overrides,
+    },
     executor: executorAt("given"),
     watches: { watch },
     servers,
@@ -136,4 +146,42 @@ it("followEnsemble moves a quarter of the clients to a fourth server, and none w
   change(ours(1, 2, 3, 5));
   await eventually(() => clients.every(({ learned }) => learned().includes("zk5:2181")));
   expect(moved("zk5:2181")).toBe(0);
+});
+
+it("followEnsemble adds, moves to and removes members while another member does not respond", async () => {
+  for (const server of ["given", "zk1", "zk2", "zk3"]) reachable.set(server, ours(1, 2));
+  silent.add("zk1");
+  const { learned, moves } = follow();
+  await eventually(() => expect(learned()).toEqual(["zk2:2181"]));
+  change(ours(1, 2, 3));
+  await eventually(() => expect(moves).toContainEqual(["zk3:2181"]));
+  change(ours(1, 3));
+  await eventually(() => expect(learned()).toEqual(["zk3:2181"]));
+});
+
+it("followEnsemble ends a probe after connectTimeoutMs if the member accepts the session and does not respond", async () => {
+  for (const server of ["given", "zk1"]) reachable.set(server, ours(1));
+  silent.add("zk1");
+  const messages: string[] = [];
+  const logger = { ...silentLogger, debug: (message: string) => messages.push(message) };
+  follow(() => 0, 0, { connectTimeoutMs: 1, logger });
+  await eventually(() => expect(messages).toContain("ensemble member zk1:2181 is not reachable from this client"));
+});
+
+it("followEnsemble moves no client when two servers are replaced together", async () => {
+  for (const server of ["given", "zk1", "zk2", "zk3", "zk4", "zk5"]) reachable.set(server, ours(1, 2, 3));
+  const { learned, moves } = follow();
+  await eventually(() => expect(learned()).toHaveLength(3));
+  change(ours(1, 4, 5));
+  await eventually(() => expect(learned()).toEqual(["zk1:2181", "zk4:2181", "zk5:2181"]));
+  expect(moves.filter((list) => !list.includes("given:2181"))).toEqual([]);
+});
+
+it.each([
+  ["client port without tls", undefined, "zk1:2181"],
+  ["secure port with tls", {}, "zk1:2281"],
+])("followEnsemble uses a member's %s", async (_, tls, address) => {
+  for (const server of ["given", "zk1"]) reachable.set(server, { config: `${member(1)};0.0.0.0:2281`, pzxid: 7n });
+  const { learned } = follow(() => 0, 0, { tls });
+  await eventually(() => expect(learned()).toEqual([address]));
 });

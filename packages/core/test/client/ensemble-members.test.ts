@@ -38,3 +38,19 @@ it("membersIn() returns loopback addresses only to a client on the same machine"
   expect(["::ffff:127.0.0.1", "::1", "127.1.2.3"].map(isLoopback)).toEqual([true, true, true]);
   expect([undefined, "10.0.0.1", "fd00::1", "::ffff:10.0.0.1"].map(isLoopback)).toEqual([false, false, false, false]);
 });
+
+it.each([
+  ["zk:1:2:participant;a:2181;b:2281", "a 2181", "b 2281"],
+  ["zk:1:2:participant;2181;2281", "zk 2181", "zk 2281"],
+  ["zk:1:2:observer;;0.0.0.0:2281", undefined, "zk 2281"],
+  ["zk:1:2:participant;a:2181", "a 2181", "a 2181"],
+  ["zk:1:2:participant;a:2181;", "a 2181", "a 2181"],
+  ["zk:1:2:participant;;", undefined, undefined],
+  ["zk:1:2:participant;a:2181;b:70000", "a 2181", undefined],
+  ["zk:1:2:participant;127.0.0.1:2181;b:2281", undefined, "b 2281"],
+  ["[fd00::1]:1:2:participant;[::]:2181;[fd00::2]:2281", "fd00::1 2181", "fd00::2 2281"],
+  ["zk:1:2|[fd00::1]:1:2:participant;0.0.0.0:2181;[0:0:0:0:0:0:0:0]:2281\r", "zk 2181", "zk 2281"],
+])("membersIn() reads %j as %s without TLS and %s with TLS", (line, plain, secure) => {
+  const addresses = [false, true].flatMap((usesTls) => membersIn(`server.1=${line}\nversion=1`, false, usesTls));
+  expect(addresses.map(({ address }) => address && `${address.host} ${address.port}`)).toEqual([plain, secure]);
+});
