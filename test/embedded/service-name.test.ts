@@ -1,7 +1,7 @@
 import dns from "node:dns/promises";
 import { connect } from "@quorate/core";
 import { EmbeddedServer, FaultProxy } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { DnsServer } from "../support/dns-server.ts";
 import { addressOf } from "../support/wire.ts";
 
@@ -74,4 +74,16 @@ test("setServers() stops the client from following the SRV records", async () =>
     if (seen.length > 1 && state === "connected") break;
   }
   expect(client.servers).toEqual([server.connectString]);
+});
+
+test("connect() with a short dns-srv:// name finds the records in a search domain, and stays with that domain", async () => {
+  vi.stubEnv("LOCALDOMAIN", "shop.svc.test svc.test");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const old = await FaultProxy.listen({ target: addressOf(server.connectString) });
+  names.services.set("_client._tcp.zk.svc.test", [named(old.connectString)]);
+  await using client = await connect("dns-srv://_client._tcp.zk");
+  names.services.set("_client._tcp.zk.shop.svc.test", [named(old.connectString)]);
+  names.services.set("_client._tcp.zk.svc.test", [named(server.connectString)]);
+  await old.close();
+  await expect.poll(() => client.servers, { timeout: 30_000 }).toEqual([named(server.connectString)]);
 });

@@ -4,7 +4,7 @@ import type { ServerAddress } from "../driver/driver.ts";
 import { isError } from "../runtime/realm.ts";
 import type { SessionCore } from "../session/session-core.ts";
 import { timers } from "../time/timers.ts";
-import { serversOfService } from "../transport/service-records.ts";
+import { findService } from "../transport/service-records.ts";
 import { formatServer } from "./connect-string.ts";
 import type { ConnectionState } from "./connection-state.ts";
 import type { Servers } from "./servers.ts";
@@ -36,8 +36,10 @@ export async function followService(host: ServiceFollowerHost, signal: AbortSign
   const notify = (): void => notifier.notify();
   const unsubscribe = onAbort(signal, notify);
   void notifyOnDisconnect(host, notifier, signal);
+  // The first name that has records is kept: in a later search domain, the same name may belong to another ensemble.
+  let fullName: string | undefined;
   while (!signal.aborted && servers.service !== undefined) {
-    await refresh(host, servers.service, signal);
+    fullName = (await refresh(host, servers.service, fullName, signal)) ?? fullName;
     const timer = timers.setTimeout(
       notify,
       client.state === "connected" ? connectedIntervalMs : disconnectedIntervalMs,
@@ -56,19 +58,26 @@ async function notifyOnDisconnect(
   for await (const state of client.states({ signal })) if (state !== "connected") notifier.notify();
 }
 
+/** @returns the full name of the service, if the lookup succeeded */
 async function refresh(
   { client, servers, core, failed }: ServiceFollowerHost,
   service: string,
+  knownName: string | undefined,
   signal: AbortSignal,
-): Promise<void> {
-  const found = await serversOfService(service).catch((error: Error) => error);
-  if (signal.aborted || servers.service === undefined) return;
-  if (isError(found)) return failed(`dns-srv://${service}`, found);
+): Promise<string | undefined> {
+  const result = await findService(service, knownName).catch((error: Error) => error);
+  if (signal.aborted || servers.service === undefined) return undefined;
+  if (isError(result)) {
+    failed(`dns-srv://${service}`, result);
+    return undefined;
+  }
+  const { fullName, servers: found } = result;
   const inUse = client.state === "connected" ? core().info?.server : undefined;
   const next = inUse === undefined || namesOf(found).includes(formatServer(inUse)) ? found : [...found, inUse];
-  if (namesOf(next).join() === namesOf(servers.given).join()) return;
+  if (namesOf(next).join() === namesOf(servers.given).join()) return fullName;
   servers.given = next;
   core().setServers(servers.all);
+  return fullName;
 }
 
 function namesOf(servers: readonly ServerAddress[]): string[] {
