@@ -5,6 +5,7 @@ import {
   checkedSchema,
   checkOptions,
   describeType,
+  describeValue,
   Format,
   signalOptionNames,
   stoppable,
@@ -17,14 +18,22 @@ import { LiveConfig } from "./live/live-config.ts";
 import { type Published } from "./live/state.ts";
 import { checkOpenOptions, type OpenOptions, treeOptions } from "./options.ts";
 import { changesBetween, type TreeChange } from "./tree/changes.ts";
-import { type TreeValue } from "./tree/layers.ts";
+import { nestedLayout, type TreeValue } from "./tree/layers.ts";
 import { type TreeOrigin, TreeSource } from "./tree/source.ts";
+import { contextPaths, type SpringCloudSettings } from "./tree/spring-contexts.ts";
+import { springLayout } from "./tree/spring-layout.ts";
 
 export interface TreeOptions extends OpenOptions<CodecName | Codec> {
   /** Any Standard Schema, for the whole value. Default: any object is valid. */
   readonly schema?: StandardSchemaV1 | undefined;
   /** The lowest layer, which the znodes override. Without it, `open()` waits until one of the roots exists. */
   readonly default?: object | undefined;
+  /**
+   * Reads the layout of Spring Cloud Zookeeper Config: values are plain text, and names such as `db.host` and `hosts[0]`
+   * are nested keys. With settings, the path is Spring's root, such as `/config`, and the settings select the contexts
+   * under it. With `true`, each path is one context. Default false.
+   */
+  readonly springCloud?: boolean | SpringCloudSettings | undefined;
 }
 
 /** One version of a tree. */
@@ -84,19 +93,25 @@ export class ConfigTree<Value = TreeValue> implements AsyncDisposable {
   static open(client: Client, path: string | readonly string[], options?: TreeOptions): Promise<ConfigTree>;
   static async open(client: Client, path: string | readonly string[], options: TreeOptions = {}): Promise<ConfigTree> {
     checkClient(client, { op: "open" });
-    const paths = typeof path === "string" ? [path] : [...path];
-    const [first] = paths;
+    const roots = typeof path === "string" ? [path] : [...path];
+    const [first] = roots;
     if (first === undefined)
       throw new InvalidArgumentError("path must name at least one root, got an empty array", { op: "open" });
     const context = { op: "open", path: first };
     checkOptions(options, treeOptions, context);
+    const { springCloud = false, codec = springCloud === false ? "json" : "text" } = options;
+    const paths = contextPaths(roots, springCloud, context);
+    if (springCloud !== false && codec !== "text") {
+      throw new InvalidArgumentError(`with springCloud, codec must be "text", got ${describeValue(codec)}`, context);
+    }
     const openings = paths.map((one) => checkOpenOptions(one, options));
     const schema = checkedSchema(options.schema, context) as StandardSchemaV1<unknown, TreeValue> | undefined;
     if (options.default !== undefined && (typeof options.default !== "object" || options.default === null)) {
       throw new InvalidArgumentError(`default must be an object, got ${describeType(options.default)}`, context);
     }
-    const format = new Format<TreeValue>(await loadCodec(options.codec ?? "json", context), schema);
-    const source = new TreeSource<TreeValue>(paths, format, options.default, schema !== undefined);
+    const format = new Format<TreeValue>(await loadCodec(codec ?? "json", context), schema);
+    const layout = springCloud === false ? nestedLayout : springLayout(client.logger);
+    const source = new TreeSource<TreeValue>(paths, format, layout, options.default, schema !== undefined);
     const live: LiveConfig<TreeValue, TreeOrigin> = new LiveConfig<TreeValue, TreeOrigin>({
       client,
       binding: { kind: "tree", paths, codec: format.codec.name },

@@ -12,5 +12,6 @@ export type { ConfigSource } from "./live/state.ts";
 export type { HistorySettings, WatcherOptions, WithoutSchema, WithSchema } from "./options.ts";
 export type { TreeChange } from "./tree/changes.ts";
 export { type TreeValue } from "./tree/layers.ts";
+export type { SpringCloudSettings } from "./tree/spring-contexts.ts";
 export { type ExpectedVersion, type SetOptions } from "./watcher/expected-version.ts";
 export type { ConfigVersion } from "./watcher/node-state.ts";

@@ -83,9 +83,12 @@ export const watcherOptions: OptionNames<WatcherOptions & ValueOptions> = define
   acl: true,
 });
 
-export const treeOptions: OptionNames<OpenOptions<CodecName | Codec> & ValueOptions> = defineCallOptions({
+export const treeOptions: OptionNames<
+  OpenOptions<CodecName | Codec> & ValueOptions & { readonly springCloud?: unknown }
+> = defineCallOptions({
   ...openNames,
   ...valueNames,
+  springCloud: true,
 });
 
 const maxKept = 1_000;

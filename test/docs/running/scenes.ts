@@ -112,6 +112,14 @@ export const scenes: Readonly<Record<string, Scene>> = {
   },
   "docs/recipes/config.md#when-zookeeper-is-unreachable": { before: poolSize, shows: /^$/ },
   "docs/recipes/config.md#history": { before: poolSize, shows: /^1 \S+ deploy-bot\n/ },
+  "docs/recipes/config.md#spring-cloud-zookeeper-config": {
+    before: async ({ client }) => {
+      await client.create("/config/application/db/host", "db.internal", { parents: true });
+      await client.create("/config/application/db/port", "5432");
+      await client.create("/config/orders,prod/db.host", "db.prod", { parents: true });
+    },
+    shows: /^db\.prod .*5432/,
+  },
   "docs/recipes/config.md#a-subtree": {
     before: async ({ client }) => {
       await client.create("/config/global/db", '{"host":"db.internal","port":5432}', { parents: true });

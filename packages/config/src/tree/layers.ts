@@ -1,15 +1,41 @@
 import { type CachedNode } from "@quorate/core";
-import { type DecodeResult, isPlainObject, nodeName, parentPath, type ValueIssue } from "@quorate/core/internal";
+import {
+  type DecodedSize,
+  type DecodeResult,
+  isPlainObject,
+  nodeName,
+  parentPath,
+  type ValueIssue,
+} from "@quorate/core/internal";
 import type { SnapshotNode } from "../live/snapshot.ts";
 
 /** A subtree's value without a schema. */
 export type TreeValue = Readonly<Record<string, unknown>>;
 
 /** The znodes of one layer by path, each with its decoded data. */
-export type DecodedNodes = ReadonlyMap<
+type DecodedNodes = ReadonlyMap<
   string,
   { readonly node: SnapshotNode | CachedNode; readonly data: DecodeResult<unknown> }
 >;
+
+export interface Layer {
+  readonly root: string;
+  readonly nodes: DecodedNodes;
+}
+
+/**
+ * Builds one value from the layers, lowest first, over the `default` option. Adds its problems to `issues`.
+ *
+ * @throws LimitError
+ */
+export type Layout = (layers: readonly Layer[], fallback: unknown, issues: ValueIssue[], size: DecodedSize) => unknown;
+
+/** How many issues an invalid tree reports. */
+export const maxIssues = 100;
+
+/** The default layout, in which each znode's name is one key. */
+export const nestedLayout: Layout = (layers, fallback, issues) =>
+  merged([fallback, ...layers.map(({ root, nodes }) => layerValue(root, nodes, issues))]);
 
 /**
  * Builds the nested object of one layer: a znode with children becomes an object, and a leaf becomes its data. The data
@@ -73,7 +99,7 @@ function overlaid(under: unknown, over: unknown): unknown {
 }
 
 /** Defines the key instead of assigning it, because a znode may be named __proto__. */
-function define(object: object, key: string, value: unknown): void {
+export function define(object: object, key: string, value: unknown): void {
   Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
 }
 

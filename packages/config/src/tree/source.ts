@@ -17,7 +17,7 @@ import { historyName } from "../history/records.ts";
 import type { SnapshotNode } from "../live/snapshot.ts";
 import { type ConfigState, type Origin, wasRead } from "../live/state.ts";
 import { copyOf, dateOf } from "../values.ts";
-import { layerValue, merged } from "./layers.ts";
+import { type Layer, type Layout, maxIssues } from "./layers.ts";
 
 /** The origin of a version of a tree. `mzxid`, `time` and `version` are those of the existing znode that changed last. */
 export interface TreeOrigin extends Origin {
@@ -30,6 +30,7 @@ type Node = SnapshotNode | CachedNode;
 export class TreeSource<Value> {
   readonly #roots: readonly string[];
   readonly #format: Format<Value>;
+  readonly #layout: Layout;
   readonly #fallback: unknown;
   /** The decoded znodes, so that an unchanged znode is not decoded again. */
   #decoded = new WeakMap<Node, { readonly data: DecodeResult<unknown>; readonly bytes: number }>();
@@ -39,10 +40,11 @@ export class TreeSource<Value> {
   #isFirst = true;
 
   /** @param fallback the lowest layer */
-  constructor(roots: readonly string[], format: Format<Value>, fallback: unknown, hasSchema: boolean) {
+  constructor(roots: readonly string[], format: Format<Value>, layout: Layout, fallback: unknown, hasSchema: boolean) {
     this.#hasSchema = hasSchema;
     this.#roots = roots;
     this.#format = format;
+    this.#layout = layout;
     this.#fallback = copyOf(fallback);
   }
 
@@ -113,7 +115,7 @@ export class TreeSource<Value> {
   /** One size limit applies to all znodes of all layers together. @throws LimitError */
   async #merge(layers: readonly (readonly Node[])[]): Promise<DecodeResult<unknown>> {
     const issues: ValueIssue[] = [];
-    const values: unknown[] = [this.#fallback];
+    const decodedLayers: Layer[] = [];
     const total = new DecodedSize();
     // Only the znodes that count towards this limit stay decoded.
     const known = this.#decoded;
@@ -128,10 +130,10 @@ export class TreeSource<Value> {
         nodes.set(node.path, { node, data: decoded.data });
       }
       total.add(slotBytesOf(nodes.keys()));
-      values.push(layerValue(root, nodes, issues));
+      decodedLayers.push({ root, nodes });
     }
+    const value = this.#layout(decodedLayers, this.#fallback, issues, total) ?? {};
     if (issues.length > 0) return { kind: "invalid", reason: "undecodable", issues: issues.slice(0, maxIssues) };
-    const value = merged(values) ?? {};
     // The levels of a path and of its data add up.
     new DecodedSize().addValue(value);
     return { kind: "value", value };
@@ -146,8 +148,6 @@ export class TreeSource<Value> {
 
 /** The overhead of each znode in the decoded size of a tree, excluding its path and data. */
 const znodeBytes = 4 * sizes.object;
-
-const maxIssues = 100;
 
 /** The extra memory for znodes whose names are small integers: see `slotBytes()`. */
 function slotBytesOf(paths: Iterable<string>): number {
