@@ -44,6 +44,19 @@ describePeer("Apache Curator", (server) => {
     await a.call("readers.close", basePath);
   });
 
+  test("with springCloud, Curator builds the URI that Spring's getUri() returns", async () => {
+    const { a } = curator;
+    const basePath = `${await ownPath(server.client)}/services`;
+    await using registry = new ServiceRegistry(server.client, { basePath, springCloud: true });
+    await registry.register({ name: "orders", address: "fd00::1", port: 1 });
+    await registry.register({ name: "orders", address: "a", port: 1 });
+    await registry.register({ name: "orders", address: "b", port: 1, sslPort: 2 });
+    await registry.register({ name: "orders", address: "c", sslPort: 2 });
+    await a.call("sync", basePath);
+    const uris = await a.call("readers.uris", basePath, "orders");
+    expect(uris).toEqual(["http://[fd00::1]:1", "http://a:1", "https://b:2", "https://c:2"]);
+  });
+
   test("with springCloud, Spring reads the payload as metadata and skips a drained instance", async () => {
     const { a } = curator;
     const basePath = `${await ownPath(server.client)}/services`;

@@ -12,8 +12,16 @@ import {
 } from "@quorate/core/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { InvalidEntryError } from "./errors.ts";
-import { fromJava, isOutOfService, payloadWithStatus, toJava } from "./java-payload.ts";
+import {
+  fromJava,
+  isDubboPayload,
+  isOutOfService,
+  payloadWithStatus,
+  toJava,
+  wrappedForDubbo,
+} from "./java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "./service-instance.ts";
+import { isOnlyForSpring, springUriSpec } from "./spring-uri.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -34,7 +42,7 @@ export function decodeInstance<Payload>(
   const fields = fieldsOf(path, data);
   const read = reader(fields, path);
   const serviceType = read("serviceType", isServiceType, "a service type") ?? "DYNAMIC";
-  return {
+  const instance: ServiceInstance<Payload> = {
     name: required("name", read("name", isString, "a string"), path),
     id: required("id", read("id", isString, "a string"), path),
     address: read("address", isString, "a string"),
@@ -48,6 +56,16 @@ export function decodeInstance<Payload>(
     enabled: (read("enabled", isBoolean, "a boolean") ?? true) && !isOutOfService(fields["payload"]),
     path,
   };
+  return isOnlyForSpring(instance) ? { ...instance, uriSpec: undefined } : instance;
+}
+
+/** Whether a Dubbo provider wrote the entry. */
+export function isDubboEntry(path: string, data: Uint8Array | null): boolean {
+  try {
+    return isDubboPayload(fieldsOf(path, data)["payload"]);
+  } catch {
+    return false;
+  }
 }
 
 function fieldsOf(path: string, data: Uint8Array | null): Fields {
@@ -112,19 +130,24 @@ function invalid(path: string, reason: string): InvalidEntryError {
  * Encodes an entry like Curator's `JsonInstanceSerializer`: all fields, with null for missing values. Omits `enabled`
  * if it is true, because older Curator versions do not know that field.
  *
- * @param springCloud whether to write the payload in Spring Cloud's format
+ * @param springCloud whether to write the payload in Spring Cloud's format, and a default `uriSpec`
+ * @param amongDubbo whether Dubbo's consumers read the entry, whatever its payload
  * @throws InvalidArgumentError if the payload cannot be serialized as JSON, or exceeds the depth or size limit
  */
-export function encodeInstance(instance: ServiceInstance, springCloud = false): string {
-  const { name, id, address, port, sslPort, payload, registrationTimeUTC, serviceType, uriSpec, enabled } = instance;
+export function encodeInstance(instance: ServiceInstance, springCloud = false, amongDubbo = false): string {
+  const { name, id, address, port, sslPort, payload, registrationTimeUTC, serviceType, enabled } = instance;
+  const uriSpec = instance.uriSpec ?? (springCloud ? springUriSpec(instance) : undefined);
+  const stored = toJava(jsonOf(payload, instance.path), instance, springCloud);
+  const isProvider = isDubboPayload(stored);
   const entry = {
     name,
     id,
     address: address ?? null,
     // Spring Cloud fails for the whole service if an instance has no port, and registers 0 itself in that case.
-    port: port ?? (sslPort === undefined ? 0 : null),
+    // Dubbo does not read `sslPort`, and fails in the same way.
+    port: port ?? (sslPort === undefined || isProvider || amongDubbo ? 0 : null),
     sslPort: sslPort ?? null,
-    payload: toJava(jsonOf(payload, instance.path), instance, springCloud),
+    payload: amongDubbo && !isProvider ? wrappedForDubbo(stored, instance) : stored,
     registrationTimeUTC,
     serviceType,
     uriSpec:

@@ -20,6 +20,12 @@ const springClass = "org.springframework.cloud.zookeeper.discovery.ZookeeperInst
  */
 const statusKey = "instance_status";
 
+/** Dubbo's payload class, with the same fields as Spring Cloud's. */
+const dubboClass = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
+
+/** The field of a Dubbo payload that holds the stored payload of an instance that is not a Dubbo provider. */
+const wrappedKey = "quorate.payload";
+
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
@@ -30,6 +36,11 @@ type Fields = Readonly<Record<string, unknown>>;
 export function toJava(payload: unknown, instance: ServiceInstance, springCloud: boolean): unknown {
   const fields = fieldsOf(payload);
   if (typeof fields?.[classKey] === "string") {
+    if (fields[classKey] === dubboClass) {
+      // Dubbo's consumers throw if `metadata` is missing.
+      const complete = { ...fields, metadata: fields["metadata"] ?? {} };
+      return instance.enabled ? complete : dubboStatusSet(complete, false);
+    }
     return fields[classKey] === springClass ? withStatus(fields, instance) : fields;
   }
   if (springCloud) {
@@ -46,22 +57,48 @@ export function toJava(payload: unknown, instance: ServiceInstance, springCloud:
 export function fromJava(payload: unknown): unknown {
   if (Array.isArray(payload)) return payload.length === 2 && payload[0] === voidClass ? payload[1] : payload;
   const fields = fieldsOf(payload);
+  if (fields?.[classKey] === dubboClass && Object.hasOwn(fields, wrappedKey)) return fromJava(fields[wrappedKey]);
   if (fields?.[classKey] !== voidClass) return payload;
   const { [classKey]: _, ...own } = fields;
   return own;
 }
 
-/** Whether Spring Cloud's clients skip the instance. */
+/** Whether the payload is that of a Dubbo provider. */
+export function isDubboPayload(payload: unknown): boolean {
+  const fields = fieldsOf(payload);
+  return fields?.[classKey] === dubboClass && !Object.hasOwn(fields, wrappedKey);
+}
+
+/** Wraps a stored payload so that Dubbo's consumers can read the entry. They skip it, because it has no revision. */
+export function wrappedForDubbo(stored: unknown, { id, name }: ServiceInstance): Fields {
+  return { [classKey]: dubboClass, id, name, metadata: {}, [wrappedKey]: stored };
+}
+
+/** Whether Spring Cloud's clients or Dubbo's consumers skip the instance. */
 export function isOutOfService(payload: unknown): boolean {
-  const status = fieldsOf(fieldsOf(payload)?.["metadata"])?.[statusKey];
+  const metadata = fieldsOf(fieldsOf(payload)?.["metadata"]);
+  if (isDubboPayload(payload)) {
+    // As in Java, every value other than "true" is false.
+    const flag = (key: string) =>
+      (metadata?.[key] ?? "") === "" ? undefined : /^true$/i.test(String(metadata?.[key]));
+    return flag("enabled") === false || flag("disabled") === true;
+  }
+  const status = metadata?.[statusKey];
   return typeof status === "string" && status.trim() !== "" && status.toUpperCase() !== "UP";
 }
 
-/** Sets the status in a stored Spring Cloud payload. Other payloads have no status and are returned unchanged. */
+/** Sets the status in a stored Spring Cloud or Dubbo payload. Other payloads are returned unchanged. */
 export function payloadWithStatus(payload: unknown, enabled: boolean): unknown {
   const fields = fieldsOf(payload);
+  if (fields?.[classKey] === dubboClass) return dubboStatusSet(fields, enabled);
   if (fields?.[classKey] !== springClass || isOutOfService(payload) !== enabled) return payload;
   return statusSet(fields, enabled ? "UP" : "OUT_OF_SERVICE");
+}
+
+/** Dubbo ignores Curator's `enabled` field, and reads two keys of `metadata` instead. */
+function dubboStatusSet(payload: Fields, enabled: boolean): Fields {
+  const { enabled: _enabled, disabled: _disabled, ...metadata } = fieldsOf(payload["metadata"]) ?? {};
+  return { ...payload, metadata: enabled ? metadata : { ...metadata, enabled: "false" } };
 }
 
 function withStatus(payload: Fields, { enabled }: ServiceInstance): Fields {

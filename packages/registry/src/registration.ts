@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
+import { type Acl, type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
 import {
   callOptionNames,
   checkInteger,
@@ -12,10 +12,13 @@ import {
   type KeepMode,
   type NodeState,
   type OptionNames,
+  parentPath,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
+import { isDubboDirectory } from "./dubbo-directory.ts";
 import { encodeInstance, type PayloadSchema, validPayload } from "./entry.ts";
+import { isDubboPayload } from "./java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "./service-instance.ts";
 import { parseUriSpec } from "./uri.ts";
 
@@ -35,6 +38,8 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   readonly #options: RegisterOptions<Payload>;
   readonly #onClose: (registration: Registration<Payload>) => void;
   #instance: ServiceInstance<Payload>;
+  /** Whether a Dubbo application has joined the directory since the registration. */
+  #isAmongDubbo = false;
 
   private constructor(
     node: EphemeralNode,
@@ -56,14 +61,22 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     onClose: (registration: Registration<Payload>) => void,
   ): Promise<Registration<Payload>> {
     const { acl, healthCheck, signal, timeoutMs, springCloud } = options;
-    const node = await EphemeralNode.keep(client, instance.path, encodeInstance(instance, springCloud), {
+    const entry = encodeInstance(instance, springCloud);
+    const directory = parentPath(instance.path);
+    if (!isDubboPayload(instance.payload) && (await isDubboDirectory(client, directory, signal))) {
+      const message = `${directory} belongs to a Dubbo application, whose Java consumers fail on an entry without Dubbo's payload: use another name or base path`;
+      throw new InvalidArgumentError(message, { op: "register", path: instance.path });
+    }
+    const node = await EphemeralNode.keep(client, instance.path, entry, {
       mode: modes[instance.serviceType],
       signal,
       timeoutMs,
       ...(acl !== undefined && { acl }),
       ...(healthCheck !== undefined && { healthCheck }),
     });
-    return new Registration(node, instance, options, onClose);
+    const registration = new Registration(node, instance, options, onClose);
+    void registration.#adaptToDubbo(client, directory);
+    return registration;
   }
 
   get name(): string {
@@ -118,7 +131,11 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
     const before = this.#instance;
     const { schema, springCloud } = this.#options;
     const changed = changedInstance(before, details, schema, "update");
-    const entry = encodeInstance(changed, springCloud);
+    if (isDubboPayload(before.payload) && !isDubboPayload(changed.payload)) {
+      const message = "payload must keep Dubbo's @class, because Dubbo's Java consumers fail on any other entry";
+      throw new InvalidArgumentError(message, { op: "update", path: before.path });
+    }
+    const entry = encodeInstance(changed, springCloud, this.#isAmongDubbo);
     this.#instance = changed;
     try {
       await this.#node.set(entry, options);
@@ -148,6 +165,29 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /**
+   * Checks the directory each time the entry is created again. No caller is left to reject by then, so the entry is
+   * rewritten in a form that Dubbo's consumers skip. A watch would cost every instance a listing for each change.
+   */
+  async #adaptToDubbo(client: Client, directory: string): Promise<void> {
+    const first = this.#node.state;
+    try {
+      for await (const state of this.#node.states()) {
+        if (state === first || state.kind !== "present" || isDubboPayload(this.#instance.payload)) continue;
+        if (!(await isDubboDirectory(client, directory, undefined))) continue;
+        client.logger.warn(
+          `a Dubbo application has joined ${directory}; rewriting ${state.path} so that Dubbo skips it`,
+        );
+        this.#isAmongDubbo = true;
+        await this.#node.set(encodeInstance(this.#instance, this.#options.springCloud, true));
+        return;
+      }
+    } catch (error) {
+      if (error instanceof ClosedError || client.state === "closed") return;
+      client.logger.error(`cannot rewrite ${this.#instance.path} for Dubbo's consumers`, { error });
+    }
   }
 }
 
@@ -194,7 +234,7 @@ export interface RegisterOptions<Payload = unknown> extends InstanceDetails<Payl
   readonly healthCheck?: HealthCheck | undefined;
   /** Validates the payload. Default: the registry's schema. */
   readonly schema?: PayloadSchema<Payload> | undefined;
-  /** Whether to write the payload in Spring Cloud's format. Default: the registry's `springCloud` option. */
+  /** Whether to write Spring Cloud's payload and a default `uriSpec`. Default: the registry's `springCloud` option. */
   readonly springCloud?: boolean | undefined;
   /** The ACL of the znode. Default: the client's `acl` option. */
   readonly acl?: readonly Acl[] | undefined;

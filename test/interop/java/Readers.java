@@ -27,6 +27,9 @@ final class Readers {
         });
         actor.on("readers.spring", args -> instances(actor, args, ZookeeperInstance.class)
             .filter(Readers::isCalled).map(Readers::described).sorted().toList());
+        // Spring Cloud's getUri().
+        actor.on("readers.uris", args -> instances(actor, args, ZookeeperInstance.class)
+            .map(instance -> java.net.URI.create(instance.buildUriSpec()).toString()).sorted().toList());
         actor.on("readers.register", args -> {
             ZookeeperInstance payload = new ZookeeperInstance();
             payload.setId(args.text(1));

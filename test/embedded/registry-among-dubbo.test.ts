@@ -1,0 +1,99 @@
+import { type Client, connect, Permission } from "@quorate/core";
+import { decodeInstance, entryWithEnabled, ServiceRegistry } from "@quorate/registry";
+import { EmbeddedServer } from "@quorate/testing";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { eventually } from "../support/eventually.ts";
+
+const dubboClass = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
+const metadata = { "dubbo.metadata.revision": "r1" };
+const payload = { "@class": dubboClass, id: null, name: "orders", metadata };
+const own = { name: "orders", id: "own", address: "10.0.0.2", port: 80 };
+const ownPath = "/services/orders/own";
+const javaPath = "/services/orders/10.0.0.1:20880";
+const javaEntry = JSON.stringify({ name: "orders", id: "10.0.0.1:20880", address: "10.0.0.1", port: 20880, payload });
+
+let server: EmbeddedServer;
+let client: Client;
+let java: Client;
+let registry: ServiceRegistry;
+
+beforeEach(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  java = await connect(server.connectString);
+  registry = new ServiceRegistry(client);
+});
+
+afterEach(async () => {
+  await client.close();
+  await java.close();
+  await server.close();
+});
+
+const joinDubbo = () => java.create(javaPath, javaEntry, { parents: true });
+const stored = async (path: string) =>
+  JSON.parse(Buffer.from((await java.get(path)).data ?? []).toString()) as { payload: typeof payload };
+
+test.each([false, true])("register() rejects a Dubbo application's name (springCloud: %s)", async (springCloud) => {
+  await joinDubbo();
+  await expect(registry.register({ ...own, springCloud })).rejects.toMatchObject({
+    code: "INVALID_ARGUMENT",
+    message: expect.stringContaining("/services/orders belongs to a Dubbo application"),
+  });
+  expect(await java.exists(ownPath)).toBeUndefined();
+});
+
+test("register() finds one Dubbo entry among 2,000 others", async () => {
+  await java.create("/services/orders", null, { parents: true });
+  await Promise.all(Array.from({ length: 2000 }, (_, index) => java.create(`/services/orders/h${index}:80`, "{}")));
+  await joinDubbo();
+  await expect(registry.register(own)).rejects.toThrow("Dubbo application");
+});
+
+test("register() accepts a directory of Spring Cloud, Curator and invalid entries that are named like Dubbo's", async () => {
+  await registry.register({ ...own, id: "a:20880", springCloud: true, payload: metadata });
+  await registry.register({ ...own, id: "b:20880", payload: { note: dubboClass } });
+  await java.create("/services/orders/c:20880", dubboClass);
+  await registry.register(own);
+  expect((await stored(ownPath)).payload).toBeNull();
+});
+
+test("register() succeeds in a directory that the client may not read", async () => {
+  const acl = [{ perms: Permission.create | Permission.delete, id: { scheme: "world", id: "anyone" } }];
+  await java.create("/services");
+  await java.create("/services/orders", null, { acl });
+  await java.create("/services/orders/other");
+  expect((await registry.register(own)).isPresent).toBe(true);
+});
+
+test("update() drains an instance with Dubbo's payload through its metadata, and keeps its class", async () => {
+  await joinDubbo();
+  const registration = await registry.register<unknown>({ ...own, payload });
+  await registration.update({ enabled: false });
+  expect((await stored(ownPath)).payload.metadata).toEqual({ ...metadata, enabled: "false" });
+  await registration.update({ enabled: true });
+  await expect(registration.update({ payload: {} })).rejects.toThrow("payload must keep Dubbo's @class");
+  expect((await stored(ownPath)).payload).toEqual(payload);
+});
+
+test("entryWithEnabled() drains and enables a Java provider through its metadata", () => {
+  const drained = entryWithEnabled(javaPath, Buffer.from(javaEntry), false);
+  expect(JSON.parse(drained)).toMatchObject({ payload: { metadata: { ...metadata, enabled: "false" } } });
+  expect(entryWithEnabled(javaPath, Buffer.from(drained), true)).toBe(javaEntry);
+});
+
+test.each(['"enabled":"false"', '"disabled":"true"'])("a Dubbo entry with %s in its metadata is disabled", (flag) => {
+  const entry = Buffer.from(javaEntry.replace('"metadata":{', `"metadata":{${flag},`));
+  expect(decodeInstance(javaPath, entry).enabled).toBe(false);
+  expect(entryWithEnabled(javaPath, entry, true)).toBe(javaEntry);
+});
+
+test("a registration writes an entry that Dubbo skips if Dubbo joined before its session expired", async () => {
+  const registration = await registry.register({ ...own, payload: { zone: "eu" } });
+  await joinDubbo();
+  server.expireSession(client.session.id);
+  await eventually(async () => expect((await stored(ownPath)).payload["@class"]).toBe(dubboClass));
+  await registration.update({ payload: { zone: "us" } });
+  expect((await stored(ownPath)).payload).toMatchObject({ "@class": dubboClass, metadata: {} });
+  expect(decodeInstance(ownPath, (await java.get(ownPath)).data).payload).toEqual({ zone: "us" });
+});
