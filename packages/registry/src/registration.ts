@@ -7,6 +7,7 @@ import {
   defineCallOptions,
   defineOptions,
   type HealthCheck,
+  inBackground,
   invalidArgument,
   joinPath,
   type KeepMode,
@@ -75,7 +76,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       ...(healthCheck !== undefined && { healthCheck }),
     });
     const registration = new Registration(node, instance, options, onClose);
-    void registration.#adaptToDubbo(client, directory);
+    void inBackground(() => registration.#adaptToDubbo(client, directory));
     return registration;
   }
 

@@ -29,3 +29,14 @@ test("services brackets IPv6 addresses, and --watch starts with the current stat
     expect(await watching.result).toMatchObject({ status: 130 });
   }
 });
+
+test("register fails and writes nothing under the name of a Dubbo application", async () => {
+  await using client = await connect(server.connectString);
+  await using registry = new ServiceRegistry(client);
+  const payload = { "@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance" };
+  await registry.register({ name: "billing", id: "java:20880", address: "java", port: 20880, payload });
+  const result = await call(["register", "billing", "--address", "node", "--port", "80", "--", "true"], server);
+  expect(result).toMatchObject({ stderr: expect.stringContaining("belongs to a Dubbo application") });
+  expect(result.status).not.toBe(0);
+  expect(await client.children("/services/billing")).toEqual(["java:20880"]);
+});
