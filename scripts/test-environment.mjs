@@ -9,6 +9,7 @@
  */
 import { prepareDocker, stopDocker } from "./environment/docker.mjs";
 import { prepareImage } from "./environment/image.mjs";
+import { prepareKerberos } from "./environment/kerberos.mjs";
 import { removeLeftovers } from "./environment/leftovers.mjs";
 import { installPeers } from "./environment/peers.mjs";
 import { preparePromtool } from "./environment/promtool.mjs";
@@ -22,6 +23,7 @@ async function up() {
     Object.assign(environment, await prepareReleases());
     await installPeers();
     await preparePromtool();
+    await prepareKerberos();
   }
   const runId = process.env["QUORATE_TEST_RUN"] ?? `${process.pid}-${Math.floor(performance.timeOrigin)}`;
   for (const [name, value] of Object.entries({ ...environment, QUORATE_TEST_RUN: runId }))

@@ -4,6 +4,7 @@ import { EmbeddedServer } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { codeBlocks } from "../docs/documents.ts";
 import { folderOf } from "../runtimes/support/runtimes.ts";
+import { refusingPort } from "../support/refusing-port.ts";
 import { Consumer } from "./consumer.ts";
 
 const runtimes = ["node-20", "node-22", "node-24"] as const;
@@ -135,6 +136,10 @@ test("the command installs within its size limit, starts servers without testcon
   expect(names).not.toContain("testcontainers");
   expect(names.length).toBeLessThanOrEqual(30);
   expect(megabytes).toBeLessThan(14);
+  await using refusing = await refusingPort();
+  await expect(consumer.run("npx", "quorate", "ls", "--kerberos", "--connect", refusing.connectString)).rejects.toThrow(
+    "npm install @quorate/kerberos kerberos",
+  );
 
   const up = (provider: string): Promise<string> =>
     consumer.run(

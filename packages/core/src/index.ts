@@ -38,6 +38,7 @@ export type {
   ServerVersion,
   WatchEvent,
 } from "./driver/driver.ts";
+export type { SaslConversation, SaslMechanism, SaslTarget } from "./driver/sasl-mechanism.ts";
 export type { TlsOptions } from "./driver/tls-options.ts";
 export {
   AbortedError,

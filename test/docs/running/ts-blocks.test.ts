@@ -17,8 +17,12 @@ test("every entry of scenes.ts matches a code block", () => {
   expect(Object.keys(scenes).filter((name) => !names.includes(name))).toEqual([]);
 });
 
-/** Blocks that use the native driver are skipped where its binding cannot be compiled. */
-const canRun = ({ code }: CodeBlock): boolean => isNativeExpected || !code.includes('"@quorate/native"');
+/**
+ * Blocks that use the native driver are skipped where its binding cannot be compiled. Those that use Kerberos are only
+ * compiled, because the embedded server has no GSSAPI: test/processes/kerberos.test.ts makes their calls.
+ */
+const canRun = ({ code }: CodeBlock): boolean =>
+  !code.includes('"@quorate/kerberos"') && (isNativeExpected || !code.includes('"@quorate/native"'));
 
 describe.concurrent("runs as written:", () => {
   test.for(blocks.filter(canRun))("$name", async (block, { expect: expectHere }) => {

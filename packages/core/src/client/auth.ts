@@ -1,12 +1,14 @@
 import { types } from "node:util";
 import { typeOf } from "../arguments/describe-value.ts";
 import type { Credential, SaslCredential } from "../driver/driver.ts";
+import type { SaslMechanism } from "../driver/sasl-mechanism.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 
 /** An identity to authenticate with. */
 export type Auth =
   | { readonly scheme: "digest"; readonly username: string; readonly password: string }
   | { readonly scheme: "sasl"; readonly username: string; readonly password: string }
+  | { readonly scheme: "sasl"; readonly mechanism: SaslMechanism }
   | { readonly scheme: string; readonly credential: Uint8Array | string };
 
 /** The method that received the identity, for error messages. */
@@ -15,6 +17,7 @@ type Op = "connect" | "addAuth";
 export interface Credentials {
   readonly credentials: readonly Credential[];
   readonly sasl: SaslCredential | undefined;
+  readonly saslMechanism?: SaslMechanism;
 }
 
 /**
@@ -29,8 +32,12 @@ export function credentialsOf(auth: Auth | readonly Auth[] | undefined): Credent
   for (const one of all) checkShape(op, one);
   const [first, second] = all.filter(isSasl);
   if (second !== undefined) throw invalid(op, "only one sasl identity is allowed");
+  const credentials = all.filter((one) => !isSasl(one)).map((one) => credentialOf(one, op));
+  if (first !== undefined && "mechanism" in first) {
+    return { credentials, sasl: undefined, saslMechanism: checkMechanism(first.mechanism) };
+  }
   return {
-    credentials: all.filter((one) => !isSasl(one)).map((one) => credentialOf(one, op)),
+    credentials,
     sasl: first && { username: requiredString(op, first, "username"), password: requiredString(op, first, "password") },
   };
 }
@@ -56,6 +63,12 @@ export function credentialOf(auth: Auth, op: Op): Credential {
   const username = requiredString(op, auth, "username");
   if (username.includes(":")) throw invalid(op, "a digest username must not contain a colon");
   return { scheme, credential: Buffer.from(`${username}:${requiredString(op, auth, "password")}`) };
+}
+
+function checkMechanism(mechanism: SaslMechanism): SaslMechanism {
+  const { name, start } = Object(mechanism) as Partial<Record<keyof SaslMechanism, unknown>>;
+  if (typeof name === "string" && typeof start === "function") return mechanism;
+  throw invalid("connect", `mechanism must be an object with a name and a start() method, got ${typeOf(mechanism)}`);
 }
 
 function isList(auth: Auth | readonly Auth[]): auth is readonly Auth[] {

@@ -6,6 +6,7 @@ import { guardedRandom, type Logger, safeLogger, silentLogger } from "../diagnos
 import { isOpenAcl } from "../driver/capabilities.ts";
 import type { Capability } from "../driver/capability.ts";
 import type { Credential, Driver, SaslCredential } from "../driver/driver.ts";
+import type { SaslMechanism } from "../driver/sasl-mechanism.ts";
 import type { RenewableTlsOptions, TlsOptions } from "../driver/tls-options.ts";
 import { InvalidArgumentError } from "../errors/client-errors.ts";
 import { unsupported } from "../errors/unsupported.ts";
@@ -115,6 +116,7 @@ export interface ResolvedOptions {
   readonly tls: RenewableTlsOptions | undefined;
   readonly credentials: readonly Credential[];
   readonly sasl: SaslCredential | undefined;
+  readonly saslMechanism?: SaslMechanism;
   readonly readOnly: boolean;
   readonly followEnsemble: boolean;
   readonly retry: RetryPolicy;
@@ -165,10 +167,10 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
   return resolved;
 }
 
-function checkDriver({ driver, tls, sasl, readOnly, acl }: ResolvedOptions): void {
+function checkDriver({ driver, tls, sasl, saslMechanism, readOnly, acl }: ResolvedOptions): void {
   const wanted: readonly (readonly [Capability, boolean])[] = [
     ["tls", tls !== undefined],
-    ["sasl", sasl !== undefined],
+    ["sasl", sasl !== undefined || saslMechanism !== undefined],
     ["read-only", readOnly],
     ["create-acl", !isOpenAcl(acl)],
   ];

@@ -2,6 +2,7 @@ import type { Operation, OperationName, QuorateError, Reply, WatchEventType } fr
 import type { Logger } from "../diagnostics/logger.ts";
 import type { RandomSource } from "../runtime/random.ts";
 import type { Capability } from "./capability.ts";
+import type { SaslMechanism } from "./sasl-mechanism.ts";
 import type { RenewableTlsOptions } from "./tls-options.ts";
 
 /**
@@ -56,6 +57,8 @@ export interface DriverOptions {
   /** The driver sends these on every connection, in order, before any request. */
   readonly credentials: readonly Credential[];
   readonly sasl: SaslCredential | undefined;
+  /** Replaces DIGEST-MD5. If it is set, `sasl` is undefined. */
+  readonly saslMechanism?: SaslMechanism;
   readonly tls: RenewableTlsOptions | undefined;
   readonly random: RandomSource;
   readonly logger: Logger;

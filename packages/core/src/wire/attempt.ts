@@ -9,6 +9,7 @@ import type { CredentialList } from "./credential-list.ts";
 import { authenticate, openSession } from "./handshake.ts";
 import { type KnownServer, ProbeDisconnectError } from "./known-servers.ts";
 import { notConnectedError } from "./request-errors.ts";
+import { type SaslLogin, startMechanism } from "./sasl/mechanism.ts";
 import type { Candidate } from "./server-list.ts";
 import type { ConnectionFactory, SessionConnection, SessionFailure } from "./session-connection.ts";
 import { newSessionState, type SessionState } from "./session-state.ts";
@@ -78,6 +79,9 @@ export class Attempt {
   #timer: NodeJS.Timeout | undefined;
   #stopLookup: () => void = noop;
   #hasSession = false;
+  /** Exists once the SASL mechanism has been started. */
+  #mechanismAbort: AbortController | undefined;
+  #login: SaslLogin | undefined;
 
   /** @param timeoutMs timeout for the whole attempt */
   constructor(context: AttemptContext, server: ServerAddress, timeoutMs: number, events: AttemptEvents) {
@@ -141,11 +145,12 @@ export class Attempt {
       this.#connection = connect(
         { transport, target, maxRequestBytes, ticket: this.session, watches },
         {
-          open: () => this.#ready(),
+          open: () => this.#streamOpened(),
           watch: watchFired,
           verdict: (failure) => {
             // The pending request is rejected too, and the handshake decides whether that is fatal.
-            if (this.#stage !== "authenticating" || !requiresAuthentication(failure)) this.#sessionFailed(failure);
+            const isLeftToHandshake = requiresAuthentication(failure) || (this.#login && rejectsSaslToken(failure));
+            if (this.#stage !== "authenticating" || !isLeftToHandshake) this.#sessionFailed(failure);
           },
           broken: (cause) => this.#broken(cause),
         },
@@ -190,6 +195,7 @@ export class Attempt {
     this.#enter("ended");
     timers.clearTimeout(this.#timer);
     this.#stopLookup();
+    this.#mechanismAbort?.abort();
     this.#connection?.end(notConnectedError);
   }
 
@@ -210,8 +216,26 @@ export class Attempt {
     this.#since = timers.performance.now();
   }
 
-  #ready(): void {
+  /** A SASL mechanism gets its credentials first: resuming the session without them would keep its locks held. */
+  #streamOpened(): void {
     this.#latencyMs = Math.max(this.#latencyMs, timers.performance.now() - this.#since);
+    const { saslMechanism, logger } = this.#context.options;
+    if (saslMechanism === undefined) return this.#ready();
+    this.#mechanismAbort = new AbortController();
+    const { signal } = this.#mechanismAbort;
+    startMechanism(saslMechanism, { server: this.server, signal }, logger).then(
+      (login) => {
+        this.#login = login;
+        if (!signal.aborted) this.#ready();
+      },
+      (error: Error) => {
+        if (error instanceof AuthFailedError) this.#sessionFailed({ kind: "auth-failed", cause: error });
+        else this.#fail(error);
+      },
+    );
+  }
+
+  #ready(): void {
     this.#enter("ready");
     if (this.#hasSession) this.requestSession(this.session);
     else this.#events.ready();
@@ -240,7 +264,14 @@ export class Attempt {
     this.#enter("authenticating");
     this.#events.opened(this);
     const known = serverAt(this.#address as string, this.server.port);
-    const serverVersion = await authenticate({ connection, session: this.session, credentials, options, known });
+    const serverVersion = await authenticate({
+      connection,
+      session: this.session,
+      credentials,
+      options,
+      known,
+      login: this.#login,
+    });
     // The cast undoes TypeScript's narrowing, which ignores the `await` above.
     if ((this.#stage as Stage) !== "authenticating") return;
     timers.clearTimeout(this.#timer);
@@ -270,7 +301,10 @@ export class Attempt {
   #timedOut(ms: number): void {
     const missing = {
       resolving: `no response from DNS for ${this.server.host}`,
-      connecting: `no connection to ${this.#address}`,
+      connecting:
+        this.#mechanismAbort === undefined
+          ? `no connection to ${this.#address}`
+          : `no ${this.#context.options.saslMechanism?.name} credentials`,
     };
     const what = missing[this.#stage as keyof typeof missing] ?? "the handshake did not complete";
     if (this.#stage === "resolving") this.#enter("ended");
@@ -294,6 +328,10 @@ const orphanTimeoutMs = 30_000;
 
 function requiresAuthentication(failure: SessionFailure): boolean {
   return failure.kind === "auth-failed" && failure.cause.serverCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH;
+}
+
+function rejectsSaslToken(failure: SessionFailure): boolean {
+  return failure.kind === "auth-failed" && failure.cause.op === "sasl";
 }
 
 function noop(): void {}

@@ -4,6 +4,7 @@ import { marginOf } from "../time/session-deadline.ts";
 import type { CredentialList } from "./credential-list.ts";
 import type { KnownServer } from "./known-servers.ts";
 import { saslConversation } from "./sasl/conversation.ts";
+import type { SaslLogin } from "./sasl/mechanism.ts";
 import type { HandshakeResult, SessionConnection } from "./session-connection.ts";
 import type { SessionState } from "./session-state.ts";
 
@@ -46,24 +47,29 @@ export async function authenticate({
   credentials,
   options,
   known,
+  login,
 }: {
   readonly connection: SessionConnection;
   readonly session: SessionState;
   readonly credentials: CredentialList;
   readonly options: DriverOptions;
   readonly known: KnownServer;
+  /** The conversation of `options.saslMechanism` for this connection. */
+  readonly login: SaslLogin | undefined;
 }): Promise<ServerVersion> {
   const { lastZxid } = session;
   const detectVersion = (): Promise<ServerVersion> => known.detectVersion((probe) => connection.request(probe));
+  const { sasl, random } = options;
+  const runSasl: SaslLogin | undefined = sasl === undefined ? login : (send) => saslConversation(sasl, random, send);
   try {
     const sendingCredentials = credentials.sendAll(connection);
-    if (options.sasl === undefined) {
+    if (runSasl === undefined) {
       // The version probe is pipelined after the credentials.
       const [version] = await Promise.all([detectVersion(), sendingCredentials]);
       return version;
     }
     await sendingCredentials;
-    await saslConversation(options.sasl, options.random, (token) => connection.request({ op: "sasl", token }));
+    await runSasl((token) => connection.request({ op: "sasl", token }));
     return await detectVersion();
   } finally {
     // Restore the zxid. Rearmed watches must report every change since then, and would skip some with the zxid of the

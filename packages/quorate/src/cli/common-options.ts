@@ -86,5 +86,15 @@ export function addConnectionOptions(command: Command, parseDuration: (text: str
         "credentials, one per line, such as digest:user:password; or set QUORATE_AUTH",
         "QUORATE_AUTH_FILE",
       ),
-    );
+    )
+    .option("--kerberos", "use Kerberos; implied by any --kerberos-* option or QUORATE_KERBEROS=1")
+    .addOption(file("--kerberos-principal <name>", "the client's principal", "QUORATE_KERBEROS_PRINCIPAL"))
+    .addOption(
+      file(
+        "--kerberos-service <name>",
+        "service in the servers' principals (default: zookeeper)",
+        "QUORATE_KERBEROS_SERVICE",
+      ),
+    )
+    .addOption(file("--kerberos-host <name>", "host in the servers' principals", "QUORATE_KERBEROS_HOST"));
 }

@@ -1,12 +1,13 @@
 import type { Auth, Client, ConnectOptions, ServerAddress } from "@quorate/core";
 import { type ConnectContext, enclosingShell } from "./enclosing-shell.ts";
 import { CommandError, ExitStatus, UsageError } from "./exit-status.ts";
+import { type KerberosFlags, kerberosIdentityOf } from "./kerberos-identity.ts";
 import type { Output } from "./output.ts";
 import type { CommonOptions, Run } from "./run.ts";
 import { renewableTlsOf, type TlsFileOptions } from "./tls-files.ts";
 
 /** The options of every command that connects to a server. */
-export interface ConnectionOptions extends CommonOptions, TlsFileOptions {
+export interface ConnectionOptions extends CommonOptions, TlsFileOptions, KerberosFlags {
   readonly connect: string;
   readonly sessionTimeout?: number;
   readonly connectTimeout?: number;
@@ -17,6 +18,8 @@ export interface ConnectionOptions extends CommonOptions, TlsFileOptions {
 export async function connectOptionsOf(options: ConnectionOptions): Promise<ConnectOptions> {
   const tls = await renewableTlsOf(options);
   const auth = await identitiesOf(options);
+  const kerberos = await kerberosIdentityOf(options);
+  if (kerberos !== undefined) auth.push(kerberos);
   return {
     ...(options.sessionTimeout === undefined ? {} : { sessionTimeoutMs: options.sessionTimeout }),
     ...(options.connectTimeout === undefined ? {} : { connectTimeoutMs: options.connectTimeout }),

@@ -66,7 +66,7 @@ export function saslRejectedError({ token }: Operation<"sasl">): AuthFailedError
   if (token !== null && token.length > 0) return new AuthFailedError(ErrorCode.AUTH_FAILED, { op: "sasl" });
   // The first token is empty, so the server has not seen the user name or password yet.
   return saslError(
-    "rejected the DIGEST-MD5 mechanism; ZooKeeper does so in FIPS mode, the default since 3.9.4 (set zookeeper.fips-mode=false to allow it)",
+    "rejected the DIGEST-MD5 mechanism: either it expects Kerberos instead of a password (use @quorate/kerberos), or it runs in FIPS mode, the default since 3.9.4 (set zookeeper.fips-mode=false to allow it)",
   );
 }
 

@@ -1,0 +1,51 @@
+import type { Auth, SaslConversation, SaslTarget } from "@quorate/core";
+import { messageOf } from "@quorate/core/internal";
+import { loadBinding } from "./binding.ts";
+import { enqueueCall } from "./call-queue.ts";
+import { authFailed, gssapiConversation } from "./conversation.ts";
+import { checkKerberosOptions, type KerberosOptions, serviceNameOf } from "./options.ts";
+
+/** MIT Kerberos' messages for a client principal without usable credentials. The binding's errors have no code. */
+const wrongClient =
+  /Client .*not found in Kerberos database|Can't find client principal|No Kerberos credentials available|no suitable keys|Preauthentication failed|Password incorrect/;
+
+/**
+ * A Kerberos identity for the `auth` option of `connect()`. The credentials come from the process's ticket cache
+ * (`KRB5CCNAME`) or client keytab (`KRB5_CLIENT_KTNAME`). With a keytab, expired tickets are replaced automatically.
+ *
+ * If the principal has no credentials and never had any, `connect()` rejects immediately. Otherwise the client logs a
+ * failure to get a ticket, and retries.
+ *
+ * @throws InvalidArgumentError; UnsupportedError if the npm package `kerberos` cannot be loaded
+ */
+export function kerberos(options: KerberosOptions = {}): Auth {
+  checkKerberosOptions(options);
+  const { principal, service, host } = options;
+  const binding = loadBinding();
+  const contextOptions = { mechOID: binding.GSS_MECH_OID_KRB5, ...(principal !== undefined && { principal }) };
+  const client = principal ?? "the default principal";
+  let hadTicket = false;
+
+  async function start({ server, signal }: SaslTarget): Promise<SaslConversation> {
+    const name = serviceNameOf({ service, host }, server);
+    try {
+      const context = await enqueueCall(signal, () => binding.initializeClient(name, contextOptions));
+      const firstToken = await enqueueCall(signal, () => context.step(""));
+      hadTicket = true;
+      return {
+        // The binding knows the name only when the context is complete.
+        get identity() {
+          return context.username || client;
+        },
+        run: gssapiConversation(context, firstToken, signal),
+      };
+    } catch (cause) {
+      const problem = messageOf(cause);
+      const reason = `${client} cannot get a Kerberos ticket for ${name.replace("@", "/")}: ${problem}`;
+      // Credentials that worked before may be missing only while they are being replaced.
+      throw !hadTicket && wrongClient.test(problem) ? authFailed(reason, cause) : new Error(reason, { cause });
+    }
+  }
+
+  return { scheme: "sasl", mechanism: { name: "Kerberos", start } };
+}
