@@ -94,7 +94,7 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
 
   test("a client without a keytab logs its expired ticket, and resumes its session after kinit", async () => {
     const environment = await useEnvironment();
-    await realm.kinit("ann", environment, "8s");
+    await realm.kinit("ann", environment, "12s");
     await using client = await open();
     const { id } = client.session;
     await realm.ticketExpiry(environment);
@@ -110,6 +110,19 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
     expect(client.session.id).toBe(id);
   });
 
+  test("a client that cannot authenticate again loses its lock, and another client acquires it", async () => {
+    const auth = kerberos({ host: "localhost" });
+    await useEnvironment({ keytab: "bob" });
+    await using bob = await connect(ensemble.member(1).connectString, { auth: kerberos({ host: "localhost" }) });
+    await useEnvironment({ keytab: "ann" });
+    await using ann = await connect(ensemble.member(2).connectString, { auth, sessionTimeoutMs: 6000 });
+    const lost = await new Mutex(ann, "/abandoned").acquire();
+    await useEnvironment();
+    ensemble.member(2).proxy.cut();
+    await using _lease = await new Mutex(bob, "/abandoned").acquire();
+    await eventually(() => lost.signal.aborted);
+  });
+
   test.each([
     ["a principal that the keytab lacks", "ann", { principal: "nobody" }, /nobody cannot get a Kerberos ticket/],
     ["no credentials", "none", {}, /the default principal cannot get a Kerberos ticket/],
@@ -122,7 +135,9 @@ describe.skipIf(!hasKerberos())("Kerberos, with a real KDC and three servers tha
 
   test("connect() rejects if the cache has a ticket of another user than the principal", async () => {
     await realm.kinit("bob", await useEnvironment({ keytab: "ann" }));
-    expect((await failureOf(open({ principal: "ann" }))).cause).toMatchObject({ code: "AUTH_FAILED" });
+    const error = await failureOf(open({ principal: "ann" }, 20_000));
+    expect(error.message).toMatch(/ann cannot get a Kerberos ticket.*does not match/);
+    expect(error.cause).toMatchObject({ code: "AUTH_FAILED" });
   });
 
   test("connect() names a server principal that the KDC does not know", async () => {

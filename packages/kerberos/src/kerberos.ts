@@ -7,7 +7,7 @@ import { checkKerberosOptions, type KerberosOptions, serviceNameOf } from "./opt
 
 /** MIT Kerberos' messages for a client principal without usable credentials. The binding's errors have no code. */
 const wrongClient =
-  /Client .*not found in Kerberos database|Can't find client principal|No Kerberos credentials available|no suitable keys|Preauthentication failed|Password incorrect/;
+  /Client .*not found in Kerberos database|Can't find client principal|does not match desired name|No Kerberos credentials available|no suitable keys|Preauthentication failed|Password incorrect/;
 
 /**
  * A Kerberos identity for the `auth` option of `connect()`. The credentials come from the process's ticket cache
