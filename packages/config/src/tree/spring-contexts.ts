@@ -47,7 +47,7 @@ export function contextPaths(
   for (const [index, profile] of profiles.entries()) checkText(`profiles[${index}]`, profile);
 
   // Spring accepts several shared contexts, of which the first has the highest precedence.
-  const names = [...defaultContext.split(profileSeparator).reverse(), name?.replace(/^\//, "") ?? ""];
+  const names = [...defaultContext.split(profileSeparator).toReversed(), name?.replace(/^\//, "") ?? ""];
   const suffixes = ["", ...(profiles.length === 0 ? ["default"] : profiles).map((one) => profileSeparator + one)];
   const contexts = names.filter((one) => one !== "").flatMap((one) => suffixes.map((suffix) => one + suffix));
   if (contexts.length === 0) throw invalid("springCloud.defaultContext", "the name of a context", defaultContext);

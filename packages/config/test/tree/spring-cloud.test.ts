@@ -1,9 +1,10 @@
 import { join } from "node:path";
-import { type Client } from "@quorate/core";
+import { type Client, connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { beforeEach, expect, test } from "vitest";
 import * as z from "zod";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { refusingPort } from "../../../../test/support/refusing-port.ts";
 import { ConfigTree, type TreeOptions } from "../../src/index.ts";
 import { clientOf, startServer, temporaryDirectory } from "../support/servers.ts";
 
@@ -125,9 +126,8 @@ test("springCloud opens from the snapshot file while the server is unreachable",
   await put({ "application/db/host": "a", "orders,default/db.host": "b", "orders/hosts[0]": "c", "orders/e": "" });
   const options = { springCloud, snapshotFile: join(await temporaryDirectory(), "snapshot") };
   await (await ConfigTree.open(client, "/config", options)).close();
-  await client.close();
-  await server.stop();
-  const cutOff = await clientOf(server, { waitForSession: false });
+  await using refusing = await refusingPort();
+  await using cutOff = await connect(`127.0.0.1:${refusing.port}`, { waitForSession: false });
   await using tree = await ConfigTree.open(cutOff, "/config", { ...options, snapshotAfterMs: 0 });
   expect(tree.version).toMatchObject({ source: "snapshot", value: { db: { host: "b" }, hosts: ["c"], e: "" } });
 });
