@@ -71,19 +71,11 @@ export class Discovery {
     const policy = ejection === false ? undefined : resolvedPolicy(ejection);
     const context = { op: "discover", path };
     const { keepLastMs, warmUpMs, snapshot: settings } = checkAvailabilityOptions(options, context);
-    const { logger, random, onInvalid } = this.#options;
+    const { logger, random } = this.#options;
     const entries = new EntryDecoder<Payload>({
       decode,
       filter,
-      onInvalid: (entry) => {
-        logger.warn(`skipping the invalid entry ${entry.path}`, { error: entry.error });
-        guarded(
-          logger,
-          "onInvalid",
-          () => onInvalid?.(entry),
-          () => undefined,
-        );
-      },
+      onInvalid: (entry) => this.reportInvalid(entry),
     });
     const last =
       keepLastMs === 0 ? undefined : new LastInstances(keepLastMs, (node) => instanceIn(entries.of(node)), isKeyedById);
@@ -118,6 +110,17 @@ export class Discovery {
     const names = new ServiceNames(shared, (closed) => this.#open.delete(closed));
     this.#open.add(names);
     return names;
+  }
+
+  reportInvalid(entry: InvalidEntry): void {
+    const { logger, onInvalid } = this.#options;
+    logger.warn(`skipping the invalid entry ${entry.path}`, { error: entry.error });
+    guarded(
+      logger,
+      "onInvalid",
+      () => onInvalid?.(entry),
+      () => undefined,
+    );
   }
 
   /** Closes all services and name lists. Idempotent; never rejects. */

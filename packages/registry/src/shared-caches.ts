@@ -50,11 +50,11 @@ interface CacheRef {
 /** The reference-counted caches of one registry, one per path. A single server-side watch serves all of them. */
 export class SharedCaches {
   readonly #client: Client;
-  readonly #watchAt: string;
+  readonly #watchAt: string | undefined;
   readonly #refs = new Map<string, CacheRef>();
 
-  /** @param watchAt a common ancestor of all requested paths */
-  constructor(client: Client, watchAt: string) {
+  /** @param watchAt a common ancestor of all requested paths; without it, each cache has its own watch */
+  constructor(client: Client, watchAt?: string) {
     this.#client = client;
     this.#watchAt = watchAt;
   }

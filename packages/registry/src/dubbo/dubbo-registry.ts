@@ -1,0 +1,241 @@
+import {
+  type Client,
+  InvalidArgumentError,
+  type Logger,
+  NoAuthError,
+  NodeExistsError,
+  type RandomSource,
+  systemRandom,
+} from "@quorate/core";
+import {
+  checkClient,
+  checkOptions,
+  cleanupTimeoutMs,
+  defineCallOptions,
+  defineOptions,
+  guardedRandom,
+  invalidArgument,
+  nodeName,
+  type OptionNames,
+  validatePath,
+  wallClockMs,
+} from "@quorate/core/internal";
+import { type CallOptions, type ErrorContext, retryTransient, withDeadline } from "@quorate/core/recipe";
+import { DerivedCache } from "../derived-cache.ts";
+import { Discovery, type ViewOptions, viewOptionNames } from "../discovery.ts";
+import type { InvalidEntry } from "../entry-decoder.ts";
+import { localAddress, pathOf } from "../registration.ts";
+import type { Service } from "../service.ts";
+import type { ServiceNames } from "../service-names.ts";
+import { SharedCaches, type SharedSource } from "../shared-caches.ts";
+import { weighted } from "../strategies.ts";
+import { type DubboRegisterOptions, DubboRegistration, keepEntry, providerEntry } from "./dubbo-registration.ts";
+import { interfaceLayout } from "./interface-layout.ts";
+import { type DubboPayload, dubboWeight, type ProviderSelector } from "./provider.ts";
+
+/** `group`, `version`, `protocol` and `tag` are the defaults of `discover()`, and except for `tag`, of `register()`. */
+export interface DubboRegistryOptions extends ProviderSelector {
+  /** The root znode, which Dubbo calls the registry's `group`. Default `/dubbo`. */
+  readonly basePath?: string | undefined;
+  /** Called with each invalid provider or rule. Such entries are also logged, and discovery skips them. */
+  readonly onInvalid?: ((entry: InvalidEntry) => void) | undefined;
+  /** The source of random choices. Default: the system's. */
+  readonly random?: RandomSource | undefined;
+}
+
+/** The options of `DubboRegistry.discover()`. The default strategy is `weighted(dubboWeight)`. */
+export interface DubboDiscoverOptions extends ViewOptions<DubboPayload>, ProviderSelector {}
+
+const selectorNames = { group: true, version: true, protocol: true, tag: true } as const;
+const registryOptions: OptionNames<DubboRegistryOptions> = defineOptions({
+  ...selectorNames,
+  basePath: true,
+  onInvalid: true,
+  random: true,
+});
+const discoverOptions: OptionNames<DubboDiscoverOptions> = defineCallOptions({ ...viewOptionNames, ...selectorNames });
+const registerOptions: OptionNames<DubboRegisterOptions> = defineCallOptions({
+  name: true,
+  address: true,
+  port: true,
+  protocol: true,
+  group: true,
+  version: true,
+  application: true,
+  methods: true,
+  weight: true,
+  warmUpMs: true,
+  enabled: true,
+  parameters: true,
+  healthCheck: true,
+  acl: true,
+  signal: true,
+  timeoutMs: true,
+});
+
+/** The children of the root that are not interfaces. */
+const reservedNames = new Set(["config", "mapping", "metadata"]);
+
+/**
+ * Registration and discovery of Apache Dubbo's providers. It makes no remote calls.
+ *
+ * @example
+ * ```ts
+ * import { DubboRegistry } from "@quorate/registry/dubbo";
+ *
+ * await using dubbo = new DubboRegistry(client);
+ * await dubbo.register({ name: "demo.Greeter", port: 20880, version: "1.0.0" });
+ *
+ * const greeter = await dubbo.discover("demo.Greeter", { version: "1.0.0" });
+ * console.log(greeter.pick()?.address);
+ * ```
+ */
+export class DubboRegistry implements AsyncDisposable {
+  readonly basePath: string;
+  readonly #client: Client;
+  readonly #selector: ProviderSelector;
+  readonly #caches: SharedCaches;
+  readonly #discovery: Discovery;
+  /** By id; undefined until `register()` resolves. Consumers see only one provider for each id. */
+  readonly #registrations = new Map<string, DubboRegistration | undefined>();
+
+  /** @throws InvalidArgumentError */
+  constructor(client: Client, options: DubboRegistryOptions = {}) {
+    const context = { op: "new DubboRegistry" };
+    checkClient(client, context);
+    checkOptions(options, registryOptions, context);
+    const { basePath = "/dubbo", random = systemRandom, onInvalid } = options;
+    const { logger } = client;
+    validatePath(basePath, "registry");
+    this.basePath = basePath;
+    this.#client = client;
+    this.#selector = selectorOf(options, {}, context);
+    // One watch on the root would report every provider and consumer of all interfaces.
+    this.#caches = new SharedCaches(client);
+    this.#discovery = new Discovery({ logger, random: guardedRandom(random, logger), onInvalid });
+  }
+
+  /** The client's logger. */
+  get logger(): Logger {
+    return this.#client.logger;
+  }
+
+  /**
+   * Registers a provider of an interface until the registration is closed. Resolves when the entry exists, or when the
+   * first health check has failed.
+   *
+   * @throws InvalidArgumentError; NoAuthError and other permanent errors; TimeoutError; AbortedError; ClosedError
+   */
+  async register(options: DubboRegisterOptions): Promise<DubboRegistration> {
+    checkOptions(options, registerOptions, { op: "register" });
+    const path = `${pathOf(this.basePath, options.name, "name")}/providers`;
+    const { signal, timeoutMs } = options;
+    return withDeadline(
+      { signal, timeoutMs },
+      { op: "register", path },
+      (inner) => this.#register(options, path, inner),
+      (late) => late.close(),
+      cleanupTimeoutMs(this.#client),
+    );
+  }
+
+  /**
+   * Discovers the providers of an interface, with the `override://` rules applied. Otherwise like
+   * `ServiceRegistry.discover()`.
+   *
+   * @throws InvalidArgumentError; NoAuthError without read permission for the providers or the rules; TimeoutError;
+   *   AbortedError; ClosedError
+   */
+  async discover(name: string, options: DubboDiscoverOptions = {}): Promise<Service<DubboPayload>> {
+    const path = pathOf(this.basePath, name, "name");
+    const context = { op: "discover", path };
+    checkOptions(options, discoverOptions, context);
+    const selector = selectorOf(options, this.#selector, context);
+    const onInvalidRule = (entry: InvalidEntry): void => this.#discovery.reportInvalid(entry);
+    const layout = interfaceLayout({ name, path, selector, caches: this.#caches, onInvalidRule });
+    return this.#discovery.discover(layout, { ...options, strategy: options.strategy ?? weighted(dubboWeight) });
+  }
+
+  /**
+   * Returns a live list of the interfaces that have a znode. Dubbo never removes these znodes.
+   *
+   * @throws NoAuthError without read permission for the base path; TimeoutError; AbortedError; ClosedError
+   */
+  services(options: CallOptions = {}): Promise<ServiceNames> {
+    const path = this.basePath;
+    const open = async (inner: CallOptions): Promise<SharedSource> => {
+      const root = await this.#caches.open(path, false, inner, { op: "services", path });
+      const cache = new DerivedCache(() =>
+        Array.from(root.cache.entries(), ([, node]) => node).filter((node) => !reservedNames.has(nodeName(node.path))),
+      );
+      cache.add(root);
+      cache.refresh();
+      return { cache, release: () => cache.close() };
+    };
+    return this.#discovery.services(path, open, options);
+  }
+
+  /** Closes all registrations, services and name lists of this registry. Idempotent; never rejects. */
+  async close(): Promise<void> {
+    const closing = Array.from(this.#registrations.values(), async (each) => each?.close());
+    await Promise.all([...closing, this.#discovery.close()]);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #register(options: DubboRegisterOptions, directory: string, call: CallOptions): Promise<DubboRegistration> {
+    const client = this.#client;
+    const context = { op: "register", path: directory };
+    const { group, version, protocol } = selectorOf(options, this.#selector, context);
+    if (options.address === undefined) await client.whenConnected(call);
+    const address = options.address ?? localAddress(client);
+    const entry = providerEntry(
+      { ...options, address, group, version, protocol },
+      directory,
+      wallClockMs(),
+      "register",
+    );
+    const { id } = entry.instance;
+    if (this.#registrations.has(id)) {
+      const message = `${id} is already registered through this registry: call update() to change it, or close it first`;
+      throw new InvalidArgumentError(message, context);
+    }
+    this.#registrations.set(id, undefined);
+    const forget = (): void => void this.#registrations.delete(id);
+    try {
+      await this.#createDirectory(directory, call);
+      const registration = new DubboRegistration(client, entry, await keepEntry(client, entry, call), forget);
+      this.#registrations.set(id, registration);
+      return registration;
+    } catch (error) {
+      forget();
+      throw error;
+    }
+  }
+
+  /** The directories must not be containers, because Java's clients remember that they exist. */
+  async #createDirectory(path: string, { signal }: CallOptions): Promise<void> {
+    const client = this.#client;
+    const create = () => client.create(path, null, { parents: true, signal });
+    const shouldRetry = (error: unknown): boolean => !(error instanceof NodeExistsError) && client.state !== "closed";
+    try {
+      await retryTransient(create, { client, action: `create ${path}`, signal, shouldRetry });
+    } catch (error) {
+      // The server checks the permission first. If the directory is missing, the entry's create fails in the same way.
+      if (!(error instanceof NodeExistsError || error instanceof NoAuthError)) throw error;
+    }
+  }
+}
+
+/** @throws InvalidArgumentError */
+function selectorOf(given: ProviderSelector, defaults: ProviderSelector, context: ErrorContext): ProviderSelector {
+  const { group = defaults.group, version = defaults.version } = given;
+  const { protocol = defaults.protocol, tag = defaults.tag } = given;
+  const selector = { group, version, protocol, tag };
+  for (const [key, value] of Object.entries(selector)) {
+    if (value !== undefined && typeof value !== "string") throw invalidArgument(key, "a string", value, context);
+  }
+  return selector;
+}

@@ -1,0 +1,256 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Client, ClosedError, connect, InvalidArgumentError } from "@quorate/core";
+import { type InvalidEntry, roundRobin, type Service } from "@quorate/registry";
+import { type DubboPayload, type DubboRegisterOptions, DubboRegistry, dubboWeight } from "@quorate/registry/dubbo";
+import { createDispatcher } from "@quorate/registry/undici";
+import { EmbeddedServer } from "@quorate/testing";
+import { request } from "undici";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { eventually } from "../support/eventually.ts";
+import { HttpBackend } from "../support/http-backend.ts";
+import { refusingPort } from "../support/refusing-port.ts";
+
+const name = "demo.Greeter";
+const providers = `/dubbo/${name}/providers`;
+const local = { name, address: "127.0.0.1", port: 1 };
+let server: EmbeddedServer;
+let client: Client;
+let dubbo: DubboRegistry;
+let invalid: InvalidEntry[];
+
+beforeEach(async () => {
+  server = await EmbeddedServer.start();
+  client = await connect(server.connectString);
+  invalid = [];
+  dubbo = new DubboRegistry(client, { onInvalid: (entry) => void invalid.push(entry) });
+});
+
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await dubbo.close();
+  await client.close();
+  await server.close();
+});
+
+/** Creates a znode as Java does: the whole URL is form-encoded once. */
+async function write(directory: string, url: string): Promise<string> {
+  const path = `/dubbo/${name}/${directory}/${encodeURIComponent(url).replaceAll("%20", "+")}`;
+  await client.create(path, null, { parents: true });
+  return path;
+}
+
+const provide = (port: number, query = "") => write("providers", `dubbo://127.0.0.1:${port}/${name}?${query}`);
+const rule = (target: string, query: string) =>
+  write("configurators", `override://${target}/${name}?category=configurators&${query}`);
+const urls = async (): Promise<string[]> => (await client.children(providers)).map(decodeURIComponent);
+
+/** `<port>:<weight>`, or `<port>:off`. */
+const stateOf = ({ instances }: Service<DubboPayload>): string =>
+  instances
+    .map(({ port, enabled, payload }) => `${port}:${enabled ? payload.weight : "off"}`)
+    .sort()
+    .join(" ");
+const becomes = (service: Service<DubboPayload>, state: string) =>
+  eventually(() => expect(stateOf(service)).toBe(state));
+
+describe("discover()", () => {
+  test("decodes a name once, and keeps keys such as __proto__ as text", async () => {
+    const path = await write("providers", "tri://[::1]:50051/a/b?application=orders&methods=a,b&x=1 +%41=&__proto__=p");
+    const [instance] = (await dubbo.discover(name)).instances;
+    expect(instance).toMatchObject({ name, address: "::1", port: 50051, enabled: true, path });
+    expect(instance?.payload).toMatchObject({ protocol: "tri", path: "a/b", methods: ["a", "b"], weight: 100 });
+    expect(Object.entries(instance?.payload.parameters ?? {}).slice(2)).toEqual([
+      ["x", "1 +%41="],
+      ["__proto__", "p"],
+    ]);
+  });
+
+  test.each([
+    [{}, [1]],
+    [{ version: "1" }, [2]],
+    [{ group: "blue", version: "1" }, [3]],
+    [{ group: "blue,red", version: "*" }, [3, 4]],
+    [{ group: "*", version: "1" }, [2, 3]],
+    [{ tag: "canary" }, [5]],
+    [{ protocol: "tri" }, []],
+  ])("selects the providers for %j", async (selector, ports) => {
+    const queries = [
+      "",
+      "version=1",
+      "group=blue&version=1",
+      "default.group=red&default.version=2",
+      "dubbo.tag=canary",
+    ];
+    for (const [index, query] of queries.entries()) await provide(index + 1, query);
+    expect(new Set((await dubbo.discover(name, selector)).instances.map(({ port }) => port))).toEqual(new Set(ports));
+  });
+
+  test("does not pick providers that are disabled or have weight 0, with any strategy", async () => {
+    for (const [at, query] of ["enabled=false", "disabled=true", "weight=0", "weight=x"].entries()) {
+      await provide(at + 1, query);
+    }
+    const service = await dubbo.discover(name, { strategy: roundRobin() });
+    expect(stateOf(service)).toBe("1:off 2:off 3:off 4:100");
+    expect([service.pick()?.port, service.pick()?.port]).toEqual([4, 4]);
+  });
+
+  test("picks in proportion to the weights, which grow during the warm-up", async () => {
+    const now = Date.now();
+    await provide(1, "weight=300");
+    await provide(2, `timestamp=${now - 300_000}&weight=198`);
+    await provide(3, `timestamp=${now + 5_000}`);
+    let draws = 0;
+    const random = { uuid: () => "", float: () => ((draws++ % 400) + 0.5) / 400 };
+    await using seeded = new DubboRegistry(client, { random });
+    const service = await seeded.discover(name);
+    vi.spyOn(Date, "now").mockReturnValue(now);
+    const picks = Array.from({ length: 400 }, () => service.pick()?.port);
+    expect([1, 2, 3].map((port) => picks.filter((each) => each === port).length)).toEqual([300, 99, 1]);
+    vi.spyOn(Date, "now").mockReturnValue(now + 700_000);
+    expect(new Set(service.instances.map(dubboWeight))).toEqual(new Set([300, 198, 100]));
+  });
+
+  test("applies override:// rules as they come and go, a particular host over 0.0.0.0", async () => {
+    await provide(1, "version=1");
+    await provide(2, "version=1");
+    const service = await dubbo.discover(name, { version: "1" });
+    const changes = service.watch();
+    await changes.next();
+    await rule("127.0.0.1:1", "version=1&weight=7");
+    expect((await changes.next()).value).toMatchObject({ type: "updated", instance: { payload: { weight: 7 } } });
+    await rule("0.0.0.0", "disabled=true&version=2");
+    await rule("0.0.0.0", "disabled=true&enabled=false&version=1");
+    await rule("127.0.0.2:2", "disabled=true&version=1");
+    await rule("0.0.0.0", "version=1&weight=50");
+    await becomes(service, "1:7 2:50");
+    const off = await rule("127.0.0.1:2", "disabled=true&version=1");
+    await becomes(service, "1:7 2:off");
+    await client.delete(off);
+    await becomes(service, "1:7 2:50");
+  });
+
+  test("skips and reports invalid names, and serves the other providers", async () => {
+    const hosts = ["a b:1", "a\\b:1", "a#b:1", "host:65536", "host", ":1", `${"a".repeat(70_000)}:1`];
+    await provide(1);
+    for (const host of hosts) await write("providers", `dubbo://${host}/x?token=secret`);
+    for (const text of ["%", "%ff", "plain"]) await client.create(`${providers}/${text}`);
+    await write("configurators", "not a rule");
+    const service = await dubbo.discover(name);
+    expect(stateOf(service)).toBe("1:100");
+    expect([service.invalid.length, invalid.length]).toEqual([10, 11]);
+    expect(invalid.map(({ error }) => error.message).join()).not.toContain("secret");
+  });
+
+  test("lists only the newest znode of a provider that has restarted", async () => {
+    await provide(1, "timestamp=1&weight=1");
+    await provide(1, "timestamp=2&weight=2");
+    expect(stateOf(await dubbo.discover(name))).toBe("1:2");
+  });
+
+  test("with keepLastMs keeps a provider that vanished, but not one that was drained", async () => {
+    const provider = await dubbo.register(local);
+    const service = await dubbo.discover(name, { keepLastMs: 600_000 });
+    await provider.update({ enabled: false });
+    await becomes(service, "1:off");
+    await provider.update({ enabled: true });
+    await becomes(service, "1:100");
+    await provider.close();
+    await eventually(() => expect(service.source).toBe("kept"));
+    expect(stateOf(service)).toBe("1:100");
+  });
+
+  test("with snapshotFile serves the providers with their rules while no server is reachable", async () => {
+    const directory = await mkdtemp(join(tmpdir(), "quorate-dubbo-"));
+    onTestFinished(() => rm(directory, { recursive: true, force: true }));
+    const snapshotFile = join(directory, "greeter");
+    await provide(1);
+    await provide(2);
+    const online = await dubbo.discover(name, { snapshotFile });
+    await rule("127.0.0.1:2", "disabled=true");
+    await becomes(online, "1:100 2:off");
+    await online.close();
+    await using refusing = await refusingPort();
+    await using offline = await connect(refusing.connectString, { waitForSession: false });
+    await using service = await new DubboRegistry(offline).discover(name, { snapshotFile, snapshotAfterMs: 0 });
+    expect([service.source, stateOf(service)]).toEqual(["snapshot", "1:100 2:off"]);
+  });
+
+  test("ejects a provider that keeps failing", async () => {
+    await provide(1);
+    await provide(2);
+    const service = await dubbo.discover(name, { strategy: roundRobin() });
+    const failing = service.instances.filter(({ port }) => port === 1);
+    for (let count = 0; count < 10; count++) for (const each of failing) service.report(each, "failure");
+    expect([service.pick()?.port, service.pick()?.port]).toEqual([2, 2]);
+  });
+});
+
+describe("register()", () => {
+  test("writes a sorted URL with a weight below persistent directories, and close() leaves nothing", async () => {
+    const details = { group: "blue", version: "1.0.0", methods: ["a", "b"], warmUpMs: 5, parameters: { note: "a +b" } };
+    const { instance } = await dubbo.register({ ...local, ...details });
+    expect(await urls()).toEqual([
+      `dubbo://127.0.0.1:1/${name}?category=providers&dynamic=true&group=blue&interface=${name}&methods=a,b&note=a +b&side=provider&timestamp=${instance.registrationTimeUTC}&version=1.0.0&warmup=5&weight=100`,
+    ]);
+    expect((await dubbo.discover(name, { group: "blue", version: "1.0.0" })).instances).toEqual([instance]);
+    await dubbo.close();
+    await eventually(() => expect(server.leaks()).toMatchObject({ watches: [], ephemerals: [] }));
+    server.reapContainers();
+    expect(await urls()).toEqual([]);
+  });
+
+  test.each<Partial<DubboRegisterOptions>>([
+    { group: "a&weight=0" },
+    { version: "*" },
+    { name: "a?b" },
+    { address: "a/b" },
+    { port: 0 },
+    { weight: -1 },
+    { methods: ["a,b"] },
+    { parameters: { a: "b&c" } },
+    { parameters: { weight: 1 } },
+    { parameters: { a: "\ud800" } },
+  ])("rejects %j and writes nothing", async (options) => {
+    await expect(dubbo.register({ ...local, ...options })).rejects.toThrow(InvalidArgumentError);
+    expect(await client.children("/")).not.toContain("dubbo");
+  });
+
+  test("rejects a provider that is already registered", async () => {
+    await dubbo.register(local);
+    await expect(dubbo.register(local)).rejects.toThrow("already registered");
+  });
+
+  test("applies concurrent updates in order, and rejects an update after close()", async () => {
+    const provider = await dubbo.register(local);
+    await Promise.all([{ weight: 5 }, { weight: 100 }, { enabled: false }].map((each) => provider.update(each)));
+    expect(await urls()).toEqual([expect.stringMatching(/enabled=false.*weight=100$/)]);
+    const late = provider.update({ weight: 9 }).catch((error: unknown) => error);
+    await provider.close();
+    expect(await late).toBeInstanceOf(ClosedError);
+    expect(await urls()).toEqual([]);
+  });
+
+  test("registers the same URL again after the session expires, and discovery continues", async () => {
+    const provider = await dubbo.register(local);
+    const service = await dubbo.discover(name);
+    const before = await client.exists(provider.instance.path);
+    server.expireSession(before?.ephemeralOwner ?? 0n);
+    await eventually(async () => ((await client.exists(provider.instance.path))?.czxid ?? 0n) > (before?.czxid ?? 0n));
+    await rule("0.0.0.0", "weight=3");
+    await becomes(service, "1:3");
+  });
+});
+
+test("services() lists only interfaces, and the dispatcher routes requests to their providers", async () => {
+  const backend = await HttpBackend.listen("greeter");
+  onTestFinished(() => backend.close());
+  await client.create("/dubbo/mapping", null, { parents: true });
+  await dubbo.register({ ...local, protocol: "rest", port: backend.port });
+  expect((await dubbo.services()).names).toEqual([name]);
+  await using dispatcher = createDispatcher(dubbo);
+  const { statusCode, body } = await request(`http://${name}.service/hello`, { dispatcher });
+  await body.dump();
+  expect(statusCode).toBe(200);
+});
