@@ -29,6 +29,8 @@ import type { Service } from "../service.ts";
 import type { ServiceNames } from "../service-names.ts";
 import { SharedCaches, type SharedSource } from "../shared-caches.ts";
 import { weighted } from "../strategies.ts";
+import { type DubboApplicationPayload, decodeApplication, withProtocol } from "./application.ts";
+import { mappingLayout } from "./application-mapping.ts";
 import { type DubboRegisterOptions, DubboRegistration, keepEntry, providerEntry } from "./dubbo-registration.ts";
 import { interfaceLayout } from "./interface-layout.ts";
 import { type DubboPayload, dubboWeight, type ProviderSelector } from "./provider.ts";
@@ -37,6 +39,8 @@ import { type DubboPayload, dubboWeight, type ProviderSelector } from "./provide
 export interface DubboRegistryOptions extends ProviderSelector {
   /** The root znode, which Dubbo calls the registry's `group`. Default `/dubbo`. */
   readonly basePath?: string | undefined;
+  /** The parent znode of all applications. Default `/services`. */
+  readonly applicationsPath?: string | undefined;
   /** Called with each invalid provider or rule. Such entries are also logged, and discovery skips them. */
   readonly onInvalid?: ((entry: InvalidEntry) => void) | undefined;
   /** The source of random choices. Default: the system's. */
@@ -44,16 +48,37 @@ export interface DubboRegistryOptions extends ProviderSelector {
 }
 
 /** The options of `DubboRegistry.discover()`. The default strategy is `weighted(dubboWeight)`. */
-export interface DubboDiscoverOptions extends ViewOptions<DubboPayload>, ProviderSelector {}
+export interface DubboDiscoverOptions extends ViewOptions<DubboPayload>, ProviderSelector {
+  /**
+   * The layout to read. `application` follows the interface's mapping to the instances of its applications, and
+   * applies no `override://` rules. Default `interface`.
+   */
+  readonly by?: "interface" | "application" | undefined;
+}
+
+/** The options of `DubboRegistry.discoverApplication()`. The default strategy follows the instances' weights. */
+export interface DubboApplicationOptions extends ViewOptions<DubboApplicationPayload> {
+  /** Selects the instances that serve this protocol, and sets their `port`. Default: the registry's, or any. */
+  readonly protocol?: string | undefined;
+}
 
 const selectorNames = { group: true, version: true, protocol: true, tag: true } as const;
 const registryOptions: OptionNames<DubboRegistryOptions> = defineOptions({
   ...selectorNames,
   basePath: true,
+  applicationsPath: true,
   onInvalid: true,
   random: true,
 });
-const discoverOptions: OptionNames<DubboDiscoverOptions> = defineCallOptions({ ...viewOptionNames, ...selectorNames });
+const discoverOptions: OptionNames<DubboDiscoverOptions> = defineCallOptions({
+  ...viewOptionNames,
+  ...selectorNames,
+  by: true,
+});
+const applicationOptions: OptionNames<DubboApplicationOptions> = defineCallOptions({
+  ...viewOptionNames,
+  protocol: true,
+});
 const registerOptions: OptionNames<DubboRegisterOptions> = defineCallOptions({
   name: true,
   address: true,
@@ -92,6 +117,7 @@ const reservedNames = new Set(["config", "mapping", "metadata"]);
  */
 export class DubboRegistry implements AsyncDisposable {
   readonly basePath: string;
+  readonly #applicationsPath: string;
   readonly #client: Client;
   readonly #selector: ProviderSelector;
   readonly #caches: SharedCaches;
@@ -104,10 +130,12 @@ export class DubboRegistry implements AsyncDisposable {
     const context = { op: "new DubboRegistry" };
     checkClient(client, context);
     checkOptions(options, registryOptions, context);
-    const { basePath = "/dubbo", random = systemRandom, onInvalid } = options;
+    const { basePath = "/dubbo", applicationsPath = "/services", random = systemRandom, onInvalid } = options;
     const { logger } = client;
     validatePath(basePath, "registry");
+    validatePath(applicationsPath, "registry");
     this.basePath = basePath;
+    this.#applicationsPath = applicationsPath;
     this.#client = client;
     this.#selector = selectorOf(options, {}, context);
     // One watch on the root would report every provider and consumer of all interfaces.
@@ -151,9 +179,50 @@ export class DubboRegistry implements AsyncDisposable {
     const context = { op: "discover", path };
     checkOptions(options, discoverOptions, context);
     const selector = selectorOf(options, this.#selector, context);
+    const { by = "interface" } = options;
+    if (by !== "interface" && by !== "application")
+      throw invalidArgument("by", '"interface" or "application"', by, context);
     const onInvalidRule = (entry: InvalidEntry): void => this.#discovery.reportInvalid(entry);
-    const layout = interfaceLayout({ name, path, selector, caches: this.#caches, onInvalidRule });
+    const common = { name, selector, caches: this.#caches };
+    const layout =
+      by === "interface"
+        ? interfaceLayout({ ...common, path, onInvalidRule })
+        : mappingLayout({
+            ...common,
+            client: this.#client,
+            basePath: this.basePath,
+            applicationsPath: this.#applicationsPath,
+          });
     return this.#discovery.discover(layout, { ...options, strategy: options.strategy ?? weighted(dubboWeight) });
+  }
+
+  /**
+   * Discovers the instances of a Dubbo 3 application. Otherwise like `ServiceRegistry.discover()`.
+   *
+   * @throws InvalidArgumentError; NoAuthError without read permission for the application; TimeoutError; AbortedError;
+   *   ClosedError
+   */
+  async discoverApplication(
+    name: string,
+    options: DubboApplicationOptions = {},
+  ): Promise<Service<DubboApplicationPayload>> {
+    const path = pathOf(this.#applicationsPath, name, "name");
+    const context = { op: "discover", path };
+    checkOptions(options, applicationOptions, context);
+    const { protocol } = selectorOf(options, this.#selector, context);
+    const { strategy = weighted<DubboApplicationPayload>(({ payload }) => payload.weight) } = options;
+    return this.#discovery.discover<DubboApplicationPayload>(
+      {
+        name,
+        path,
+        open: (inner) => this.#caches.open(path, true, inner, context),
+        decode(node) {
+          const instance = decodeApplication(node.path, node.data);
+          return instance && withProtocol(instance, protocol);
+        },
+      },
+      { ...options, strategy },
+    );
   }
 
   /**
