@@ -27,8 +27,10 @@ import { type EnsembleConfig, ensembleConfig, type ReconfigOptions, reconfigure 
 import { type ExecutorOptions, RequestExecutor } from "../operations/request-executor.ts";
 import { type Route } from "../operations/route.ts";
 import { ZnodeOperations } from "../operations/znode-operations.ts";
+import { backoffMs } from "../retry/backoff.ts";
 import { Session } from "../session/session.ts";
 import { notSent, SessionCore } from "../session/session-core.ts";
+import { timers } from "../time/timers.ts";
 import { type Watch, type WatchOptions, watchOptions } from "../watch/watch.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { type Chroot, chroot } from "../znode/chroot.ts";
@@ -41,6 +43,12 @@ import { Servers } from "./servers.ts";
 import { followService } from "./service-follower.ts";
 
 const closeOptions: OptionNames<{ readonly timeoutMs?: number | undefined }> = defineCallOptions({ timeoutMs: true });
+
+/** A session that ends sooner than this after the client began to open it is short-lived. */
+const shortSessionMs = 2_000;
+/** The number of consecutive short-lived sessions that the client replaces without backoff. */
+const shortSessionsWithoutBackoff = 5;
+const sessionBackoff = { initialMs: 100, maxMs: 5_000, jitter: 0.5 };
 
 /**
  * A client of one ZooKeeper ensemble, created by `connect()`. It reconnects automatically, and opens a new session when
@@ -77,6 +85,9 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   #core: SessionCore;
   /** The latest session that has connected. */
   #session: Session | undefined;
+  #sessionOpenedAt = 0;
+  #shortSessions = 0;
+  #reopenTimer: NodeJS.Timeout | undefined;
   #settleClosed: (reason: Error | undefined) => void = () => {};
 
   /** Do not call this directly: use `connect()`. */
@@ -135,6 +146,11 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
    */
   get serverVersion(): ServerVersion | undefined {
     return this.#core.info?.serverVersion;
+  }
+
+  /** Whether the connected server is ClickHouse Keeper. False before the first session. */
+  get isClickHouseKeeper(): boolean {
+    return this.#core.info?.keeper !== undefined;
   }
 
   get logger(): Logger {
@@ -333,6 +349,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     this.#transition("closed");
     this.#state.end();
     this.#stop.abort();
+    timers.clearTimeout(this.#reopenTimer);
     const reason = forced ?? new ClosedError("the client was closed");
     this.#gate.fail(notSent(reason));
     this.#watches.close(reason);
@@ -341,6 +358,7 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
   }
 
   #openSession(): SessionCore {
+    this.#sessionOpenedAt = timers.performance.now();
     const { driver, ...options } = this.#options;
     const core: SessionCore = new SessionCore(
       driver,
@@ -401,7 +419,22 @@ export class Client extends ZnodeOperations implements AsyncDisposable {
     this.#gate.close();
     this.#watches.sessionEnded();
     this.#transition("session-ended");
-    this.#core = inBackground(() => this.#openSession());
+    this.#reopenSession();
+  }
+
+  /** Opening a session is a write for the whole ensemble, so the client backs off if sessions keep ending early. */
+  #reopenSession(): void {
+    if (this.state === "closed") return;
+    const isShort = timers.performance.now() - this.#sessionOpenedAt < shortSessionMs;
+    this.#shortSessions = isShort ? this.#shortSessions + 1 : 0;
+    const open = (): void => {
+      this.#core = inBackground(() => this.#openSession());
+    };
+    const retries = this.#shortSessions - shortSessionsWithoutBackoff - 1;
+    if (retries < 0) return open();
+    const delayMs = Math.ceil(backoffMs(retries, sessionBackoff, this.#options.random));
+    this.logger.warn(`${this.#shortSessions} sessions in a row ended early; opening the next one in ${delayMs} ms`);
+    this.#reopenTimer = timers.setTimeout(open, delayMs);
   }
 
   #transition(event: ConnectionEvent): void {

@@ -30,6 +30,8 @@ export const allCapabilities: ReadonlySet<Capability> = new Set(Object.keys(capa
 export interface DriverInfo extends Pick<Driver, "name" | "capabilities"> {
   /** Undefined if unknown, in which case the newest version is assumed. */
   readonly serverVersion?: ServerVersion | undefined;
+  /** The server's capabilities if it is ClickHouse Keeper. */
+  readonly keeper?: ReadonlySet<Capability> | undefined;
 }
 
 export const newestServerVersion: ServerVersion = "3.7";
@@ -39,7 +41,9 @@ const offers = new WeakMap<ReadonlySet<Capability>, Map<ServerVersion, ReadonlyS
 export function sharedCapabilities({
   capabilities,
   serverVersion = newestServerVersion,
+  keeper,
 }: Omit<DriverInfo, "name">): ReadonlySet<Capability> {
+  if (keeper !== undefined) return new Set([...capabilities].filter((capability) => keeper.has(capability)));
   if (serverVersion === newestServerVersion) return capabilities;
   const known = offers.get(capabilities) ?? new Map<ServerVersion, ReadonlySet<Capability>>();
   offers.set(capabilities, known);

@@ -81,6 +81,8 @@ export interface Connected {
    * even if the server lacks it.
    */
   readonly serverVersion?: ServerVersion | undefined;
+  /** The server's capabilities if it is ClickHouse Keeper. They replace those of `serverVersion`. */
+  readonly keeper?: ReadonlySet<Capability> | undefined;
 }
 
 export interface WatchEvent {
@@ -139,6 +141,8 @@ export interface DriverSession {
    * retry a version-checked write after a lost response.
    */
   readonly lastZxid?: bigint | undefined;
+  /** After `expired`: the oldest request that was in flight when the session's last connection broke, if any. */
+  readonly lastRequest?: OperationName | undefined;
   /**
    * Sends one request. Requests from the same tick are sent in order, in one socket write. Never waits for a
    * connection.

@@ -18,7 +18,7 @@ export function checkSupport(driver: DriverInfo, operation: Operation): Unsuppor
   const missing =
     needed.find((capability) => !capabilities.has(capability)) ??
     // If the server lacks create2, the driver obtains the stat in another way.
-    needed.find((capability) => capability !== "create2" && capabilitySince[capability] > serverVersion);
+    needed.find((capability) => capability !== "create2" && serverLacks(driver, capability));
   if (missing === undefined) return undefined;
   return unsupported(driver, missing, { op: operation.op, path: "path" in operation ? operation.path : undefined });
 }
@@ -27,16 +27,22 @@ export function checkSupport(driver: DriverInfo, operation: Operation): Unsuppor
  * The error for a capability that the server or the driver lacks. The message names a version or a driver that has it.
  */
 export function unsupported(
-  { name, serverVersion = newestServerVersion }: Omit<DriverInfo, "capabilities">,
+  driver: Omit<DriverInfo, "capabilities">,
   capability: Capability,
   context: CallTarget,
 ): UnsupportedError {
+  const { name, keeper } = driver;
   const since = capabilitySince[capability];
-  const message =
-    since > serverVersion
-      ? `the server does not support ${descriptions[capability]}; use ZooKeeper ${since} or newer`
-      : `the ${name} driver does not support ${descriptions[capability]}; use the default driver (wireDriver of @quorate/core)`;
+  const server = keeper === undefined ? "the server" : "the server is ClickHouse Keeper, where Quorate";
+  const message = serverLacks(driver, capability)
+    ? `${server} does not support ${descriptions[capability]}; use ZooKeeper ${since} or newer`
+    : `the ${name} driver does not support ${descriptions[capability]}; use the default driver (wireDriver of @quorate/core)`;
   return new UnsupportedError(`${context.op}: ${message}`, { ...context, capability });
+}
+
+function serverLacks(driver: Omit<DriverInfo, "capabilities">, capability: Capability): boolean {
+  const { keeper, serverVersion = newestServerVersion } = driver;
+  return keeper === undefined ? capabilitySince[capability] > serverVersion : !keeper.has(capability);
 }
 
 const descriptions: Readonly<Record<Capability, string>> = {

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/protocol";
 import type { Client } from "../client/client.ts";
 import type { Capability } from "../driver/capability.ts";
-import { ConnectionLossError, SessionExpiredError } from "../errors/client-errors.ts";
+import { ConnectionLossError, SessionExpiredError, UnsupportedError } from "../errors/client-errors.ts";
 import { NoAuthError, permanentErrorCodes } from "../errors/server-errors.ts";
 import { unsupported } from "../errors/unsupported.ts";
 import { coreOf, type Session } from "../session/session.ts";
@@ -13,6 +13,7 @@ import { checkClient } from "./check-client.ts";
  * next session. If the attempt returns `undefined`, it retries immediately.
  *
  * @throws the attempt's error if the session is still alive; ClosedError; the signal's reason
+ * @throws UnsupportedError if five sessions in a row end right after the same kind of request
  */
 export async function retryAcrossSessions<T>(
   client: Client,
@@ -20,18 +21,32 @@ export async function retryAcrossSessions<T>(
   attempt: (session: Session) => Promise<T | undefined>,
 ): Promise<T> {
   checkClient(client, { op: "retryAcrossSessions" });
+  let suspect: string | undefined;
+  let losses = 0;
   for (;;) {
     const isReady = client.session.connected && signal?.aborted !== true;
     const session = isReady ? client.session : await client.whenConnected({ signal });
+    const startedAt = timers.performance.now();
     try {
       const result = await attempt(session);
       if (result !== undefined) return result;
     } catch (error) {
       const isSessionLost = session.signal.aborted || error instanceof SessionExpiredError;
       if (!isSessionLost || signal?.aborted === true || client.state === "closed") throw error;
+      const op = timers.performance.now() - startedAt < earlyLossMs ? coreOf(session).lastRequest : undefined;
+      losses = op === suspect ? losses + 1 : 1;
+      suspect = op;
+      if (op !== undefined && losses >= maxEarlyLosses) {
+        const message = `${op}: the server ended ${losses} sessions in a row on this request, and probably does not support it`;
+        throw new UnsupportedError(message, { op, cause: error });
+      }
     }
   }
 }
+
+/** A server that cannot resume sessions ends one with each request that it does not understand. */
+const maxEarlyLosses = 5;
+const earlyLossMs = 2_000;
 
 /**
  * Retries a request on connection loss until a server responds. The request must be idempotent. Send it through a
@@ -145,10 +160,11 @@ export async function znodeExists(session: Session, path: string): Promise<boole
  * @throws UnsupportedError
  */
 export function requireCapability(
-  client: Pick<Client, "driverName" | "serverVersion" | "capabilities">,
+  client: Pick<Client, "driverName" | "serverVersion" | "capabilities"> & { readonly isClickHouseKeeper?: boolean },
   capability: Capability,
   context: { readonly op: string; readonly path?: string },
 ): void {
   const { capabilities, driverName: name, serverVersion } = client;
-  if (!capabilities.has(capability)) throw unsupported({ name, serverVersion }, capability, context);
+  const keeper = client.isClickHouseKeeper === true ? capabilities : undefined;
+  if (!capabilities.has(capability)) throw unsupported({ name, serverVersion, keeper }, capability, context);
 }

@@ -101,6 +101,11 @@ export class SessionCore implements Route, SessionLink {
     return this.#session.lastZxid;
   }
 
+  /** The request that was in flight when the connection broke, if the server then reported the session as ended. */
+  get lastRequest(): OperationName | undefined {
+    return this.#session.lastRequest;
+  }
+
   get allTrying(): readonly ServerAddress[] {
     const { trying, allTrying = trying === undefined ? [] : [trying] } = this.#session;
     return allTrying;
@@ -156,7 +161,7 @@ export class SessionCore implements Route, SessionLink {
 
   get driverInfo(): DriverInfo {
     const { name, capabilities } = this.#driver;
-    return { name, capabilities, serverVersion: this.#info?.serverVersion };
+    return { name, capabilities, serverVersion: this.#info?.serverVersion, keeper: this.#info?.keeper };
   }
 
   /** While disconnected, only the driver's capabilities count, because the next server may be newer than the last. */

@@ -19,6 +19,7 @@ import type { Credential } from "../driver/driver.ts";
 import { AuthFailedError, errorFromServer } from "../errors/server-errors.ts";
 import { timers } from "../time/timers.ts";
 import type { ByteStream } from "../transport/transport.ts";
+import { extendsKeeperSession } from "./clickhouse-keeper.ts";
 import {
   handshakeClosedError,
   isCredentialRejected,
@@ -70,6 +71,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
   readonly #earlyErrors = new Map<number, number>();
   #heartbeat: Heartbeat | undefined;
   #rearmer: WatchRearmer | undefined;
+  #lastPingAt: number = timers.performance.now();
   #hasReceived = false;
   #ended = false;
   lastReceivedAt: number = timers.performance.now();
@@ -91,8 +93,9 @@ export class Connection implements SessionConnection, HeartbeatTarget {
     return this.#stream.localAddress;
   }
 
+  /** Reads do not extend a session on ClickHouse Keeper, so other requests do not postpone its pings. */
   get lastSentAt(): number {
-    return this.#outbox.lastSentAt;
+    return this.#session.keeper === undefined ? this.#outbox.lastSentAt : this.#lastPingAt;
   }
 
   get unansweredSince(): number | undefined {
@@ -156,6 +159,7 @@ export class Connection implements SessionConnection, HeartbeatTarget {
   }
 
   ping(): void {
+    this.#lastPingAt = timers.performance.now();
     this.#sendControl(this.#pings, controlPending(Xid.ping, this.#outbox.batch), OpCode.ping, ignore);
     this.#outbox.flush();
   }
@@ -310,7 +314,9 @@ export class Connection implements SessionConnection, HeartbeatTarget {
     const reply = errorCode === 0 ? operations[operation.op].reply.read(reader) : undefined;
     this.#requests.shift();
     this.#outbox.responseReceived();
-    if (operation.op !== "sasl") this.#acknowledge(pending);
+    const extendsSession =
+      this.#session.keeper === undefined ? operation.op !== "sasl" : extendsKeeperSession(operation);
+    if (extendsSession) this.#acknowledge(pending);
     if (zxid > this.#session.lastZxid) this.#session.lastZxid = zxid;
     if (affectsWatches(operation)) this.#watches.answered(operation, errorCode, reply);
     if (reply === undefined) return this.#rejected(pending, operation, errorCode);

@@ -58,7 +58,8 @@ export async function authenticate({
   readonly login: SaslLogin | undefined;
 }): Promise<ServerVersion> {
   const { lastZxid } = session;
-  const detectVersion = (): Promise<ServerVersion> => known.detectVersion((probe) => connection.request(probe));
+  const detectVersion = (): Promise<ServerVersion> =>
+    known.detectVersion((probe) => connection.request(probe), session);
   const { sasl, random } = options;
   const runSasl: SaslLogin | undefined = sasl === undefined ? login : (send) => saslConversation(sasl, random, send);
   try {
@@ -89,6 +90,11 @@ function admit(
   { readOnly: mayBeReadOnly, sessionMarginMs, logger }: DriverOptions,
 ): HandshakeResult {
   const resuming = session.resumable;
+  if (response.sessionId === -1n) {
+    throw new ProtocolError(
+      "the server rejected the session (id -1): ClickHouse Keeper does so while it has no leader",
+    );
+  }
   if (response.timeOut <= 0 || response.sessionId === 0n) {
     if (resuming) return "expired";
     throw new ProtocolError("the server did not open a session");

@@ -5,6 +5,8 @@ import type { ServerVersion } from "../driver/driver.ts";
 import { ConnectionLossError, UnsupportedError } from "../errors/client-errors.ts";
 import { AuthFailedError, NoNodeError, ServerError } from "../errors/server-errors.ts";
 import type { Transport } from "../transport/transport.ts";
+import { isKeeperPassword, readKeeperCapabilities } from "./clickhouse-keeper.ts";
+import type { SessionState } from "./session-state.ts";
 
 type ProbedVersion = Exclude<ServerVersion, "3.4">;
 
@@ -51,10 +53,12 @@ export interface KnownServer {
   /**
    * Detects the server's version, sending only the probes whose result is not known yet.
    *
+   * ClickHouse Keeper is not probed, because that would end the session: it counts as 3.4, and `session.keeper` is set.
+   *
    * @param send sends a probe on a connection that has no other requests in flight
    * @throws ProbeDisconnectError if the remaining probes need a new connection; the connection's error
    */
-  detectVersion(send: (probe: Operation) => Promise<unknown>): Promise<ServerVersion>;
+  detectVersion(send: (probe: Operation) => Promise<unknown>, session: SessionState): Promise<ServerVersion>;
   /** Call when an established connection to this server ends. */
   disconnected(): void;
 }
@@ -66,6 +70,8 @@ export interface KnownServer {
  */
 export class KnownServers {
   readonly #known = new Map<string, VersionBounds>();
+  /** The addresses of servers that disconnected on a probe without an error code, as ClickHouse Keeper does. */
+  readonly #possibleKeepers = new Set<string>();
 
   /** @param capabilities the driver's capabilities; probes that need others are skipped */
   at(address: string, port: number, capabilities: ReadonlySet<Capability>): KnownServer {
@@ -73,13 +79,28 @@ export class KnownServers {
     const canProbe = (version: ProbedVersion): boolean =>
       neededCapabilities(probes[version]).every((needed) => capabilities.has(needed));
     return {
-      detectVersion: async (send) => {
+      detectVersion: async (send, session) => {
+        if (isKeeperPassword(session.password) || this.#possibleKeepers.has(key)) {
+          const { acknowledgedAt } = session;
+          session.keeper = await readKeeperCapabilities(send);
+          if (session.keeper !== undefined) {
+            // These reads did not extend the session.
+            session.acknowledgedAt = acknowledgedAt;
+            return "3.4";
+          }
+          this.#possibleKeepers.delete(key);
+        }
         for (;;) {
           const known = this.#known.get(key) ?? unknownBounds(usualOrder);
           this.#known.set(key, known);
           const version = known.order.find((each) => isUndecided(known, each) && canProbe(each));
           if (version === undefined) return known.atLeast;
-          await recordProbe(known, version, send(probes[version]));
+          try {
+            await recordProbe(known, version, send(probes[version]));
+          } catch (error) {
+            if (error instanceof ConnectionLossError) this.#possibleKeepers.add(key);
+            throw error;
+          }
         }
       },
       // The next server at this address may have a different version, after an upgrade or a replacement.

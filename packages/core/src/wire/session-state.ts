@@ -1,3 +1,4 @@
+import type { Capability } from "../driver/capability.ts";
 import { elapsedBetween } from "../time/clock.ts";
 import { pingIntervalMs } from "./heartbeat.ts";
 
@@ -25,6 +26,8 @@ export interface SessionState {
   answeredAt: number;
   /** The silences that the leader may not yet know have ended, oldest first. */
   silences: Silence[];
+  /** The server's capabilities if it is ClickHouse Keeper. */
+  keeper?: ReadonlySet<Capability> | undefined;
 }
 
 /**

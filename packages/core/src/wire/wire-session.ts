@@ -50,6 +50,9 @@ export class WireSession implements DriverSession {
   #state: WireState;
   #closing: Promise<void> | undefined;
   #pendingClose: PendingClose | undefined;
+  /** The oldest request that was in flight when the connection broke, until the next connection. */
+  #interrupted: OperationName | undefined;
+  lastRequest: OperationName | undefined;
 
   constructor(context: WireContext, options: DriverOptions, events: DriverEvents) {
     this.#context = context;
@@ -99,6 +102,7 @@ export class WireSession implements DriverSession {
   request<Name extends OperationName>(operation: Operation<Name>): Promise<Reply<Name>> {
     const state = this.#state;
     if (state.name !== "connected" || state.serverVersion !== "3.4") return this.#send(operation);
+    if (this.#session.keeper?.has("create2") === true) return this.#send(operation);
     return withoutCreate2((plain) => this.#send(plain), this.#session.sessionId, operation);
   }
 
@@ -160,7 +164,8 @@ export class WireSession implements DriverSession {
       known.disconnected();
       return this.#sendCloseSession(server, connection, this.#pendingClose);
     }
-    const { sessionId, negotiatedTimeoutMs } = this.#session;
+    const { sessionId, negotiatedTimeoutMs, keeper } = this.#session;
+    this.#interrupted = undefined;
     const search = readOnly ? this.#searchReadWrite() : undefined;
     const exit = (next: WireState): void => {
       search?.stop();
@@ -172,7 +177,15 @@ export class WireSession implements DriverSession {
     connection.startHeartbeat(negotiatedTimeoutMs, responseTimeoutMs(negotiatedTimeoutMs, lifetimeMs));
     this.#watches.heldBy(serverVersion);
     const { localAddress } = connection;
-    const info = { sessionId, negotiatedTimeoutMs, server, localAddress, readOnly, serverVersion };
+    const info = {
+      sessionId,
+      negotiatedTimeoutMs,
+      server,
+      localAddress,
+      readOnly,
+      serverVersion,
+      ...(keeper && { keeper }),
+    };
     const notifyConnected = (): void => this.#events.send("connected", info);
     // If rearming needs a retry, report the connection again, so that consumers of persistent watches resync.
     connection.rearm(notifyConnected);
@@ -213,7 +226,11 @@ export class WireSession implements DriverSession {
     const state = this.#state;
     if (state.name !== "connected") return;
     this.#options.logger.warn("connection lost", { server: serverName(state.server), cause: cause.message });
-    state.connection.end(connectionLossErrors(cause));
+    const errorFor = connectionLossErrors(cause);
+    state.connection.end((operation, outcome) => {
+      if (outcome === "unknown") this.#interrupted ??= operation?.op;
+      return errorFor(operation, outcome);
+    });
     this.#events.send("disconnected", { cause });
     // A server that drops connections quickly counts as one more failure in the current round, so the backoff still
     // applies.
@@ -223,6 +240,7 @@ export class WireSession implements DriverSession {
   }
 
   #expired(): void {
+    this.lastRequest = this.#interrupted;
     this.#end(expiredError);
     this.#events.send("expired");
   }
