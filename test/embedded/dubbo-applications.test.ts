@@ -53,7 +53,7 @@ function publish(app: string, revision: string, version: string, params = {}) {
 }
 
 const addressesOf = ({ instances }: { instances: readonly { address: unknown; port: unknown }[] }) =>
-  instances.map(({ address, port }) => `${address}:${port}`).sort();
+  instances.map(({ address, port }) => [address, port].join(":")).sort();
 
 test("discoverApplication() returns the instances that have a revision, with the port of the protocol", async () => {
   await start("orders", "a", { weight: "7", zone: "eu" });
