@@ -6,7 +6,9 @@ export default async function setup(project: TestProject): Promise<() => Promise
   // Despite its type, this is undefined in a project that sets no environment.
   const env: Partial<NodeJS.ProcessEnv> | undefined = project.config.env;
   const version = env?.["EMBEDDED_VERSION"];
-  const server = await EmbeddedServer.start(version === undefined ? {} : { version });
+  // Converted data is the harder case: the server has /zookeeper/config, like ZooKeeper 3.5 and later.
+  const keeper = env?.["EMBEDDED_KEEPER"] !== undefined && { converted: true };
+  const server = await EmbeddedServer.start(version === undefined ? { keeper } : { version });
   const { connectString } = server;
   project.provide("zookeeper", { connectString, members: [connectString, connectString, connectString] });
   return () => server.close();

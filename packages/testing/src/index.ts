@@ -4,6 +4,7 @@ export { EmbeddedServer, type EmbeddedServerStats } from "./embedded/embedded-se
 export type { FailureMatch, FailureMoment } from "./embedded/faults.ts";
 export { LeakCheck, type LeakCheckOptions, LeakError, type LeakSource } from "./embedded/harness/leak-check.ts";
 export { TestZooKeeper, type TestZooKeeperOptions } from "./embedded/harness/test-zookeeper.ts";
+export type { EmbeddedKeeperOptions, KeeperFeatureFlag } from "./embedded/keeper/options.ts";
 export type { Leaks } from "./embedded/leaks.ts";
 export type { EmbeddedServerOptions, EmbeddedServerTls } from "./embedded/options.ts";
 export type { LifetimeSnapshot, TreeSnapshot, ZnodeSnapshot } from "./embedded/tree/snapshot.ts";

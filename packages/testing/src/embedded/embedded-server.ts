@@ -165,7 +165,7 @@ export class EmbeddedServer implements AsyncDisposable {
   /**
    * Behaves like a server that has lost its quorum. It serves only reads, only to clients that accept read-only mode,
    * in local sessions (`localSessionsEnabled`). Ordinary sessions are suspended and survive. Switching the mode closes
-   * every connection.
+   * every connection. With the option `keeper`, the server has no leader instead, and rejects every handshake.
    */
   readOnly(isReadOnly: boolean): void {
     this.#core.setReadOnly(isReadOnly);

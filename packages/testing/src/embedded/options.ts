@@ -3,6 +3,7 @@ import { type RandomSource, systemRandom } from "@quorate/core";
 import { checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { EmbeddedServerError } from "../errors.ts";
 import type { ConnectionOptions } from "./connection/connection-host.ts";
+import { type EmbeddedKeeperOptions, resolveKeeper } from "./keeper/options.ts";
 import { maxSequence } from "./tree/znode.ts";
 import { resolveVersion, type ServerVersion } from "./version.ts";
 
@@ -28,6 +29,11 @@ export interface EmbeddedServerOptions {
    * backported fixes to the number, as in `"3.8.0+CVE-2024-23944"`, which is Debian 12's server. Default `"3.9.6"`.
    */
   readonly version?: string;
+  /**
+   * Whether to emulate ClickHouse Keeper instead of ZooKeeper. Cannot be used with `version`, SASL or `enforceQuota`.
+   * Default false.
+   */
+  readonly keeper?: boolean | EmbeddedKeeperOptions;
   /** ZooKeeper's `tickTime`, in milliseconds. Sessions expire on tick boundaries. Default 500. */
   readonly tickTimeMs?: number;
   /** The minimum session timeout, in milliseconds. Default 2 ticks. */
@@ -78,6 +84,7 @@ export const serverOptions: OptionNames<EmbeddedServerOptions> = defineOptions({
   saslUsers: true,
   requireSasl: true,
   version: true,
+  keeper: true,
   digestAlgorithm: true,
   superDigest: true,
   handshakeTimeoutMs: true,
@@ -116,7 +123,7 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
       `option minSessionTimeoutMs must be at most maxSessionTimeoutMs (${maxSessionTimeoutMs}), got ${minSessionTimeoutMs}`,
     );
   }
-  const version = resolveVersion(options.version);
+  const version = versionOf(options);
   const { enforceQuota = false } = options;
   if (enforceQuota && !version.rules.hasHardQuotas) {
     throw new EmbeddedServerError(`option enforceQuota requires version 3.7 or later, got ${version.release}`);
@@ -143,6 +150,15 @@ export function resolveServerOptions(options: EmbeddedServerOptions): ResolvedSe
       requireSasl: options.requireSasl ?? false,
     },
   };
+}
+
+function versionOf(options: EmbeddedServerOptions): ServerVersion {
+  const { keeper = false } = options;
+  if (keeper === false) return resolveVersion(options.version);
+  for (const name of ["version", "saslUsers", "requireSasl", "enforceQuota"] as const) {
+    if (options[name]) throw new EmbeddedServerError(`option "keeper" cannot be used with "${name}"`);
+  }
+  return resolveKeeper(keeper === true ? {} : keeper);
 }
 
 /** @throws EmbeddedServerError unless `next` is a valid sequence number */

@@ -10,6 +10,7 @@ import type { FaultSettings } from "./faults.ts";
 import { Failures } from "./faults.ts";
 import type { ServerReport } from "./four-letter-words.ts";
 import { fourLetterWords } from "./four-letter-words.ts";
+import { keeperWord } from "./keeper/four-letter-words.ts";
 import type { ResolvedServerOptions } from "./options.ts";
 import { ServerState } from "./server-state.ts";
 import { ExpiryQueue } from "./sessions/expiry-queue.ts";
@@ -99,6 +100,7 @@ export class ServerCore implements ConnectionHost {
   }
 
   fourLetterWord(word: string): string | undefined {
+    if (this.state.rules.keeper !== undefined) return keeperWord(word, this.report);
     const handler = fourLetterWords.get(word);
     if (handler !== undefined && word !== "ruok" && !this.authority.isServing) return notServing;
     return handler?.(this.report);

@@ -50,12 +50,14 @@ export class ServerState {
     this.tree = new DataTree((change) => this.watches.changed(change), {
       hasConfig: !rules.unknown.has("reconfig"),
       sequenceSticks: rules.sequenceSticks,
+      keeper: rules.keeper,
     });
     this.#reaper = new Reaper(containerCheckIntervalMs, () => this.reap());
     this.access = new AccessControl({ withSasl });
     this.sessions = new SessionTracker({
       tickTimeMs,
       random,
+      firstId: rules.keeper === undefined ? undefined : 1n,
       onExpired: (session) => this.#sessionEnded(session, "expired"),
     });
   }

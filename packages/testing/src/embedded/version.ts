@@ -17,6 +17,13 @@ export interface VersionTraits {
   readonly hasHardQuotas: boolean;
   /** Requests that the release does not support. It responds with UNIMPLEMENTED and closes the connection. */
   readonly unknown: ReadonlySet<WireOp>;
+  /** Set if the server behaves like ClickHouse Keeper. These traits come from Keeper's source, and were not measured. */
+  readonly keeper?: KeeperTraits;
+}
+
+export interface KeeperTraits {
+  /** The data of the znodes that a new server has, parents first. */
+  readonly systemZnodes: ReadonlyMap<string, Uint8Array>;
 }
 
 /**

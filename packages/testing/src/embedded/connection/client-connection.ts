@@ -11,6 +11,7 @@ import {
   type Writer,
   Xid,
 } from "@quorate/protocol";
+import { isKnownToKeeper, reachesLeader } from "../keeper/requests.ts";
 import type { RequestContext } from "../requests/request-context.ts";
 import type { Session, SessionConnection } from "../sessions/session-tracker.ts";
 import type { Watcher } from "../watches/watch-table.ts";
@@ -192,6 +193,7 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
     if (handshake.kind === "refused") return this.drop("refused");
     this.#send((writer) => handshake.reply(writer));
     if (handshake.kind === "expired") return this.#closeGracefully("expired");
+    if (handshake.kind === "no-leader") return this.#closeGracefully("refused");
     const { session } = handshake;
     // Another connection may have resumed the session just before.
     session.connection?.drop("moved");
@@ -205,12 +207,15 @@ export class ClientConnection implements ServedClient, Watcher, SessionConnectio
   #request(caller: RequestContext, reader: Reader): void {
     const xid = reader.int();
     const type = reader.int();
+    const { rules } = this.#host.state;
+    const isKeeper = rules.keeper !== undefined;
+    if (isKeeper && !isKnownToKeeper(type, rules)) return this.drop("malformed-request");
     if (type === OpCode.auth) return this.#sendAuthResponse(xid, this.#authentication.authenticate(reader));
     if (type === OpCode.sasl) return this.#sendAuthResponse(xid, this.#authentication.saslStep(reader));
     if (!this.#authentication.isSufficient) {
       return this.#sendAuthResponse(xid, { err: ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH });
     }
-    this.#host.authority.touch(caller.session);
+    if (!isKeeper || reachesLeader(type)) this.#host.authority.touch(caller.session);
     const ready = this.#responses.add();
     processRequest(this.#host, caller, type, reader, (make) => ready(() => this.#sendResult(xid, make())));
   }

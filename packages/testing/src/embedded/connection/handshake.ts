@@ -6,6 +6,8 @@ export type Handshake =
   | { readonly kind: "open"; readonly session: Session; reply(writer: Writer): void }
   /** The requested session has ended, or the password is wrong. */
   | { readonly kind: "expired"; reply(writer: Writer): void }
+  /** Keeper has no leader, and says so in its response. */
+  | { readonly kind: "no-leader"; reply(writer: Writer): void }
   /** This server cannot serve the client, and closes the connection without a response. */
   | { readonly kind: "refused" };
 
@@ -23,6 +25,8 @@ const requestBytes = 28;
 export function handleConnect(frame: Buffer, host: ConnectionHost, done: (handshake: Handshake) => void): void {
   const request = ConnectRequest.read(new Reader(frame));
   const { state, faults, options, authority } = host;
+  const timeoutMs = Math.min(Math.max(request.timeOut, options.minSessionTimeoutMs), options.maxSessionTimeoutMs);
+  if (state.rules.keeper !== undefined) return connectToKeeper(host, timeoutMs, done);
   const isOldClient = frame.length <= requestBytes + (request.passwd?.length ?? 0);
   const session = state.sessions.all.get(request.sessionId);
   const isRefused =
@@ -43,12 +47,26 @@ export function handleConnect(frame: Buffer, host: ConnectionHost, done: (handsh
     };
     done(granted === undefined ? { kind: "expired", reply } : { kind: "open", session: granted, reply });
   };
-  const timeoutMs = Math.min(Math.max(request.timeOut, options.minSessionTimeoutMs), options.maxSessionTimeoutMs);
   if (request.sessionId === 0n) return authority.openSession(timeoutMs, respond);
   // As in 3.8, an attempt to resume a session closes that session's current connection, even if the password is wrong.
   session?.connection?.drop("moved");
   const { sessionId, passwd } = request;
   authority.resumeSession({ sessionId, password: passwd ?? noPassword, timeoutMs }, respond);
+}
+
+/** The protocol version with which Keeper rejects a connection. */
+const keeperRejection = 42;
+
+/** Keeper ignores the client's session id and last zxid. Its response has an empty password and no read-only flag. */
+function connectToKeeper(host: ConnectionHost, timeoutMs: number, done: (handshake: Handshake) => void): void {
+  const replyOf = (protocolVersion: number, sessionId: bigint) => (writer: Writer) => {
+    writer.int(protocolVersion);
+    writer.int(timeoutMs);
+    writer.long(sessionId);
+    writer.buffer(noPassword);
+  };
+  if (host.faults.isReadOnly) return done({ kind: "no-leader", reply: replyOf(keeperRejection, -1n) });
+  host.authority.openSession(timeoutMs, (session) => done({ kind: "open", session, reply: replyOf(0, session.id) }));
 }
 
 const wordLength = 4;

@@ -94,6 +94,10 @@ function close(host: ConnectionHost, { session }: RequestContext, ready: Respond
   if (faults.isReadOnly && !session.isLocal) {
     return reply(() => headerOf("closeSession", state.lastZxid, ErrorCode.NOT_READ_ONLY));
   }
+  if (state.rules.keeper !== undefined) {
+    // Keeper closes the connection instead of sending the response.
+    return authority.closeSession(session, () => reply(() => ({ kind: "lost", reason: "closed" })));
+  }
   authority.closeSession(session, () =>
     reply(() => ({ ...headerOf("closeSession", state.lastZxid, 0), drop: "closed" })),
   );

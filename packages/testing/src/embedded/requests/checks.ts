@@ -19,6 +19,16 @@ export function checkHasParent(path: string): void {
   if (!path.includes("/") || path.includes("\0")) throw requestError(ErrorCode.BAD_ARGUMENTS);
 }
 
+/**
+ * Keeper rejects writes to `/keeper` and its descendants.
+ *
+ * @throws RequestError BAD_ARGUMENTS
+ */
+export function checkNotReserved(server: ServerState, path: string): void {
+  if (server.rules.keeper !== undefined && `${path}/`.startsWith("/keeper/"))
+    throw requestError(ErrorCode.BAD_ARGUMENTS);
+}
+
 /** @throws RequestError QUOTA_EXCEEDED */
 export function checkQuota(server: ServerState, path: string, change: Usage): void {
   if (server.enforceQuota && server.tree.quotas.isExceededBy(path, change))

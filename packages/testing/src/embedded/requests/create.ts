@@ -3,7 +3,7 @@ import { internAcl } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
 import { parentOf } from "../tree/paths.ts";
 import { container, type Lifetime, persistent, type Transaction, type Znode } from "../tree/znode.ts";
-import { checkHasParent, checkPath, checkQuota, existing } from "./checks.ts";
+import { checkHasParent, checkNotReserved, checkPath, checkQuota, existing } from "./checks.ts";
 import { requestError } from "./outcome.ts";
 import type { RequestContext } from "./request-context.ts";
 
@@ -42,11 +42,17 @@ export function create(
   server.access.check(parent.acl, Permission.create, caller.identities);
   const path = flags.isSequential ? request.path + sequenceSuffix(parent.nextSequence(transaction)) : request.path;
   checkPath(path);
+  checkNotReserved(server, path);
   if (server.tree.get(path) !== undefined) throw requestError(ErrorCode.NODE_EXISTS);
   if (parent.lifetime.kind === "ephemeral") throw requestError(ErrorCode.NO_CHILDREN_FOR_EPHEMERALS);
   checkQuota(server, path, { count: 1, bytes: request.data?.length ?? 0 });
   const lifetime = lifetimeOf(creation.op, flags, caller, ttlMs);
-  const node = server.tree.create(path, { data: request.data, acl: internAcl(acl), lifetime }, transaction);
+  const node = server.tree.create(
+    path,
+    { data: request.data, acl: internAcl(acl), lifetime },
+    transaction,
+    request.path,
+  );
   return { path, node };
 }
 

@@ -16,7 +16,7 @@ import { internAcl } from "../acl/access-control.ts";
 import type { ServerState } from "../server-state.ts";
 import { parentOf } from "../tree/paths.ts";
 import type { Transaction } from "../tree/znode.ts";
-import { checkHasParent, checkPath, checkQuota, checkVersion, existing } from "./checks.ts";
+import { checkHasParent, checkNotReserved, checkPath, checkQuota, checkVersion, existing } from "./checks.ts";
 import { type Created, type Creation, create } from "./create.ts";
 import { MalformedRequestError, RequestError, requestError } from "./outcome.ts";
 import type { RequestContext } from "./request-context.ts";
@@ -41,6 +41,7 @@ type WriteHandler<Name extends WriteName> = (
 
 function setAcl(server: ServerState, { identities }: RequestContext, { path, acl, version }: SetAclRequest): StatReply {
   checkPath(path);
+  checkNotReserved(server, path);
   const resolved = server.access.resolve(acl, identities);
   const node = existing(server, path);
   server.access.check(node.acl, Permission.admin, identities);
@@ -159,6 +160,7 @@ function deleteNode(
   transaction: Transaction,
 ): void {
   checkHasParent(path);
+  checkNotReserved(server, path);
   if (server.tree.isSystemPath(path)) throw requestError(ErrorCode.BAD_ARGUMENTS);
   server.access.check(existing(server, parentOf(path)).acl, Permission.delete, identities);
   const node = existing(server, path);
@@ -174,6 +176,7 @@ function setData(
   transaction: Transaction,
 ): StatReply {
   checkPath(path);
+  checkNotReserved(server, path);
   const node = existing(server, path);
   server.access.check(node.acl, Permission.write, identities);
   checkVersion(node.version, version);

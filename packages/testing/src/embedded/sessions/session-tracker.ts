@@ -22,6 +22,8 @@ export interface Session {
 export interface SessionTrackerOptions {
   readonly tickTimeMs: number;
   readonly random: RandomSource;
+  /** Default: an id derived from the time. */
+  readonly firstId?: bigint | undefined;
   /** Called when a session expires. The server must delete its ephemeral znodes. */
   onExpired(session: Session): void;
 }
@@ -34,12 +36,12 @@ export class SessionTracker {
   readonly #onExpired: (session: Session) => void;
   #nextId: bigint;
 
-  constructor({ tickTimeMs, random, onExpired }: SessionTrackerOptions) {
+  constructor({ tickTimeMs, random, firstId, onExpired }: SessionTrackerOptions) {
     this.#random = random;
     this.#onExpired = onExpired;
     this.#queue = new ExpiryQueue(tickTimeMs, (session) => this.expire(session));
     // As on a standalone server: 1 in the first byte, then the time, so that ids do not repeat after a restart.
-    this.#nextId = (1n << 56n) | (BigInt.asUintN(40, BigInt(serverTimeMs())) << 16n);
+    this.#nextId = firstId ?? (1n << 56n) | (BigInt.asUintN(40, BigInt(serverTimeMs())) << 16n);
   }
 
   get all(): ReadonlyMap<bigint, Session> {

@@ -1,5 +1,6 @@
 import type { Acl } from "@quorate/protocol";
 import { configAcl, openAcl } from "../acl/access-control.ts";
+import type { KeeperTraits } from "../version.ts";
 import { LifetimeIndex } from "./lifetime-index.ts";
 import { nameOf, parentOf } from "./paths.ts";
 import { Quotas, type Usage } from "./quotas.ts";
@@ -12,6 +13,8 @@ export interface TreeChange {
   /** The znode's ACL. Clients without read permission are not notified. */
   readonly acl: readonly Acl[];
   readonly parentAcl: readonly Acl[];
+  /** For a create, the path in the request, without the sequence number. */
+  readonly requestedPath?: string;
 }
 
 const configPath = "/zookeeper/config";
@@ -22,6 +25,7 @@ const beginning: Transaction = { zxid: 0n, time: 0n };
 interface TreeOptions {
   readonly hasConfig?: boolean;
   readonly sequenceSticks?: boolean;
+  readonly keeper?: KeeperTraits | undefined;
 }
 
 /**
@@ -35,14 +39,21 @@ export class DataTree {
   readonly lifetimes: LifetimeIndex = new LifetimeIndex();
   readonly quotas: Quotas = new Quotas(this.#nodes);
   readonly #sequenceSticks: boolean;
+  readonly #keeper: KeeperTraits | undefined;
   /** The undo log of the current transaction; undefined outside a transaction. */
   #undo: (() => void)[] | undefined;
   #uncommitted: (readonly [TreeChange, Usage])[] = [];
 
-  constructor(onChange: (change: TreeChange) => void, { hasConfig = true, sequenceSticks = true }: TreeOptions = {}) {
+  constructor(
+    onChange: (change: TreeChange) => void,
+    { hasConfig = true, sequenceSticks = true, keeper }: TreeOptions = {},
+  ) {
+    this.#keeper = keeper;
     this.#sequenceSticks = sequenceSticks;
     this.#onChange = onChange;
-    this.#systemPaths = new Set(hasConfig ? [...commonPaths, configPath] : commonPaths);
+    this.#systemPaths = new Set(
+      keeper?.systemZnodes.keys() ?? (hasConfig ? [...commonPaths, configPath] : commonPaths),
+    );
     this.reset();
   }
 
@@ -60,8 +71,8 @@ export class DataTree {
   }
 
   /** The parent has to exist, and the path must not. */
-  create(path: string, content: ZnodeContent, transaction: Transaction): Znode {
-    const node = new Znode(content, transaction);
+  create(path: string, content: ZnodeContent, transaction: Transaction, requestedPath: string = path): Znode {
+    const node = new Znode({ ...content, data: this.#stored(content.data) }, transaction);
     const parent = this.#existing(parentOf(path));
     const { pzxid, creations, overflow } = parent;
     this.#insert(path, node, parent);
@@ -78,7 +89,10 @@ export class DataTree {
       this.#remove(path, node, parent);
       Object.assign(parent, { pzxid, creations, overflow });
     });
-    this.#changed({ type: "created", path, acl: node.acl, parentAcl: parent.acl }, { count: 1, bytes: sizeOf(node) });
+    this.#changed(
+      { type: "created", path, requestedPath, acl: node.acl, parentAcl: parent.acl },
+      { count: 1, bytes: sizeOf(node) },
+    );
     return node;
   }
 
@@ -87,7 +101,8 @@ export class DataTree {
     const parent = this.#existing(parentOf(path));
     const { pzxid } = parent;
     this.#remove(path, node, parent);
-    parent.pzxid = zxid;
+    // In Keeper, only a create changes the parent's pzxid.
+    if (this.#keeper === undefined) parent.pzxid = zxid;
     this.#undo?.push(() => {
       this.#insert(path, node, parent);
       parent.pzxid = pzxid;
@@ -98,11 +113,16 @@ export class DataTree {
   setData(path: string, data: Uint8Array | null, { zxid, time }: Transaction): Znode {
     const node = this.#existing(path);
     const before = { data: node.data, version: node.version, mzxid: node.mzxid, mtime: node.mtime };
-    node.data = data;
+    node.data = this.#stored(data);
     node.version = (node.version + 1) | 0;
     node.mzxid = zxid;
     node.mtime = time;
     this.#undo?.push(() => Object.assign(node, before));
+    if (this.#keeper !== undefined && path !== "/") {
+      const parent = this.#existing(parentOf(path));
+      parent.childUpdates++;
+      this.#undo?.push(() => parent.childUpdates--);
+    }
     const bytes = sizeOf(node) - sizeOf(before);
     this.#changed({ type: "dataChanged", path, acl: node.acl, parentAcl: node.acl }, { count: 0, bytes });
     return node;
@@ -150,7 +170,8 @@ export class DataTree {
       this.#nodes.set(path, node);
       if (path !== "/") this.#existing(parentOf(path)).addChild(nameOf(path));
     };
-    for (const path of this.#systemPaths) add(path, path === configPath ? configAcl : openAcl, new Uint8Array(0));
+    for (const path of this.#systemPaths)
+      add(path, path === configPath ? configAcl : openAcl, this.#keeper?.systemZnodes.get(path) ?? new Uint8Array(0));
     const config = this.#nodes.get(configPath);
     if (config !== undefined) config.aversion = -1;
   }
@@ -165,6 +186,11 @@ export class DataTree {
     }
     for (const path of this.#systemPaths) if (path !== "/") this.#existing(parentOf(path)).addChild(nameOf(path));
     for (const change of differences(before, this.#nodes)) this.#onChange(change);
+  }
+
+  /** Keeper does not distinguish null data from empty data. */
+  #stored(data: Uint8Array | null): Uint8Array | null {
+    return data === null && this.#keeper !== undefined ? new Uint8Array(0) : data;
   }
 
   #existing(path: string): Znode {

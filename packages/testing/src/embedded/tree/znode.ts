@@ -103,6 +103,8 @@ export class Znode {
   aversion = 0;
   /** The number of children ever created, which is also the next sequence number. */
   creations = 0;
+  /** How often the data of a child was set. Only Keeper counts this, as part of `cversion`. */
+  childUpdates = 0;
   /** Past `maxSequence` the counter wraps to -2^31, but only while the transaction `zxid` is in flight. */
   overflow: { readonly next: number; readonly zxid: bigint } | undefined;
   #children: ChildSet | undefined;
@@ -149,7 +151,7 @@ export class Znode {
       ctime: this.ctime,
       mtime: this.mtime,
       version: this.version,
-      cversion: (this.creations * 2 - numChildren) | 0,
+      cversion: (this.creations * 2 - numChildren + this.childUpdates) | 0,
       aversion: this.aversion,
       ephemeralOwner: this.lifetime.kind === "ephemeral" ? this.lifetime.sessionId : 0n,
       dataLength: this.data?.length ?? 0,

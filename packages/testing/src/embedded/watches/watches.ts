@@ -31,7 +31,8 @@ export class Watches {
         this.data.trigger(path, type, acl);
         return;
       case "created":
-        this.data.trigger(path, type, acl);
+        // Keeper reports a sequential znode without its number.
+        this.data.trigger(this.#rules.keeper === undefined ? path : (change.requestedPath ?? path), type, acl);
         this.children.trigger(parentOf(path), "childrenChanged", parentAcl);
         return;
       case "deleted": {
