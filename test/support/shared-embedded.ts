@@ -7,8 +7,8 @@ export default async function setup(project: TestProject): Promise<() => Promise
   const env: Partial<NodeJS.ProcessEnv> | undefined = project.config.env;
   const version = env?.["EMBEDDED_VERSION"];
   // Converted data is the harder case: the server has /zookeeper/config, like ZooKeeper 3.5 and later.
-  const keeper = env?.["EMBEDDED_KEEPER"] !== undefined && { converted: true };
-  const server = await EmbeddedServer.start(version === undefined ? { keeper } : { version });
+  const keeper = env?.["EMBEDDED_KEEPER"] !== undefined && { keeper: { converted: true } };
+  const server = await EmbeddedServer.start({ ...keeper, ...(version !== undefined && { version }) });
   const { connectString } = server;
   project.provide("zookeeper", { connectString, members: [connectString, connectString, connectString] });
   return () => server.close();
