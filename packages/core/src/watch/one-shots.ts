@@ -293,7 +293,7 @@ export class WatchRemover {
 }
 
 /** The fields of a Stat that distinguish the states of a znode. */
-export type ZnodeVersion = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
+export type ZnodeVersion = Pick<Stat, "czxid" | "mzxid" | "pzxid"> & Partial<Pick<Stat, "numChildren">>;
 
 export interface FoundChange {
   readonly type: WatchEventType;
@@ -317,8 +317,12 @@ export function changesBetween(
   if (after === undefined) return changes;
   if (!isSame) changes.push({ type: "created", zxid: after.czxid });
   if (about === "children") {
-    if (after.pzxid !== (isSame ? before.pzxid : after.czxid))
+    if (after.pzxid !== (isSame ? before.pzxid : after.czxid)) {
       changes.push({ type: "childrenChanged", zxid: after.pzxid });
+    } else if (isSame && after.numChildren !== before.numChildren) {
+      // On ClickHouse Keeper, deleting a child does not change the parent's pzxid.
+      changes.push({ type: "childrenChanged", zxid: unknownZxid });
+    }
   } else if (isSame && after.mzxid !== before.mzxid) {
     changes.push({ type: "dataChanged", zxid: after.mzxid });
   }
