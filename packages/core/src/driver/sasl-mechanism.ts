@@ -1,5 +1,3 @@
-import type { ServerAddress } from "./driver.ts";
-
 /**
  * A SASL mechanism, such as `kerberos()` of `@quorate/kerberos`. Pass it to `connect()` as
  * `auth: { scheme: "sasl", mechanism }`. The client runs it on every connection, within `attemptTimeoutMs`.
@@ -20,7 +18,7 @@ export interface SaslMechanism {
 /** The connection that a {@link SaslMechanism} authenticates. */
 export interface SaslTarget {
   /** The server, with its host as in the connect string. */
-  readonly server: ServerAddress;
+  readonly server: { readonly host: string; readonly port: number };
   /** Aborts when the client abandons the connection attempt. */
   readonly signal: AbortSignal;
 }
