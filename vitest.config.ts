@@ -202,6 +202,23 @@ const projects: readonly TestProjectInlineConfiguration[] = [
     ...shared,
     test: {
       ...together,
+      // The recipes on the embedded server's model of ClickHouse Keeper.
+      name: "embedded-keeper",
+      include: [
+        "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards}.test.ts",
+        "test/integration/{lock-multi,lock-read-write,sync-counter,sync-ids,sync-value}.test.ts",
+      ],
+      env: { EMBEDDED_KEEPER: "true" },
+      runner: "./test/support/by-driver/capability-runner.ts",
+      globalSetup: ["test/support/shared-embedded.ts"],
+      testTimeout: 180_000,
+      hookTimeout: 120_000,
+    },
+  },
+  {
+    ...shared,
+    test: {
+      ...together,
       name: "command",
       include: ["test/command/**/*.test.ts"],
       globalSetup: ["test/command/support/build.ts", "test/support/shared-ensemble.ts"],

@@ -52,6 +52,7 @@ const assignments: Readonly<Record<string, Assignment>> = {
   conformance: { tier: "extended" },
   docs: { tier: "extended" },
   "embedded-3.8": { tier: "extended" },
+  "embedded-keeper": { tier: "extended" },
   interop: { tier: "extended" },
   native: { tier: "extended" },
   nestjs: { tier: "extended" },

@@ -48,6 +48,25 @@ export const needs: Readonly<Record<string, Needs>> = {
       "cancel() removes a one-shot watch from the server": "remove-watches",
     },
   },
+  "embedded-keeper": {
+    "integration/config": {
+      "ConfigWatcher > close() removes all watches from the servers": "remove-watches",
+    },
+    "integration/liveness": {
+      "Group > members() lists the members oldest first, and isPresent reflects membership": "null-data",
+    },
+    "integration/lock": {
+      "on the wire > acquire() takes one round trip, and release() takes one more": "create2",
+      "on the wire > acquire() sends its create and its listing in one socket write": "create2",
+      "on the wire > the next waiter sends no request when the holder releases the lock": "create2",
+      "on the wire > only the first acquire() sends requests to create missing parents": "containers",
+    },
+    "integration/registry-discover": {
+      "discover() > shares one server-side watch among all services, and removes it with the last one":
+        "persistent-watches",
+      "discover() > rejects invalid arguments, and leaves no watch behind after an abort": "remove-watches",
+    },
+  },
   "simulated-3.5": {
     "faults/replies": {
       "a lost response to an applied request > a node watch is still armed and reports each change once":
