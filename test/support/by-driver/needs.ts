@@ -66,6 +66,14 @@ export const needs: Readonly<Record<string, Needs>> = {
         "persistent-watches",
       "discover() > rejects invalid arguments, and leaves no watch behind after an abort": "remove-watches",
     },
+    "integration/lock-semaphore": {
+      "on the wire > acquire() of free permits takes two round trips, whatever their number": "create2",
+    },
+    "integration/sync-barrier": {
+      // On a slow machine, the wait is aborted before the watch is set.
+      "Barrier > wait() removes its watch from the server after a timeout": { sometimes: "remove-watches" },
+      "DoubleBarrier > a cancelled enter() leaves no znode or watch": { sometimes: "remove-watches" },
+    },
   },
   "simulated-3.5": {
     "faults/replies": {
