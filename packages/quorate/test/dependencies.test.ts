@@ -12,9 +12,8 @@ test("package.json declares exactly the packages that the command imports", asyn
   const imported = sources.flatMap((source) =>
     [...source.matchAll(/(?:from|import\() ?"((?:@[\w.-]+\/)?[\w.-]+)(?:\/[^"]*)?"/g)].map(([, name]) => name),
   );
-  const { dependencies } = JSON.parse(await readFile(new URL("package.json", root), "utf8")) as {
-    readonly dependencies: Readonly<Record<string, string>>;
-  };
+  const manifest = await readFile(new URL("package.json", root), "utf8");
+  const { dependencies, peerDependencies } = JSON.parse(manifest) as Record<string, object>;
   const packages = new Set(imported.filter((name) => name !== undefined && !name.startsWith(".")));
-  expect(new Set([...packages, ...parsers])).toEqual(new Set(Object.keys(dependencies)));
+  expect(new Set([...packages, ...parsers])).toEqual(new Set(Object.keys({ ...dependencies, ...peerDependencies })));
 });
