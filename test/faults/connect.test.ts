@@ -1,7 +1,7 @@
 import { type ConnectError, connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { BadServers, type Fault } from "./support/bad-servers.ts";
 import { InjectingProxy } from "./support/injecting-proxy.ts";
@@ -15,7 +15,7 @@ let ensemble: ZooKeeperEnsemble;
 let bad: BadServers;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble();
+  ensemble = await startEnsemble(faultFree);
   bad = await BadServers.start();
 });
 

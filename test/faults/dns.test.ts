@@ -3,7 +3,7 @@ import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { netTransport } from "../../packages/core/src/transport/net-transport.ts";
 import { driverOver } from "../support/by-driver/driver-over.ts";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { settledResult, statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
@@ -16,7 +16,7 @@ let names: Map<string, () => Promise<readonly string[]>>;
 let lookups: Map<string, number>;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble();
+  ensemble = await startEnsemble(faultFree);
 });
 
 beforeEach(async () => {

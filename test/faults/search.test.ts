@@ -1,7 +1,7 @@
 import { connect } from "@quorate/core";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { statesOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
@@ -11,7 +11,7 @@ let ensemble: ZooKeeperEnsemble;
 let routes: Routes;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble();
+  ensemble = await startEnsemble(faultFree);
 });
 
 beforeEach(async () => {

@@ -2,7 +2,7 @@ import { type Client, connect } from "@quorate/core";
 import { watchOnce } from "@quorate/core/internal";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { eventsOf } from "./support/recorders.ts";
 import { Routes } from "./support/routes.ts";
@@ -19,7 +19,7 @@ let client: Client;
 let observer: Client;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble();
+  ensemble = await startEnsemble(faultFree);
 });
 
 beforeEach(async () => {

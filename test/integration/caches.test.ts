@@ -207,7 +207,7 @@ describe.each([
 });
 
 describe("cache()", () => {
-  beforeEach(() => setUp({ sessionTimeoutMs: 10_000 }));
+  beforeEach(() => setUp({ sessionTimeoutMs: 40_000 }));
 
   test("loads 3,000 znodes with batched reads and one watch, and rereads only changed data after a reconnect", async () => {
     for (let start = 0; start < 3_000; start += 500) {

@@ -4,14 +4,14 @@ import { EphemeralNode } from "@quorate/liveness";
 import { Mutex } from "@quorate/lock";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { failureOf } from "../support/failures.ts";
 
 /** Servers that open local sessions and do not upgrade them, so that their clients cannot create ephemeral znodes. */
 let ensemble: ZooKeeperEnsemble;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble({ nodes: 3, config: { localSessionsEnabled: true } });
+  ensemble = await startEnsemble({ ...faultFree, nodes: 3, config: { localSessionsEnabled: true } });
 });
 
 afterAll(() => ensemble?.close());

@@ -37,11 +37,11 @@ describe("a session", () => {
     expect(await ask(server, "dump")).not.toContain(hex(id));
   });
 
-  // A tick is 500 ms, and the servers grant 2 to 20 ticks.
+  // A tick is 500 ms, and the servers grant 2 to 120 ticks.
   test.each([
     [100, 1000],
     [2345, 2345],
-    [60_000, 10_000],
+    [90_000, 60_000],
   ])("that requests a timeout of %i ms is granted %i ms", async (sessionTimeoutMs, granted) => {
     await using client = await connect(server, { sessionTimeoutMs });
     const { session } = client;

@@ -3,7 +3,7 @@ import { Queue } from "@quorate/sync";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { drained, expectEmpty } from "../../packages/sync/test/queue/support/taking.ts";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { failureOf } from "../support/failures.ts";
 import { setHardQuota } from "../support/hard-quota.ts";
@@ -16,7 +16,7 @@ beforeAll(async () => {
     "znode.container.checkIntervalMs": 100,
     "jute.maxbuffer": 16_384,
   };
-  ensemble = await startEnsemble({ nodes: 3, systemProperties });
+  ensemble = await startEnsemble({ ...faultFree, nodes: 3, systemProperties });
 });
 
 afterAll(() => ensemble?.close());

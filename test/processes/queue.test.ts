@@ -8,7 +8,7 @@ import { Queue } from "@quorate/sync";
 import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundled } from "../support/bundled.ts";
-import { startEnsemble } from "../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
 import { RunningProcess } from "../support/running-process.ts";
 import type { JournalEntry } from "./queue-worker.ts";
@@ -24,7 +24,7 @@ let observer: Client;
 let directory: string;
 
 beforeAll(async () => {
-  ensemble = await startEnsemble({ nodes: 3 });
+  ensemble = await startEnsemble({ ...faultFree, nodes: 3 });
   observer = await connect(ensemble.connectString);
   await observer.create("/queue/acks", null, { parents: true });
   directory = await mkdtemp(join(tmpdir(), "quorate-queue-"));

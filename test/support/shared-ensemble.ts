@@ -1,6 +1,6 @@
-import type { ZooKeeperEnsemble } from "@quorate/testing";
+import type { EnsembleOptions, ZooKeeperEnsemble } from "@quorate/testing";
 import type { TestProject } from "vitest/node";
-import { provider, startEnsemble } from "./ensembles.ts";
+import { faultFree, provider, startEnsemble } from "./ensembles.ts";
 
 /** What `inject("zookeeper")` gives the tests of the integration project. */
 export interface SharedEnsemble {
@@ -31,7 +31,12 @@ export default async function setup(project: TestProject): Promise<() => Promise
   const env: Partial<NodeJS.ProcessEnv> | undefined = project.config.env;
   const zookeeperHome = env?.["ZOOKEEPER_HOME"];
   globalThis.runningEnsembles ??= new Map();
-  const options = zookeeperHome === undefined ? { provider } : { provider: "process" as const, zookeeperHome };
+  const options: EnsembleOptions = {
+    ...faultFree,
+    ...(zookeeperHome === undefined ? { provider } : { provider: "process", zookeeperHome }),
+    // Tests that saturate the servers need long sessions.
+    config: { maxSessionTimeout: 60_000 },
+  };
   const running = globalThis.runningEnsembles.get(zookeeperHome) ?? { ensemble: startEnsemble(options), projects: 0 };
   globalThis.runningEnsembles.set(zookeeperHome, running);
   running.projects++;

@@ -1,5 +1,5 @@
 import type { TestProject } from "vitest/node";
-import { startEnsemble } from "../../support/ensembles.ts";
+import { faultFree, startEnsemble } from "../../support/ensembles.ts";
 import { containerCheckMs, saslUser, superUser, tickTimeMs } from "./settings.ts";
 
 export interface RealCluster {
@@ -29,6 +29,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
     return async () => {};
   }
   const ensemble = await startEnsemble({
+    ...faultFree,
     tickTimeMs,
     config: { "authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider" },
     systemProperties: {
