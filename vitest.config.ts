@@ -21,8 +21,11 @@ const plugins = [cacheForWorkers];
 const shared = { plugins, resolve: { conditions }, ssr: { resolve: { conditions } } };
 /** Test files share processes and loaded modules, because loading them for each file takes longer than most tests. */
 const together = { isolate: false };
+
 /** The default poll timeout of one second is too short on a busy machine. This one only catches hangs. */
-const patient = { poll: { timeout: 45_000 } };
+function withPatientPolling(project: TestProjectInlineConfiguration): TestProjectInlineConfiguration {
+  return { ...project, test: { ...project.test, expect: { poll: { timeout: 45_000 } } } };
+}
 
 /**
  * Runs suites with the native driver. Tests that need a missing capability are skipped. The driver has no TLS or SASL.
@@ -52,7 +55,6 @@ const byNative: TestProjectInlineConfiguration = {
     globalSetup: ["test/support/shared-ensemble.ts"],
     runner: "./test/support/by-driver/capability-runner.ts",
     provide: { driver: "native" },
-    expect: patient,
     testTimeout: 300_000,
     hookTimeout: 120_000,
   },
@@ -130,7 +132,6 @@ const projects: readonly TestProjectInlineConfiguration[] = [
         "examples/*/test/**/*.embedded.test.ts",
       ],
       exclude: [nestjs],
-      expect: patient,
       // Generous enough for a busy machine; it only catches hangs.
       testTimeout: 180_000,
       hookTimeout: 60_000,
@@ -299,7 +300,6 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       name: "nestjs",
       include: [nestjs],
       globalSetup: ["test/command/support/build.ts"],
-      expect: patient,
       testTimeout: 300_000,
       hookTimeout: 300_000,
     },
@@ -333,6 +333,6 @@ export default defineConfig(({ mode }) => ({
     experimental: { fsModuleCache: true },
     reporters: process.env["CI"] ? ["default", "json"] : ["default"],
     outputFile: { json: "test-results/vitest.json" },
-    projects: selectTiers(mode, projects),
+    projects: selectTiers(mode, projects.map(withPatientPolling)),
   },
 }));

@@ -25,14 +25,14 @@ function expectAllSteps({ status, stdout, stderr }: Result): void {
 
 test.concurrent("demo completes every step on the embedded server", async () => {
   expectAllSteps(await quorate(["demo"]));
-}, 120_000);
+});
 
 test.concurrent("demo completes every step on a real ensemble and deletes its znodes", async () => {
   const { connectString } = inject("zookeeper");
   expectAllSteps(await quorate(["demo"], { connect: connectString }));
   await using client = await connect(connectString);
   expect((await client.children("/")).filter((name) => name.startsWith("quorate-demo"))).toEqual([]);
-}, 120_000);
+});
 
 test.concurrent("demo gives only its workers short sessions, and completes every step after those expire", async () => {
   await using server = await EmbeddedServer.start({ tickTimeMs: 1_000 });
@@ -42,7 +42,7 @@ test.concurrent("demo gives only its workers short sessions, and completes every
   expect(timeouts.toSorted((a, b) => a - b).map((ms) => ms > 2_000)).toEqual([false, false, false, true]);
   for (const id of new Set(server.leaks().ephemerals.map(({ sessionId }) => sessionId))) server.expireSession(id);
   expectAllSteps(await demo.result);
-}, 120_000);
+});
 
 test("Ctrl-C stops the demo and its workers, and leaves no sessions or znodes", async () => {
   await using server = await EmbeddedServer.start();

@@ -126,7 +126,6 @@ test.skipIf(!(await providersHere()).includes("process"))(
     expect(status).toBe(8);
     expect(stderr).toMatch(/\nquorate: member 1 has exited: .*NumberFormatException.*\n$/);
   },
-  120_000,
 );
 
 test.skipIf(provider === "process" || !(await providersHere()).includes("process"))(
@@ -143,7 +142,6 @@ test.skipIf(provider === "process" || !(await providersHere()).includes("process
     const named = await quorate([...one.with(3, join(directory, "named")), "--provider", "docker"]);
     expect(named).toMatchObject({ status: 8, stderr: expect.stringContaining(`docker pull ${image}`) });
   },
-  120_000,
 );
 
 test("Ctrl-C during ensemble up leaves no files", async () => {
@@ -155,7 +153,7 @@ test("Ctrl-C during ensemble up leaves no files", async () => {
   if (status === 0) return;
   expect(status).toBe(130);
   expect(await readdir(dir)).toEqual([]);
-}, 120_000);
+});
 
 test("ensemble config writes each machine's files and warns about an even number of voters", async () => {
   const out = join(directory, "out");

@@ -31,7 +31,7 @@ describe.each([
 
   /** Waits for the event `last`. Events arrive in order, so all earlier ones have arrived too. */
   async function settled(seen: readonly string[], last: string): Promise<void> {
-    await eventually(() => seen.includes(last), { boundMs: 10_000 });
+    await eventually(() => seen.includes(last));
   }
 
   /**

@@ -101,7 +101,7 @@ describePeer("Apache Curator", (server) => {
       const output = Promise.all([text(worker.stdout), text(worker.stderr), once(worker, "exit")]);
       const contending = curator.a.call("mutex.contend", path, directory, holdsEach);
       // Both start after they have enqueued behind the gate.
-      await eventually(async () => (await server.view.children(path)).length === 3, { boundMs: 30_000 });
+      await eventually(async () => (await server.view.children(path)).length === 3);
       await gate.release();
       const [[out, errors, [status]], contended] = await Promise.all([output, contending]);
 

@@ -169,7 +169,7 @@ test("watches whose paths exceed one frame survive a reconnect", async () => {
   await using other = await connect(server.connectString, observing);
   proxy.cut();
   await Promise.all(paths.map((path) => other.create(path)));
-  await expect.poll(() => seen.size, { timeout: 30_000 }).toBe(paths.length);
+  await expect.poll(() => seen.size).toBe(paths.length);
   expect(watching.session.id).toBe(id);
   // An oversized frame would have made the server close the second connection too.
   expect(proxy.stats().connections).toBe(2);

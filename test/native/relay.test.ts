@@ -77,7 +77,7 @@ test("the native driver drops a silent server and keeps its session", async () =
   await using client = await connect(proxy.connectString, { driver: native(), sessionTimeoutMs: 10_000 });
   const { session } = client;
   proxy.mode = "blackhole";
-  await expect.poll(() => client.state, { timeout: 30_000 }).not.toBe("connected");
+  await expect.poll(() => client.state).not.toBe("connected");
   expect(client.state).toBe("suspended");
   proxy.mode = "pass";
   await client.whenConnected();

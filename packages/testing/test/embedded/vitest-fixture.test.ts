@@ -48,7 +48,7 @@ function check(results: readonly Assertion[]): void {
 
 it("zookeeperTest() gives each file a server, and fails the tests that leak", async () => {
   check(await run({}));
-}, 60_000);
+});
 
 it("zookeeperTest({ shared }) gives each file a chroot on a server in another process", async () => {
   await using server = await EmbeddedServer.start();
@@ -57,4 +57,4 @@ it("zookeeperTest({ shared }) gives each file a chroot on a server in another pr
   check(await run({ shared: server.connectString }));
   expect([...(await other.children("/"))].sort()).toEqual(["elsewhere", "zookeeper"]);
   await other.close();
-}, 60_000);
+});

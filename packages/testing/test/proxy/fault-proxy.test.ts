@@ -41,8 +41,7 @@ const path =
 const get = (xid: number, of: string) => ({ xid, type: OpCode.getData, body: path(of) });
 const ping = { xid: Xid.ping, type: OpCode.ping };
 
-const eventually = (check: () => void): Promise<void> =>
-  expect.poll(() => (check(), true), { timeout: 10_000 }).toBe(true);
+const eventually = (check: () => void): Promise<void> => expect.poll(() => (check(), true)).toBe(true);
 const quiet = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 100));
 
 describe("FaultProxy forwarding", () => {
@@ -169,7 +168,7 @@ describe("FaultProxy forwarding", () => {
           before = sent;
           return isStill;
         },
-        { interval: 200, timeout: 20_000 },
+        { interval: 200 },
       )
       .toBe(true);
     expect(sent).toBeLessThan(64 * 1024 * 1024);

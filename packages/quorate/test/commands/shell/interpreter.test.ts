@@ -142,7 +142,7 @@ describe("when the shell's session expires", () => {
   const expireSession = async (): Promise<void> => {
     const before = losses;
     server.expireSession((await client.exists("/mine"))?.ephemeralOwner ?? 0n);
-    await vi.waitUntil(() => losses > before, { timeout: 20_000 });
+    await expect.poll(() => losses > before).toBe(true);
   };
 
   test("the loss is reported once, and the next command opens a session without the addauth identities", async () => {
@@ -159,7 +159,7 @@ describe("when the shell's session expires", () => {
 
   test("the running command exits with status 6", async () => {
     const watching = shell.execute("watch /");
-    await vi.waitUntil(() => output.includes("watching /"), { timeout: 20_000 });
+    await expect.poll(() => output.includes("watching /")).toBe(true);
     await expireSession();
     expect(await watching).toBe(6);
     expect(output).toContain("the session has expired");
@@ -169,9 +169,9 @@ describe("when the shell's session expires", () => {
     const shellClient = await shell.connected({ out: new Output(), signal: new AbortController().signal });
     server.freeze();
     server.dropConnections();
-    await vi.waitUntil(() => shellClient.state !== "connected", { timeout: 20_000 });
+    await expect.poll(() => shellClient.state !== "connected").toBe(true);
     const creating = shell.execute("create -e /late");
-    await vi.waitUntil(() => /retrying|waiting for a response/.test(output), { timeout: 20_000 });
+    await expect.poll(() => /retrying|waiting for a response/.test(output)).toBe(true);
     server.expireSession(shellClient.session.id);
     server.thaw();
     expect(await creating).toBe(6);
