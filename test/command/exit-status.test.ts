@@ -8,8 +8,8 @@ import { eventually } from "../support/eventually.ts";
 import { waitForContenders } from "../support/lock-queue.ts";
 import { refusingPort } from "../support/refusing-port.ts";
 import { RunningProcess } from "../support/running-process.ts";
+import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
-import { useServer } from "./support/use-server.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };

@@ -6,8 +6,8 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { isHere } from "../../scripts/environment/packages.mjs";
 import { RunningProcess } from "../support/running-process.ts";
+import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
-import { useServer } from "./support/use-server.ts";
 
 let server: EmbeddedServer;
 let client: Client;

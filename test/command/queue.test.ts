@@ -4,8 +4,8 @@ import type { EmbeddedServer } from "@quorate/testing";
 import { describe, expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ownPath } from "../support/own-path.ts";
+import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
-import { useServer } from "./support/use-server.ts";
 
 let server: EmbeddedServer;
 

@@ -10,8 +10,8 @@ import { expect, inject, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { contendersAt, waitForContenders } from "../support/lock-queue.ts";
 import { ownPath } from "../support/own-path.ts";
+import { useServer } from "../support/use-server.ts";
 import { called, calledJson, QuorateProcess, quorate } from "./support/quorate.ts";
-import { useServer } from "./support/use-server.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };

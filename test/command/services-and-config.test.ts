@@ -7,8 +7,8 @@ import { connect } from "@quorate/core";
 import type { EmbeddedServer } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
+import { useServer } from "../support/use-server.ts";
 import { called, calledJson, QuorateProcess, quorate } from "./support/quorate.ts";
-import { useServer } from "./support/use-server.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };

@@ -7,8 +7,8 @@ import { isHere } from "../../scripts/environment/packages.mjs";
 import { eventually } from "../support/eventually.ts";
 import { ownPath } from "../support/own-path.ts";
 import { RunningProcess } from "../support/running-process.ts";
+import { useServer } from "../support/use-server.ts";
 import { QuorateProcess, quorate } from "./support/quorate.ts";
-import { useServer } from "./support/use-server.ts";
 
 let server: EmbeddedServer;
 let options: { readonly connect: string };

@@ -6,8 +6,8 @@ import { type Client, connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { RunningProcess } from "../support/running-process.ts";
+import { type ServerScene, useServer } from "../support/use-server.ts";
 import { type QuorateOptions, QuorateProcess, quorate } from "./support/quorate.ts";
-import { type ServerScene, useServer } from "./support/use-server.ts";
 
 const env = { NODE_OPTIONS: "--max-old-space-size=256" };
 const sizeLimit = "exceeds the decoded size limit";

@@ -1,20 +1,18 @@
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import type { Locator } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
+import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
 
 describe.skipIf(!hasChromium)("the configuration view in Chromium", () => {
   let client: Client;
   let path: string;
   let ui: InspectorPage;
 
-  beforeAll(async () => {
-    const { connectString } = inject("zookeeper");
-    client = await connect(connectString);
-    path = `${await ownPath(client)}/config`;
+  useInspector(async (scene) => {
+    ({ client } = scene);
+    path = `${scene.path}/config`;
     for (const [index, author] of ["anna", "<b>boris</b>"].entries()) {
       const options = { codec: "text", history: 5, default: "", author } as const;
       await using config = await ConfigWatcher.open(client, `${path}/authors`, options);
@@ -23,13 +21,8 @@ describe.skipIf(!hasChromium)("the configuration view in Chromium", () => {
     const texts = { yaml: "name: shop\r\nlimit: 1\r\n", json: '{"limit":1}', broken: "limit: [1\n" };
     for (const [name, text] of Object.entries(texts)) await client.create(`${path}/${name}`, text);
     await client.sync(path, { quorum: true });
-    ui = await openInspector(connectString, ["--allow-changes", "--path", path]);
+    ui = await scene.open(["--allow-changes", "--path", path]);
     await ui.open("Configuration");
-  });
-
-  afterAll(async () => {
-    await ui?.[Symbol.asyncDispose]();
-    await client?.close();
   });
 
   async function select(name: string): Promise<void> {

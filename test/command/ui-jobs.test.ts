@@ -1,29 +1,21 @@
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { readSchedule, Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
 import type { Locator } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
+import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
 
 describe.skipIf(!hasChromium)("queues and schedules in quorate ui", () => {
   let client: Client;
   let path: string;
   let ui: InspectorPage;
 
-  beforeAll(async () => {
-    const { connectString } = inject("zookeeper");
-    client = await connect(connectString);
-    path = await ownPath(client);
-    ui = await openInspector(connectString, ["--allow-changes", "--path", path], {
+  useInspector(async (scene) => {
+    ({ client, path } = scene);
+    ui = await scene.open(["--allow-changes", "--path", path], {
       viewport: { width: 390, height: 844 },
     });
-  });
-
-  afterAll(async () => {
-    await ui?.[Symbol.asyncDispose]();
-    await client?.close();
   });
 
   const queueNamed = (name: string): Queue<Uint8Array> => new Queue(client, `${path}/${name}`, { codec: "bytes" });

@@ -1,28 +1,20 @@
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { AtomicCounter, Barrier, CountDownLatch, DoubleBarrier, WorkerId } from "@quorate/sync";
 import type { Locator } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
+import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
 
 describe.skipIf(!hasChromium)("the rows of quorate ui in Chromium", () => {
   let client: Client;
   let path: string;
   let ui: InspectorPage;
 
-  beforeAll(async () => {
-    const { connectString } = inject("zookeeper");
-    client = await connect(connectString);
-    path = await ownPath(client);
-    ui = await openInspector(connectString, ["--path", path]);
-  });
-
-  afterAll(async () => {
-    await ui?.[Symbol.asyncDispose]();
-    await client?.close();
+  useInspector(async (scene) => {
+    ({ client, path } = scene);
+    ui = await scene.open(["--path", path]);
   });
 
   const rowOf = (kind: string, name: string): Locator =>
@@ -33,7 +25,7 @@ describe.skipIf(!hasChromium)("the rows of quorate ui in Chromium", () => {
   /** Starts a call that waits until the client closes. */
   const leaveWaiting = (call: Promise<unknown>): void => void call.catch(() => {});
 
-  test("tells readers from writers, among holders and waiters", async () => {
+  test("distinguishes readers from writers, among holders and waiters", async () => {
     const lockOf = (id: string): ReadWriteLock => new ReadWriteLock(client, `${path}/catalog`, { id });
     const row = rowOf("lock", "catalog");
     const reading = await lockOf("anna").read.acquire();

@@ -1,12 +1,11 @@
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
 import type { Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import { ownPath } from "../support/own-path.ts";
-import { hasChromium, type InspectorPage, openInspector } from "./support/page.ts";
+import { hasChromium, type InspectorPage, useInspector } from "./support/page.ts";
 
 describe.skipIf(!hasChromium)("quorate ui in Chromium", () => {
   let client: Client;
@@ -14,18 +13,11 @@ describe.skipIf(!hasChromium)("quorate ui in Chromium", () => {
   let ui: InspectorPage;
   let page: Page;
 
-  beforeAll(async () => {
-    const { connectString } = inject("zookeeper");
-    client = await connect(connectString);
-    path = await ownPath(client);
+  useInspector(async (scene) => {
+    ({ client, path } = scene);
     await client.create(`${path}/config/limits`, '{"limit":10}', { parents: true });
-    ui = await openInspector(connectString, ["--allow-changes", "--path", path]);
+    ui = await scene.open(["--allow-changes", "--path", path]);
     page = ui.page;
-  });
-
-  afterAll(async () => {
-    await ui?.[Symbol.asyncDispose]();
-    await client?.close();
   });
 
   const limits = async (): Promise<string> =>

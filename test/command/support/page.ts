@@ -1,6 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { type Client, connect } from "@quorate/core";
 import { type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { afterAll, beforeAll, inject } from "vitest";
+import { ownPath } from "../../support/own-path.ts";
 import { QuorateProcess } from "./quorate.ts";
 
 /** Installed by scripts/test-environment.mjs, where possible. */
@@ -55,4 +58,31 @@ export async function openInspector(
     },
     [Symbol.asyncDispose]: close,
   };
+}
+
+interface InspectorScene {
+  readonly client: Client;
+  /** The suite's own subtree on the shared ensemble. */
+  readonly path: string;
+  /** Opens the page, which stays open for the whole suite. */
+  readonly open: (args: readonly string[], options?: BrowserContextOptions) => Promise<InspectorPage>;
+}
+
+/** Provides a client of the shared ensemble and a page to the tests of a suite. */
+export function useInspector(arrange: (scene: InspectorScene) => Promise<void>): void {
+  let client: Client | undefined;
+  let ui: InspectorPage | undefined;
+  beforeAll(async () => {
+    const { connectString } = inject("zookeeper");
+    client = await connect(connectString);
+    const open: InspectorScene["open"] = async (args, options) => {
+      ui = await openInspector(connectString, args, options);
+      return ui;
+    };
+    await arrange({ client, path: await ownPath(client), open });
+  });
+  afterAll(async () => {
+    await ui?.[Symbol.asyncDispose]();
+    await client?.close();
+  });
 }

@@ -1,32 +1,26 @@
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Mutex, ReadWriteLock } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
 import { Queue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Reader } from "./support/reader.ts";
 
-let server: EmbeddedServer;
 let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  inspection = await Inspection.open(client, { allowChanges: true });
-  reader = new Reader(inspection);
-});
-
-afterEach(async () => {
-  await reader[Symbol.asyncDispose]();
-  await inspection.close();
-  await client.close();
-  await server.close();
-});
+useClient(
+  async (scene, use) => {
+    ({ client } = scene);
+    inspection = use(await Inspection.open(client, { allowChanges: true }));
+    reader = use(new Reader(inspection));
+  },
+  { scope: "test" },
+);
 
 async function textAt(path: string): Promise<string> {
   return Buffer.from((await client.get(path)).data ?? []).toString();

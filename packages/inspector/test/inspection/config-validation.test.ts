@@ -1,7 +1,7 @@
-import { type Client, connect } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import type { Client } from "@quorate/core";
+import { expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { describeJsonError } from "../../src/inspection/formats/json-syntax.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Reader } from "./support/reader.ts";
@@ -11,21 +11,13 @@ vi.mock("smol-toml", () => {
   throw new Error("not installed");
 });
 
-let server: EmbeddedServer;
 let client: Client;
 let inspection: Inspection;
 let count = 0;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  inspection = await Inspection.open(client, { allowChanges: true });
-});
-
-afterAll(async () => {
-  await inspection.close();
-  await client.close();
-  await server.close();
+useClient(async (scene, use) => {
+  ({ client } = scene);
+  inspection = use(await Inspection.open(client, { allowChanges: true }));
 });
 
 async function stored(text: string): Promise<string> {

@@ -1,9 +1,9 @@
 import { gzipSync } from "node:zlib";
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { HoldHistory } from "../../src/inspection/hold-history.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Sessions } from "../../src/inspection/sessions.ts";
@@ -13,22 +13,17 @@ import type { LockItem } from "../../src/view.ts";
 import { Reader } from "./support/reader.ts";
 
 const path = "/config/app";
-let server: EmbeddedServer;
 let client: Client;
 let inspection: Inspection;
 
-beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  await client.create(path, '{"a":1}', { parents: true });
-  inspection = await Inspection.open(client, { allowChanges: true });
-});
-
-afterEach(async () => {
-  await inspection.close();
-  await client.close();
-  await server.close();
-});
+useClient(
+  async (scene, use) => {
+    ({ client } = scene);
+    await client.create(path, '{"a":1}', { parents: true });
+    inspection = use(await Inspection.open(client, { allowChanges: true }));
+  },
+  { scope: "test" },
+);
 
 async function stored(): Promise<string> {
   return Buffer.from((await client.get(path)).data ?? []).toString();

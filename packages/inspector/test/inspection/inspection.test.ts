@@ -8,8 +8,9 @@ import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useServer } from "../../../../test/support/use-server.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import { Reader } from "./support/reader.ts";
 
@@ -18,21 +19,17 @@ let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  inspection = await Inspection.open(client);
-  reader = new Reader(inspection);
-});
-
-afterEach(async () => {
-  await reader[Symbol.asyncDispose]();
-  await inspection.close();
-  await client.close();
-  // No session or watch has leaked.
-  expect(server.stats).toMatchObject({ sessions: 0, watches: 0 });
-  await server.close();
-});
+useServer(
+  async (scene, use) => {
+    ({ server } = scene);
+    // Runs after the client has closed: no session or watch has leaked.
+    use({ [Symbol.asyncDispose]: async () => expect(server.stats).toMatchObject({ sessions: 0, watches: 0 }) });
+    client = use(await connect(server.connectString));
+    inspection = use(await Inspection.open(client));
+    reader = use(new Reader(inspection));
+  },
+  { scope: "test" },
+);
 
 test("updates() reports a lock's holder, its waiters, the hand-over and the final release", async () => {
   const first = await new Mutex(client, "/locks/backup", { id: "anna" }).acquire();

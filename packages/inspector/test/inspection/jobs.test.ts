@@ -1,30 +1,21 @@
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Schedule } from "@quorate/schedule";
 import { Queue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import type { Change, QueueItem } from "../../src/view.ts";
 import { Reader } from "./support/reader.ts";
 
-let server: EmbeddedServer;
 let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  inspection = await Inspection.open(client, { allowChanges: true });
-  reader = new Reader(inspection);
-});
-
-afterAll(async () => {
-  await reader[Symbol.asyncDispose]();
-  await inspection.close();
-  await client.close();
-  await server.close();
+useClient(async (scene, use) => {
+  ({ client } = scene);
+  inspection = use(await Inspection.open(client, { allowChanges: true }));
+  reader = use(new Reader(inspection));
 });
 
 function queueAt(path: string): Queue<Uint8Array> {

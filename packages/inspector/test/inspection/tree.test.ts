@@ -1,9 +1,10 @@
 import { promisify } from "node:util";
 import { gzip, gzipSync } from "node:zlib";
 import { type Client, connect, creatorAcl, digestAcl } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Inspection } from "../../src/inspection/inspection.ts";
 import type { TreePage } from "../../src/view.ts";
 
@@ -11,16 +12,9 @@ let server: EmbeddedServer;
 let client: Client;
 let inspection: Inspection;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  inspection = await Inspection.open(client);
-});
-
-afterAll(async () => {
-  await inspection.close();
-  await client.close();
-  await server.close();
+useClient(async (scene, use) => {
+  ({ server, client } = scene);
+  inspection = use(await Inspection.open(client));
 });
 
 async function viewOf(data: Uint8Array | string): Promise<object> {

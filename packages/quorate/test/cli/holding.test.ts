@@ -6,7 +6,7 @@ import { runUnderLease } from "../../src/cli/child.ts";
 import { Interrupt } from "../../src/cli/interrupt.ts";
 import { failureJson, Output } from "../../src/cli/output.ts";
 
-test("runHolding() fails with status 123 and does not start the command if the lease is already lost", async () => {
+test("runUnderLease() fails with status 123 and does not start the command if the lease is already lost", async () => {
   await using server = await EmbeddedServer.start();
   await using client = await connect(server.connectString);
   const lease = await new Mutex(client, "/l").acquire();

@@ -1,10 +1,10 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Client, connect } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
+import type { Client } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
 import { applyPatch } from "diff";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -12,20 +12,12 @@ let client: Client;
 let directory: string;
 let count = 0;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  directory = await mkdtemp(join(tmpdir(), "quorate-formats-"));
+useClient((scene) => {
+  ({ server, client, directory } = scene);
 });
 
 afterEach(() => {
   vi.unstubAllEnvs();
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
 });
 
 const config = (...args: readonly string[]): Promise<Called> => call(["config", ...args], server);

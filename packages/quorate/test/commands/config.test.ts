@@ -1,11 +1,11 @@
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import type { Client } from "@quorate/core";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -14,10 +14,8 @@ let directory: string;
 /** The temporary directory for edited files. */
 let temporary: string;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  directory = await mkdtemp(join(tmpdir(), "quorate-config-"));
+useClient(async (scene) => {
+  ({ server, client, directory } = scene);
   temporary = join(directory, "tmp");
   await mkdir(temporary);
 });
@@ -31,12 +29,6 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.unstubAllEnvs();
   await client.delete("/app");
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
 });
 
 const edit = ["config", "edit", "/app"];

@@ -1,21 +1,16 @@
 import { PassThrough } from "node:stream";
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Queue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
+useClient((scene) => {
+  ({ server, client } = scene);
 });
 
 function queueAt(path: string): Queue<Uint8Array> {

@@ -1,29 +1,27 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ConfigWatcher } from "@quorate/config";
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { Mutex } from "@quorate/lock";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  directory = await mkdtemp(join(tmpdir(), "quorate-import-"));
-});
+useClient(
+  (scene) => {
+    ({ server, client, directory } = scene);
+  },
+  { scope: "test" },
+);
 
-afterEach(async () => {
+afterEach(() => {
   vi.unstubAllEnvs();
-  await client.close();
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function copy(...exportFlags: readonly string[]): Promise<Called> {

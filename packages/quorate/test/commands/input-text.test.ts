@@ -1,10 +1,10 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { type Client, connect, creatorAcl } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { call } from "../support/call.ts";
 
 let server: EmbeddedServer;
@@ -12,20 +12,12 @@ let client: Client;
 let directory: string;
 let count = 0;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  directory = await mkdtemp(join(tmpdir(), "quorate-given-"));
+useClient((scene) => {
+  ({ server, client, directory } = scene);
 });
 
 afterEach(() => {
   vi.unstubAllEnvs();
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function file(content: Uint8Array | string): Promise<string> {

@@ -1,22 +1,16 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test, vi } from "vitest";
+import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  directory = await mkdtemp(join(tmpdir(), "quorate-running-"));
-});
-
-afterAll(async () => {
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
+useServer((scene) => {
+  ({ server, directory } = scene);
 });
 
 test.each([

@@ -1,24 +1,18 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
 import { readSchedule, Schedule } from "@quorate/schedule";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  directory = await mkdtemp(join(tmpdir(), "quorate-schedule-"));
-});
-
-afterAll(async () => {
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
+useServer((scene) => {
+  ({ server, directory } = scene);
 });
 
 test("schedule runs the command with QUORATE_FIRE set until Ctrl-C, and records each run", async () => {

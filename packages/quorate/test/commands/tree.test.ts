@@ -1,11 +1,11 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Client, connect, NoAuthError, NoNodeError, Permission } from "@quorate/core";
+import { type Client, NoAuthError, NoNodeError, Permission } from "@quorate/core";
 import { ErrorCode } from "@quorate/protocol";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
 import { refusingPort } from "../../../../test/support/refusing-port.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { ignoreUnreadable } from "../../src/commands/watch.ts";
 import { call } from "../support/call.ts";
 
@@ -13,16 +13,8 @@ let server: EmbeddedServer;
 let client: Client;
 let directory: string;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  directory = await mkdtemp(join(tmpdir(), "quorate-tree-"));
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
+useClient((scene) => {
+  ({ server, client, directory } = scene);
 });
 
 test("delete / --recursive is rejected and deletes nothing", async () => {

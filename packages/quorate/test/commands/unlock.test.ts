@@ -1,29 +1,24 @@
 import { hostname } from "node:os";
 import { PassThrough } from "node:stream";
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { scanItems } from "@quorate/inspector/parts";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { afterEach, expect, test, vi } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { waitForContenders } from "../../../../test/support/lock-queue.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, type Called, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
+useClient((scene) => {
+  ({ server, client } = scene);
 });
 
 afterEach(() => {
   vi.restoreAllMocks();
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
 });
 
 function unlock(...args: string[]): Promise<Called> {

@@ -2,9 +2,10 @@ import { type Client, connect } from "@quorate/core";
 import { Group } from "@quorate/liveness";
 import { Mutex, Semaphore } from "@quorate/lock";
 import { AtomicCounter, CountDownLatch, DoubleBarrier, Queue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
+import { useClient } from "../../../../../test/support/use-server.ts";
 import { Inspection } from "../../../src/inspection/inspection.ts";
 import type { ItemKind } from "../../../src/view.ts";
 import { Reader } from "../support/reader.ts";
@@ -14,20 +15,15 @@ let client: Client;
 let inspection: Inspection;
 let reader: Reader;
 
-beforeEach(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-  await client.create("/app");
-  inspection = await Inspection.open(client, { path: "/app" });
-  reader = new Reader(inspection);
-});
-
-afterEach(async () => {
-  await reader[Symbol.asyncDispose]();
-  await inspection.close();
-  await client.close();
-  await server.close();
-});
+useClient(
+  async (scene, use) => {
+    ({ server, client } = scene);
+    await client.create("/app");
+    inspection = use(await Inspection.open(client, { path: "/app" }));
+    reader = use(new Reader(inspection));
+  },
+  { scope: "test" },
+);
 
 const uuid = "0b0e5c1e-3b1f-4c6a-9d55-6f1f0c9a7e11";
 const ephemeral = { mode: "ephemeral", parents: true } as const;

@@ -1,22 +1,17 @@
-import { type Client, connect, digestAcl } from "@quorate/core";
+import { type Client, digestAcl } from "@quorate/core";
 import { Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../../test/support/eventually.ts";
 import { waitForContenders } from "../../../../../test/support/lock-queue.ts";
+import { useClient } from "../../../../../test/support/use-server.ts";
 import { Call, call } from "../../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
+useClient((scene) => {
+  ({ server, client } = scene);
 });
 
 async function locksJson(...args: string[]): Promise<unknown> {
