@@ -15,7 +15,7 @@ export interface ChildOptions {
   readonly env: Readonly<Record<string, string>>;
   /** Data for the child's stdin. By default the child inherits stdin. */
   readonly input?: Uint8Array;
-  /** Aborts when the lease is lost, which stops the child. */
+  /** Aborts when the lease is lost or revoked, which stops the child. */
   readonly leaseSignal: AbortSignal;
   /** The delay between SIGTERM and SIGKILL, in milliseconds. */
   readonly killAfterMs: number;
@@ -135,10 +135,15 @@ export function addLeaseOptions(command: Command): Command {
     .option("--id <text>", "name of this process, as shown to other clients");
 }
 
+interface LeaseRunOptions extends Partial<Pick<ChildOptions, "env" | "input">> {
+  /** Stops the child as the loss of the lease does, but while the lease is still held. */
+  readonly revocation?: AbortSignal;
+}
+
 /**
  * Runs a child process under a lease.
  *
- * @throws CommandError if the lease was lost before the child started or exited
+ * @throws CommandError if the lease was lost or revoked before the child started or exited
  */
 export async function runUnderLease(
   { out, interrupt }: Run,
@@ -146,22 +151,23 @@ export async function runUnderLease(
   path: string,
   argv: readonly string[],
   killAfterMs: number,
-  extra: Partial<Pick<ChildOptions, "env" | "input">> = {},
+  { revocation, ...extra }: LeaseRunOptions = {},
 ): Promise<number> {
   const env = { ...extra.env, QUORATE_PATH: path, QUORATE_FENCING_TOKEN: lease.fencingToken.toString() };
-  const lost = (when: string): CommandError =>
-    new CommandError(`${safeLine(path)} was lost ${when} the command ran`, ExitStatus.leaseLost, {
-      cause: lease.signal.reason,
-    });
-  if (lease.signal.aborted) throw lost("before");
-  const onLost = (): void => out.warn(`${messageOf(lease.signal.reason)}; stopping the command`);
-  lease.signal.addEventListener("abort", onLost, { once: true });
+  const leaseSignal = revocation === undefined ? lease.signal : AbortSignal.any([lease.signal, revocation]);
+  const ended = (when: string): CommandError => {
+    const [how, cause] = lease.signal.aborted ? ["lost", lease.signal.reason] : ["revoked", leaseSignal.reason];
+    return new CommandError(`${safeLine(path)} was ${how} ${when} the command ran`, ExitStatus.leaseLost, { cause });
+  };
+  if (leaseSignal.aborted) throw ended("before");
+  const onEnded = (): void => out.warn(`${messageOf(leaseSignal.reason)}; stopping the command`);
+  leaseSignal.addEventListener("abort", onEnded, { once: true });
   try {
-    const status = await runChild(argv, { ...extra, env, leaseSignal: lease.signal, killAfterMs, interrupt });
-    if (lease.signal.aborted) throw lost("while");
+    const status = await runChild(argv, { ...extra, env, leaseSignal, killAfterMs, interrupt });
+    if (leaseSignal.aborted) throw ended("while");
     return status;
   } finally {
-    lease.signal.removeEventListener("abort", onLost);
+    leaseSignal.removeEventListener("abort", onEnded);
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Client, Lease } from "@quorate/core";
+import { type Client, type Lease, LeaseLostError } from "@quorate/core";
 import { type Command, Option } from "commander";
 import { addLeaseOptions, asNotRun, type LeaseOptions, leaseDetails, runUnderLease } from "../cli/child.ts";
 import { serverCommand, setAction } from "../cli/command.ts";
@@ -13,6 +13,7 @@ interface Options extends LeaseOptions, ConnectionOptions, CommonOptions {
   readonly try?: true;
   readonly shared?: true;
   readonly holders?: number;
+  readonly revocable?: true;
 }
 
 export function lock(): Command {
@@ -29,6 +30,7 @@ export function lock(): Command {
         ["lock /locks/backup -- ./backup.sh --full", "wait for the lock"],
         ["lock /locks/backup --timeout 30s -- ./backup.sh", "wait at most 30 s; otherwise status 124"],
         ["lock /locks/nightly --try -- ./nightly.sh", "only if the lock is free; otherwise status 124"],
+        ["lock /locks/reindex --revocable -- ./reindex.sh", "stop the command on 'quorate unlock'; status 123"],
         ["lock /locks/catalogue --shared -- ./read.sh", "share it with other readers"],
         ["lock /limits/exports -n 3 -- ./export.sh", "run at most three at a time"],
       ],
@@ -42,15 +44,27 @@ export function lock(): Command {
           new Option("-n, --holders <number>", "number of concurrent holders; all clients must use the same value")
             .argParser(parsePositive)
             .conflicts("shared"),
+        )
+        .addOption(
+          new Option(
+            "--revocable",
+            "stop the command when a release is requested, as if the lock was lost; by default only warn",
+          ).conflicts(["shared", "holders"]),
         ),
   );
   return setAction<[string, string[]], Options>(command, async (run, [path, argv], options) => {
     try {
       return await withClient(run, options, async (client) => {
-        const lease = await acquire(run, await createLock(client, path, options), path, options);
+        const revocation = new AbortController();
+        const onRevoke = (): void => {
+          const message = `a release of ${safeLine(path)} was requested`;
+          if (options.revocable === true) revocation.abort(new LeaseLostError(message, { reason: "released", path }));
+          else run.out.warn(`${message}; the command continues, because --revocable is not set`);
+        };
+        const lease = await acquire(run, await createLock(client, path, options, onRevoke), path, options);
         try {
           run.out.note(`holding ${safeLine(path)}, fencing token ${lease.fencingToken}`);
-          return await runUnderLease(run, lease, path, argv, options.killAfter);
+          return await runUnderLease(run, lease, path, argv, options.killAfter, { revocation: revocation.signal });
         } finally {
           await run.out.progress(`releasing ${path}`, lease[Symbol.asyncDispose]());
         }
@@ -66,10 +80,21 @@ interface Acquirable {
   tryAcquire(options: { readonly signal: AbortSignal }): Promise<Lease | undefined>;
 }
 
-async function createLock(client: Client, path: string, { id, shared, holders }: Options): Promise<Acquirable> {
+/** @param onRevoke called for a release request, which only the holder of a mutex can receive */
+async function createLock(
+  client: Client,
+  path: string,
+  { id, shared, holders }: Options,
+  onRevoke: () => void,
+): Promise<Acquirable> {
   const { Mutex, ReadWriteLock, Semaphore } = await import("@quorate/lock");
   if (holders !== undefined) return new Semaphore(client, path, { id, limit: holders });
-  return shared === true ? new ReadWriteLock(client, path, { id }).read : new Mutex(client, path, { id });
+  if (shared === true) return new ReadWriteLock(client, path, { id }).read;
+  const mutex = new Mutex(client, path, { id });
+  return {
+    acquire: (options) => mutex.acquire({ ...options, onRevoke }),
+    tryAcquire: (options) => mutex.tryAcquire({ ...options, onRevoke }),
+  };
 }
 
 async function acquire({ out, signal }: Run, wanted: Acquirable, path: string, options: Options): Promise<Lease> {
