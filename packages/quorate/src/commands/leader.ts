@@ -5,6 +5,8 @@ import { ExitStatus } from "../cli/exit-status.ts";
 import type { Run } from "../cli/run.ts";
 import { jsonData, previewData, safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
+import { existsJson, noteIdlePath } from "./listings/idle-path.ts";
+import type { Connected } from "./listings/listing.ts";
 
 interface Options {
   readonly watch?: true;
@@ -36,12 +38,14 @@ export function leader(): Command {
   });
 }
 
-async function show({ out, signal }: Run, latch: LeaderLatch): Promise<number> {
+async function show(run: Connected, latch: LeaderLatch): Promise<number> {
+  const { out, signal } = run;
   const [leading, participants] = [await latch.leader({ signal }), await latch.participants({ signal })];
   const status = leading === undefined ? ExitStatus.no : ExitStatus.ok;
+  const idle = leading === undefined ? await noteIdlePath(run, latch.path, "elections") : undefined;
   if (out.isJson) {
     const json = leading && { id: leading.id, fencingToken: leading.fencingToken, ...jsonData(leading.data) };
-    out.result({ path: latch.path, leader: json ?? null, participants }, () => {});
+    out.result({ path: latch.path, ...existsJson(idle), leader: json ?? null, participants }, () => {});
   } else if (leading === undefined) {
     out.line("no leader");
   } else {

@@ -5,6 +5,8 @@ import { ExitStatus } from "../cli/exit-status.ts";
 import type { Run } from "../cli/run.ts";
 import { safeLine } from "../cli/safe-text.ts";
 import { isoTime, timeOfDay, wallClockMs } from "../cli/time.ts";
+import { existsJson, noteIdlePath } from "./listings/idle-path.ts";
+import type { Connected } from "./listings/listing.ts";
 
 interface Options {
   readonly watch?: true;
@@ -38,13 +40,15 @@ export function shards(): Command {
   });
 }
 
-async function show({ out }: Run, path: string, ownership: Ownership): Promise<number> {
+async function show(run: Connected, path: string, ownership: Ownership): Promise<number> {
+  const { out } = run;
   const { count, owners } = ownership;
   const shares = sharesIn(ownership);
   const free = shares.get(unassigned) ?? [];
   shares.delete(unassigned);
+  const idle = owners.length === 0 ? await noteIdlePath(run, path, "shard groups") : undefined;
   if (out.isJson) {
-    out.result({ path, count: count ?? null, owners, free }, () => {});
+    out.result({ path, ...existsJson(idle), count: count ?? null, owners, free }, () => {});
   } else if (owners.length === 0) {
     out.line("no shards are assigned");
   } else {

@@ -1,25 +1,20 @@
-import { type Client, connect } from "@quorate/core";
+import type { Client } from "@quorate/core";
 import { LeaderLatch } from "@quorate/leader";
 import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
 import { Queue } from "@quorate/sync";
-import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import type { EmbeddedServer } from "@quorate/testing";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useClient } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let client: Client;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  client = await connect(server.connectString);
+useClient(async (scene) => {
+  ({ server, client } = scene);
   await client.create("/plain/child", "mine", { parents: true });
-});
-
-afterAll(async () => {
-  await client.close();
-  await server.close();
 });
 
 async function textOf(...args: string[]): Promise<string> {
@@ -124,10 +119,30 @@ test.each([
   expect(stdout + stderr).toMatch(new RegExp(`^(quorate: )?${message}\n$`));
 });
 
-test("queue list shows a znode without children as an empty queue, and prints a note", async () => {
+test("queue list prints a note instead of counts for a znode without children", async () => {
   expect(await call(["queue", "list", "/plain/child"], server)).toEqual({
     status: 0,
-    stdout: "0 ready, 0 delayed, 0 claimed, 0 failed\n",
+    stdout: "no items at or below /plain/child\n",
     stderr: "/plain/child is empty, with no queues below it\n",
   });
+});
+
+test("queue list prints zeros for an empty queue whose znodes exist", async () => {
+  const queue = new Queue(client, "/drained");
+  await queue.put("a");
+  await (await queue.take()).ack();
+  expect(await textOf("queue", "list", "/drained")).toBe("0 ready, 0 delayed, 0 claimed, 0 failed\n");
+});
+
+test.each([
+  ["queue list", 0, "no items at or below /nowhere", { stats: { ready: 0, delayed: 0, claimed: 0, failed: 0 } }],
+  ["leader", 1, "no leader", { leader: null }],
+  ["shards", 1, "no shards are assigned", { owners: [] }],
+])("%s says that a path does not exist, and exits with status %i", async (command, status, text, json) => {
+  const args = [...command.split(" "), "/nowhere"];
+  const stderr = expect.stringMatching(/^\/nowhere does not exist; the servers delete idle .*\n$/);
+  expect(await call(args, server)).toEqual({ status, stdout: `${text}\n`, stderr });
+  const asJson = await call([...args, "--json"], server);
+  expect(asJson).toMatchObject({ status, stderr: "" });
+  expect(JSON.parse(asJson.stdout)).toMatchObject({ ...json, exists: false });
 });

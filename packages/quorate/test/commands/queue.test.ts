@@ -1,25 +1,19 @@
 import { existsSync } from "node:fs";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "@quorate/core";
 import { Queue } from "@quorate/sync";
 import { EmbeddedServer } from "@quorate/testing";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { useServer } from "../../../../test/support/use-server.ts";
 import { Call, call } from "../support/call.ts";
 
 let server: EmbeddedServer;
 let directory: string;
 
-beforeAll(async () => {
-  server = await EmbeddedServer.start();
-  directory = await mkdtemp(join(tmpdir(), "quorate-queue-"));
-});
-
-afterAll(async () => {
-  await server.close();
-  await rm(directory, { recursive: true, force: true });
+useServer((scene) => {
+  ({ server, directory } = scene);
 });
 
 interface Listed {
@@ -94,12 +88,6 @@ test("queue list shows claimed and delayed items, and escapes control characters
   expect(lines[4]).toMatch(/^in (59 min|1 h)/);
   expect((await listed("/who")).items[0]?.holder).toMatchObject({ id: "ada\u001b[2J", session: expect.any(String) });
   item.assertHeld();
-});
-
-test("queue list shows a missing queue as empty and prints a note", async () => {
-  const { status, stdout, stderr } = await call(["queue", "list", "/nowhere"], server);
-  expect({ status, stdout }).toEqual({ status: 0, stdout: "0 ready, 0 delayed, 0 claimed, 0 failed\n" });
-  expect(stderr).toContain("/nowhere does not exist");
 });
 
 test("queue take exits with status 7 on timeout", async () => {

@@ -122,7 +122,7 @@ function unifiedDiff(before: Side, after: Side): readonly string[] {
   if (before.text === after.text) return [];
   for (const { text } of [before, after]) {
     if (text.split("\n", maxLines + 1).length > maxLines)
-      throw new UsageError(`cannot compare a text of more than ${maxLines} lines`);
+      throw new UsageError(`cannot compare a configuration of more than ${maxLines} lines`);
   }
   const patch = structuredPatch("", "", before.text, after.text, "", "", { context: 3, maxEditLength });
   const hunks = patch?.hunks ?? [replacement(before.text, after.text)];

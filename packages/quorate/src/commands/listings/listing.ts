@@ -34,7 +34,6 @@ export async function findBelow<Kind extends Item["kind"]>(
 ): Promise<readonly ItemOf<Kind>[] | undefined> {
   await client.sync(path, { signal });
   const names = await ignoreNoNode(client.children(path, { signal }));
-  if (names?.length === 0 && !out.isJson) out.note(`${safeLine(path)} is empty, with no ${listing.plural} below it`);
   if (names === undefined || names.every((name) => listing.isPart(name))) return undefined;
   const { scanItems } = await import("@quorate/inspector/parts");
   const scan = await ignoreNoNode(out.progress(`reading ${path}`, scanItems(client, path, { signal })));

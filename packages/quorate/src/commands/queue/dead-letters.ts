@@ -170,7 +170,7 @@ function itemCount(count: number): string {
 }
 
 /** Prints a note if the queue does not exist: it is either empty, or the path is mistyped. */
-export async function noteIfMissing({ client, out, signal }: Connected, path: string): Promise<void> {
+async function noteIfMissing({ client, out, signal }: Connected, path: string): Promise<void> {
   if ((await client.exists(path, { signal })) !== undefined) return;
   out.note(`${safeLine(path)} does not exist; the server deletes a queue that has been empty for a while`);
 }

@@ -5,7 +5,7 @@ import { serverCommand, setConnectedAction } from "../../cli/command.ts";
 import { parseCount } from "../../cli/option-values.ts";
 import { jsonData, previewData, safeLine } from "../../cli/safe-text.ts";
 import { formatDuration, isoTime, wallClockMs } from "../../cli/time.ts";
-import { noteIfMissing } from "./dead-letters.ts";
+import { existsJson, noteIdlePath } from "../listings/idle-path.ts";
 
 interface Options {
   readonly limit: number;
@@ -18,7 +18,7 @@ export function listQueue(): Command {
       arguments: [["<path>", "a queue, or an ancestor of queues"]],
       summary: "List ready, claimed and dead-lettered items",
       details:
-        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it.",
+        "Does not change the queue. Lists claimed items first, then the others in delivery order, then the dead-lettered items with their reasons. Long data is shortened; --json prints all of it. A missing path has no items and is not an error, because the servers delete idle queues.",
       examples: [
         ["queue list /queues/mail", "counts, and the first items"],
         ["queue list /queues", "one row per queue"],
@@ -43,15 +43,18 @@ export function listQueue(): Command {
     const stats = await queue.stats({ signal });
     const [items, failed] =
       limit === 0 ? [[], []] : [await queue.list({ limit, signal }), await queue.failed.list({ limit, signal })];
-    if (out.isJson) {
-      return out.result({ path, stats, items: items.map(listedJson), failed: failed.map(failedJson) }, () => {});
-    }
     const { ready, delayed, claimed, failed: deadLettered } = stats;
+    const idle = ready + delayed + claimed + deadLettered === 0 ? await noteIdlePath(run, path, "queues") : undefined;
+    // A missing path is not an error, because monitoring would fail whenever the servers delete a drained queue.
+    if (out.isJson) {
+      const json = { path, ...existsJson(idle), stats, items: items.map(listedJson), failed: failed.map(failedJson) };
+      return out.result(json, () => {});
+    }
+    if (idle !== undefined) return out.line(`no items at or below ${safeLine(path)}`);
     out.line(`${ready} ready, ${delayed} delayed, ${claimed} claimed, ${deadLettered} failed`);
     const rows = [...items.map((item) => row(stateOf(item), item)), ...failed.map(failedRow)];
     const head = ["STATE", "ATTEMPTS", "ITEM", "DATA", ...(failed.length > 0 ? ["REASON"] : [])];
     if (rows.length > 0) await out.table(head, rows);
-    else await noteIfMissing(run, path);
     if (limit > 0 && deadLettered > limit) out.note(`${deadLettered - limit} more failed; raise --limit to list them`);
   });
 }

@@ -1,0 +1,28 @@
+import { safeLine } from "../../cli/safe-text.ts";
+import type { Connected } from "./listing.ts";
+
+/** What remains at the path of a recipe whose znodes the servers have deleted. A mistyped path looks the same. */
+export type IdlePath = "missing" | "childless";
+
+/**
+ * Explains an empty result with a note, unless the output is JSON. Returns undefined if the path has children.
+ *
+ * @param plural the recipe, such as `queues`
+ */
+export async function noteIdlePath(
+  { client, out, signal }: Connected,
+  path: string,
+  plural: string,
+): Promise<IdlePath | undefined> {
+  const stat = await client.exists(path, { signal });
+  if (stat !== undefined && stat.numChildren > 0) return undefined;
+  const note =
+    stat === undefined ? `does not exist; the servers delete idle ${plural}` : `is empty, with no ${plural} below it`;
+  if (!out.isJson) out.note(`${safeLine(path)} ${note}`);
+  return stat === undefined ? "missing" : "childless";
+}
+
+/** The key that marks a missing path in a JSON result. */
+export function existsJson(idle: IdlePath | undefined): { readonly exists?: false } {
+  return idle === "missing" ? { exists: false } : {};
+}
