@@ -165,6 +165,36 @@ describe.skipIf(!hasChromium)("the appearance of quorate ui in Chromium", () => 
     }
   });
 
+  test("disables each action with a reason while the servers are unreachable, and keeps an edit", async () => {
+    const button = (name: string): Locator => page.getByRole("button", { name, exact: true });
+    const reason = "Changes are disabled until the connection is restored.";
+    async function duringOutage(...names: string[]): Promise<void> {
+      for (const name of names) await button(name).and(page.locator(":enabled")).waitFor();
+      proxy.mode = "refuse";
+      proxy.cut();
+      try {
+        await page.locator("main.stale").waitFor();
+        for (const name of names) {
+          expect([await button(name).isDisabled(), await button(name).getAttribute("title")]).toEqual([true, reason]);
+        }
+        await page.locator("dialog, body:not(:has(dialog)) .outage").getByText(reason).waitFor();
+      } finally {
+        proxy.mode = "pass";
+      }
+      for (const name of names) await button(name).and(page.locator(":enabled")).waitFor();
+    }
+    await row("invoices").getByRole("button").click();
+    await duringOutage("Send request");
+    await button("Cancel").click();
+    await page.getByRole("searchbox").fill("/invoices");
+    await duringOutage("Request release…");
+    await ui.open("Configuration");
+    await button("Edit…").click();
+    await page.getByRole("textbox").fill("{}");
+    await duringOutage("Save…");
+    expect(await page.getByRole("textbox").inputValue()).toBe("{}");
+  });
+
   test("greys out each view and stops the timeline while the servers are unreachable", async () => {
     const holderColour = (): Promise<string[]> =>
       mapElements("#lock .holds", "(chip) => getComputedStyle(chip).backgroundColor");

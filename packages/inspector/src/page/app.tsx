@@ -1,12 +1,12 @@
 import type { JSX } from "preact";
-import { ChangeDialog } from "./changes.tsx";
+import { ChangeDialog, disabledReason } from "./changes.tsx";
 import { Configuration } from "./configuration.tsx";
 import { freshMs, isStale, outage } from "./feed.ts";
 import { Now } from "./now/now.tsx";
 import { OverTime } from "./over-time.tsx";
 import { Time } from "./parts.tsx";
 import { linkTo, route, type View, views } from "./route.ts";
-import { inspector, presentOf } from "./state.ts";
+import { allowChanges, inspector, presentOf } from "./state.ts";
 import { Tree } from "./tree.tsx";
 
 const pages: Readonly<Record<View, () => JSX.Element>> = {
@@ -59,6 +59,7 @@ function Outage(): JSX.Element {
               This data is from <Time at={freshMs.value} /> and may be out of date.
             </>
           )}
+          {allowChanges.value && ` ${disabledReason}`}
         </p>
       )}
     </div>

@@ -2,6 +2,7 @@ import { type Signal, signal, useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Change } from "../view.ts";
+import { isStale } from "./feed.ts";
 import { server } from "./server.ts";
 import { allowChanges } from "./state.ts";
 
@@ -26,6 +27,28 @@ export function confirmChange(about: Confirmation): void {
   confirmation.value = about;
 }
 
+export const disabledReason = "Changes are disabled until the connection is restored.";
+
+interface ActionProps {
+  readonly type?: "button" | "submit";
+  readonly class: string;
+  readonly disabled?: boolean;
+  readonly onClick?: () => void;
+  readonly children: ComponentChildren;
+}
+
+/** A button that leads to a change. It is disabled during an outage, when the page may show an outdated state. */
+export function ActionButton({ type = "button", disabled = false, ...rest }: ActionProps): JSX.Element {
+  return (
+    <button
+      {...rest}
+      type={type}
+      disabled={disabled || isStale.value}
+      title={isStale.value ? disabledReason : undefined}
+    />
+  );
+}
+
 interface ButtonProps extends Confirmation {
   readonly children: ComponentChildren;
 }
@@ -34,9 +57,9 @@ interface ButtonProps extends Confirmation {
 export function ChangeButton({ children, ...about }: ButtonProps): JSX.Element | null {
   if (!allowChanges.value) return null;
   return (
-    <button type="button" class={about.isDestructive ? "small danger" : "small"} onClick={() => confirmChange(about)}>
+    <ActionButton class={about.isDestructive ? "small danger" : "small"} onClick={() => confirmChange(about)}>
       {children}
-    </button>
+    </ActionButton>
   );
 }
 
@@ -75,18 +98,22 @@ function Dialog({ title, text, details, verb, change, isDestructive, done }: Con
           Failed: {failure.value}
         </p>
       )}
+      {isStale.value && (
+        <p class="trouble" role="alert">
+          {disabledReason}
+        </p>
+      )}
       <div class="buttons">
         <button type="button" onClick={() => dialog.current?.close()}>
           Cancel
         </button>
-        <button
-          type="button"
+        <ActionButton
           class={isDestructive ? "main danger" : "main"}
           disabled={isBusy.value}
           onClick={() => void submit()}
         >
           {verb}
-        </button>
+        </ActionButton>
       </div>
     </dialog>
   );

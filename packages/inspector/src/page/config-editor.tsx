@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useRef } from "preact/hooks";
 import type { ConfigFormat, ConfigVersion } from "../view.ts";
-import { confirmChange } from "./changes.tsx";
+import { ActionButton, confirmChange } from "./changes.tsx";
 import { DiffLines } from "./diff-lines.tsx";
 import { isJson, isJsonLine, minify, prettyPrint } from "./json-text.ts";
 import { linesBetween } from "./line-diff.ts";
@@ -116,9 +116,9 @@ export function ConfigEditor({ path, newest, close }: EditorProps): JSX.Element 
         <button type="button" onClick={close}>
           Cancel
         </button>
-        <button type="submit" class="main" disabled={text.value === before}>
+        <ActionButton type="submit" class="main" disabled={text.value === before}>
           Save…
-        </button>
+        </ActionButton>
       </div>
       {lines.length > 0 && <DiffLines lines={lines} isTabStop />}
     </form>

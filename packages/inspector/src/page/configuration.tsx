@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { ConfigItem, ConfigVersion } from "../view.ts";
-import { ChangeButton } from "./changes.tsx";
+import { ActionButton, ChangeButton } from "./changes.tsx";
 import { ConfigEditor } from "./config-editor.tsx";
 import { DiffLines } from "./diff-lines.tsx";
 import { counted } from "./format.ts";
@@ -57,9 +57,9 @@ function History({ config }: { readonly config: ConfigItem }): JSX.Element {
       <h2 id="config-title">
         <PathLink path={path} />
         {allowChanges.value && newest !== undefined && newest.truncated !== true && !isEdited.value && (
-          <button type="button" class="small" onClick={() => (isEdited.value = true)}>
+          <ActionButton class="small" onClick={() => (isEdited.value = true)}>
             Edit…
-          </button>
+          </ActionButton>
         )}
       </h2>
       {failure.value !== undefined && <p class="trouble">{failure.value}</p>}

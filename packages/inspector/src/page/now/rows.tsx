@@ -42,6 +42,23 @@ export function Participants({
   );
 }
 
+interface WaitersProps {
+  readonly label?: string;
+  readonly of: readonly LockParticipant[];
+  readonly more: number;
+}
+
+/** A labelled row of waiting participants, if there are any. */
+export function Waiters({ label = "waiting", of, more }: WaitersProps): JSX.Element | null {
+  if (of.length === 0) return null;
+  return (
+    <span class="line">
+      <span class="muted">{label}</span>
+      <Participants of={of} more={more} as="waits" />
+    </span>
+  );
+}
+
 function Mode({ of: { mode } }: { readonly of: LockParticipant }): JSX.Element | null {
   return mode === undefined ? null : <span class={`mode ${mode}`}>{mode === "read" ? "reader" : "writer"}</span>;
 }
@@ -66,18 +83,13 @@ export function LockRow({ item }: { readonly item: LockItem }): JSX.Element {
         <Holder key={holder.path} party={holder} lock={item} />
       ))}
       {otherHolders > 0 && <span class="muted">and {otherHolders} more</span>}
-      {waiting.length > 0 && (
-        <span class="line">
-          <span class="muted">waiting</span>
-          <Participants of={waiting} more={more - omittedHolders} as="waits" />
-        </span>
-      )}
+      <Waiters of={waiting} more={more - omittedHolders} />
     </>
   );
 }
 
 export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element {
-  const { leader, standby, proclamation, more } = item;
+  const { leader, standby, proclamation, more = 0 } = item;
   return (
     <>
       {leader === undefined ? (
@@ -87,12 +99,7 @@ export function LeaderRow({ item }: { readonly item: LeaderItem }): JSX.Element 
           <Age since={holdsSince(leader)} />
         </ParticipantChip>
       )}
-      {standby.length > 0 && (
-        <span class="line">
-          <span class="muted">standby</span>
-          <Participants of={standby} as="waits" {...(more !== undefined && { more })} />
-        </span>
-      )}
+      <Waiters label="standby" of={standby} more={more} />
       {proclamation !== undefined && <span class="muted wide">proclamation: {proclamation}</span>}
     </>
   );

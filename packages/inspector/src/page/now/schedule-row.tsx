@@ -99,26 +99,8 @@ interface UpcomingProps {
 
 function Upcoming({ item, stall }: UpcomingProps): JSX.Element | null {
   const [due] = item.nextMs;
-  if (item.pausedMs !== undefined) {
-    return (
-      <span>
-        <strong>paused</strong>{" "}
-        <span class="muted">
-          since <Time at={item.pausedMs} />
-        </span>
-      </span>
-    );
-  }
-  if (stall?.sinceMs !== undefined) {
-    return (
-      <span>
-        <span class="trouble">overdue</span>{" "}
-        <span class="muted">
-          since <Time at={stall.sinceMs} />
-        </span>
-      </span>
-    );
-  }
+  if (item.pausedMs !== undefined) return <Since state={<strong>paused</strong>} at={item.pausedMs} />;
+  if (stall?.sinceMs !== undefined) return <Since state={<span class="trouble">overdue</span>} at={stall.sinceMs} />;
   if (due === undefined || stall !== undefined) return null;
   return (
     <span>
@@ -130,30 +112,37 @@ function Upcoming({ item, stall }: UpcomingProps): JSX.Element | null {
   );
 }
 
+function Since({ state, at }: { readonly state: JSX.Element; readonly at: number }): JSX.Element {
+  return (
+    <span>
+      {state}{" "}
+      <span class="muted">
+        since <Time at={at} />
+      </span>
+    </span>
+  );
+}
+
 function ScheduleActions({ item }: { readonly item: ScheduleItem }): JSX.Element | null {
   const { path, pausedMs, external } = item;
   if (!allowChanges.value || external === true) return null;
+  const { verb, action, text } =
+    pausedMs === undefined
+      ? ({
+          verb: "Pause",
+          action: "pause-schedule",
+          text: `All processes skip the runs of ${path} until it is resumed. A run in progress continues.`,
+        } as const)
+      : ({
+          verb: "Resume",
+          action: "resume-schedule",
+          text: `${path} continues. Runs that became due during the pause stay skipped.`,
+        } as const);
   return (
     <div class="actions">
-      {pausedMs === undefined ? (
-        <ChangeButton
-          title="Pause this schedule?"
-          text={`All processes skip the runs of ${path} until it is resumed. A run in progress continues.`}
-          verb="Pause"
-          change={{ do: "pause-schedule", path }}
-        >
-          Pause…
-        </ChangeButton>
-      ) : (
-        <ChangeButton
-          title="Resume this schedule?"
-          text={`${path} continues. Runs that became due during the pause stay skipped.`}
-          verb="Resume"
-          change={{ do: "resume-schedule", path }}
-        >
-          Resume…
-        </ChangeButton>
-      )}
+      <ChangeButton title={`${verb} this schedule?`} text={text} verb={verb} change={{ do: action, path }}>
+        {verb}…
+      </ChangeButton>
       <ChangeButton
         title="Trigger an extra run?"
         text={`One process of ${path} starts an extra run, even during a pause. If no process is running, the request waits for one.`}

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import type { BarrierItem, CounterItem, DoubleBarrierItem, LatchItem, WorkerIdsItem } from "../../view.ts";
 import { counted } from "../format.ts";
 import { Age, Fold, Name, ParticipantChip, Time } from "../parts.tsx";
-import { maxInRow, Participants } from "./rows.tsx";
+import { maxInRow, Participants, Waiters } from "./rows.tsx";
 
 const maxWorkerIds = 12;
 
@@ -24,12 +24,11 @@ export function DoubleBarrierRow({ item }: { readonly item: DoubleBarrierItem })
     <>
       <span>{stateOf(item)}</span>
       <Participants of={inside} more={counts.inside - inside.length} as="holds" />
-      {waiting.length > 0 && (
-        <span class="line">
-          <span class="muted">{isInRound ? "waiting for the next round" : "waiting"}</span>
-          <Participants of={waiting} more={counts.waiting - waiting.length} as="waits" />
-        </span>
-      )}
+      <Waiters
+        label={isInRound ? "waiting for the next round" : "waiting"}
+        of={waiting}
+        more={counts.waiting - waiting.length}
+      />
       {lost.length > 0 && <Names label={isInRound ? "lost" : "lost in the last round"} of={lost} />}
     </>
   );
@@ -112,12 +111,7 @@ export function WorkerIdsRow({ item }: { readonly item: WorkerIdsItem }): JSX.El
       <div class="wide">
         <Fold all={holders} row={row} first={maxWorkerIds} as="instances" unlisted={omittedHolders} />
       </div>
-      {waiting.length > 0 && (
-        <span class="line">
-          <span class="muted">waiting</span>
-          <Participants of={waiting} more={more - omittedHolders} as="waits" />
-        </span>
-      )}
+      <Waiters of={waiting} more={more - omittedHolders} />
     </>
   );
 }
