@@ -273,7 +273,7 @@ export interface HoldRecord {
 
 /** Something that needs an operator's attention. */
 export interface Problem {
-  /** Stable across releases, unlike the texts. */
+  /** Stable across releases, unlike the messages. */
   readonly code:
     | "schedule-no-processes"
     | "schedule-overdue"

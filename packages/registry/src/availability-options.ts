@@ -5,7 +5,7 @@ import type { SnapshotSettings } from "./view-snapshot.ts";
 /** The options that `discover()` and the dispatcher share for outages and new instances. */
 export interface AvailabilityOptions {
   /**
-   * If all enabled instances vanish at once, as after the ensemble lost its data, keeps serving them for this many
+   * If all enabled instances vanish together, as after the ensemble lost its data, keeps serving them for this many
    * milliseconds, with `stale` set. Default 0: the service is empty immediately.
    */
   readonly keepLastMs?: number | undefined;

@@ -28,7 +28,7 @@ const yamlKey = /^(?:"[^"]*"|'[^']*'|[^\s=]+)\s*:(?:\s|$)/;
 const yamlKeyWithSpaces = /^[^=:]+:(?:\s|$)/;
 
 /**
- * The formats that a text appears to be written in, strictest first; none for plain text or a single JSON value such
+ * The formats that a string appears to be written in, strictest first; none for plain text or a single JSON value such
  * as `10`. This goes by the shape of the first lines and never by parsing: most broken JSON is valid YAML, and every
  * text is valid as properties.
  */

@@ -1,4 +1,4 @@
-/** The first syntax error in a text. `reason` never quotes the text, which may contain secrets. */
+/** The first syntax error in a string. `reason` never quotes the string, which may contain secrets. */
 interface SyntaxIssue {
   readonly reason: string;
   readonly offset: number;
@@ -10,8 +10,8 @@ const plainCharacters = /[^"\\\u0000-\u001f]*/y;
 const escapeSequence = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y;
 
 /**
- * Describes why `JSON.parse()` rejects a text, as in `expected a value at line 2, column 8`. Its own messages quote the
- * text, and often lack a position.
+ * Describes why `JSON.parse()` rejects a string, as in `expected a value at line 2, column 8`. Its own messages quote the
+ * string, and often lack a position.
  */
 export function describeJsonError(text: string): string {
   const issue = new JsonScanner(text).firstIssue();

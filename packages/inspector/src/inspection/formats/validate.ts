@@ -4,16 +4,16 @@ import type { ConfigFormat } from "../../view.ts";
 import { formatOfName, formatsOfText, storedFormats } from "./detect-format.ts";
 import { describeIssue, describeJsonError } from "./json-syntax.ts";
 
-/** Why a text is rejected. */
+/** Why a string is rejected. */
 export interface TextProblem {
   /** `format`: the text may be valid, but is written in another format than the configuration. */
   readonly kind: "syntax" | "limit" | "empty" | "format";
-  /** Completes "the text ...". It never quotes the text, which may contain secrets. */
+  /** Completes "the text ...". It never quotes the string, which may contain secrets. */
   readonly message: string;
 }
 
 /**
- * Parses a text with the codec that `ConfigWatcher` uses, so that applications can read everything that passes.
+ * Parses a string with the codec that `ConfigWatcher` uses, so that applications can read everything that passes.
  *
  * @throws MissingPackageError
  */
@@ -51,7 +51,7 @@ export interface ConfigWrite {
 }
 
 /**
- * Validates a text that is about to replace a configuration. Unless the user chose a format, the text must have the
+ * Validates a string that is about to replace a configuration. Unless the user chose a format, the string must have the
  * format of the configuration.
  *
  * @throws MissingPackageError
@@ -71,7 +71,7 @@ export async function writeProblem(write: ConfigWrite): Promise<TextProblem | un
 
   const problem = await strictProblem(text, format);
   if (problem !== undefined || format === "json" || format === "text") return problem;
-  // YAML and properties accept almost anything, so a text that parses may still be something else.
+  // YAML and properties accept almost anything, so a string that parses may still be something else.
   const isDeclared = declared.includes(format) || formatOfName(path) === format;
   if (apparent[0] === "json") {
     if (format !== "yaml") return (await parseProblem(text, "json")) ?? mismatch("json", format);

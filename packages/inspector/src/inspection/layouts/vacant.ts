@@ -3,7 +3,7 @@ import { nodeName, parentPath } from "@quorate/core/internal";
 import type { ZnodeTree } from "./layout.ts";
 
 // An empty directory does not show which recipe has used it. Unless the inspector has seen it in use, only its path or
-// a proclamation can tell.
+// a proclamation identifies it.
 
 export function looksLikeElection({ path, data, stat }: CachedNode): boolean {
   if (stat.ephemeralOwner !== 0n) return false;
