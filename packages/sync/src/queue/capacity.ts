@@ -1,7 +1,8 @@
 import type { Client, Lease, Session, Stat, Transaction } from "@quorate/core";
-import { onAbort } from "@quorate/core/internal";
+import { catchNoAuth, elapsedSince, onAbort, timers } from "@quorate/core/internal";
 import { acquireLease, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { Layout } from "./layout.ts";
+import type { Marker } from "./marker.ts";
 
 /** The state of the items' directory before a put. */
 export interface Vacancy {
@@ -12,6 +13,15 @@ export interface Vacancy {
   /** Makes the transaction fail if another producer has put items since. */
   guard(transaction: Transaction): void;
 }
+
+interface ReadAhead {
+  readonly marker: Marker;
+  readonly vacancy: Promise<Vacancy | undefined>;
+  readonly sentAt: number;
+}
+
+/** An older read is sent again, because a blocked event loop can make one turn arbitrarily long. */
+const maxReadAheadMs = 200;
 
 /**
  * Enforces `maxItems`. Every put checks and increments the version of `capacity/` that it read before it counted the
@@ -27,6 +37,7 @@ export class Capacity {
   readonly #layout: Layout;
   readonly #maxItems: number;
   #position: { readonly session: Session; readonly lease: Lease } | undefined;
+  #ahead: ReadAhead | undefined;
 
   constructor(client: Client, layout: Layout, maxItems: number) {
     this.#client = client;
@@ -36,27 +47,31 @@ export class Capacity {
   }
 
   /** The producer's marker must be open. */
-  async read(session: Session): Promise<Vacancy> {
-    const layout = this.#layout;
-    if (this.#maxItems === Number.POSITIVE_INFINITY) {
-      return { stat: await layout.statOf(session, layout.items), free: this.#maxItems, guard: () => {} };
-    }
+  async read(marker: Marker): Promise<Vacancy> {
+    const ahead = this.#ahead;
+    this.#ahead = undefined;
+    let vacancy = ahead?.marker === marker ? await ahead.vacancy : undefined;
+    if (ahead !== undefined && elapsedSince(ahead.sentAt) > maxReadAheadMs) vacancy = undefined;
     for (;;) {
-      const [capacity, stat] = await retryOnConnectionLoss(() =>
-        Promise.all([session.exists(layout.capacity), session.exists(layout.items)]),
-      );
-      if (stat === undefined) {
-        await layout.ensure(session, layout.items);
-        continue;
-      }
-      const guard = (transaction: Transaction): void => {
-        // If capacity/ is missing, so is the marker, and the transaction fails.
-        if (capacity !== undefined) transaction.set(layout.capacity, null, { version: capacity.version });
-        // Producers of formats 1 and 2 use this version instead.
-        transaction.set(layout.items, null, { version: stat.version });
-      };
-      return { stat, free: this.#maxItems - stat.numChildren, guard };
+      vacancy ??= await this.#readIfExists(marker.session);
+      if (vacancy !== undefined) return vacancy;
+      await this.#layout.ensure(marker.session, this.#layout.items);
     }
+  }
+
+  /**
+   * Sends the next `read()` right after a transaction, which saves a busy producer one round trip for each batch. The
+   * result expires with the turn of the event loop in which it arrives, because the directory may be recreated later.
+   */
+  readAhead(marker: Marker): void {
+    // After an error, `read()` sends its own request.
+    const vacancy = this.#readIfExists(marker.session).catch(() => undefined);
+    const ahead = { marker, vacancy, sentAt: timers.performance.now() };
+    const expire = (): void => {
+      if (this.#ahead === ahead) this.#ahead = undefined;
+    };
+    this.#ahead = ahead;
+    void vacancy.then(() => timers.setImmediate(expire));
   }
 
   /**
@@ -95,6 +110,27 @@ export class Capacity {
     const position = this.#position;
     this.#position = undefined;
     await position?.lease.release();
+  }
+
+  /** @returns undefined if the items' directory is missing */
+  async #readIfExists(session: Session): Promise<Vacancy | undefined> {
+    const layout = this.#layout;
+    if (this.#maxItems === Number.POSITIVE_INFINITY) {
+      const stat = await catchNoAuth(retryOnConnectionLoss(() => session.exists(layout.items)));
+      if (stat === undefined) return undefined;
+      return { stat: stat === "unreadable" ? undefined : stat, free: this.#maxItems, guard: () => {} };
+    }
+    const [capacity, stat] = await retryOnConnectionLoss(() =>
+      Promise.all([session.exists(layout.capacity), session.exists(layout.items)]),
+    );
+    if (stat === undefined) return undefined;
+    const guard = (transaction: Transaction): void => {
+      // If capacity/ is missing, so is the marker, and the transaction fails.
+      if (capacity !== undefined) transaction.set(layout.capacity, null, { version: capacity.version });
+      // Producers of formats 1 and 2 use this version instead.
+      transaction.set(layout.items, null, { version: stat.version });
+    };
+    return { stat, free: this.#maxItems - stat.numChildren, guard };
   }
 
   async #fits(session: Session, wanted: number): Promise<boolean> {

@@ -147,7 +147,7 @@ export class Producer {
       session = await client.whenConnected({ signal });
       marker = this.#markers.acquire(session);
       await marker.open();
-      const vacancy = await capacity.read(session);
+      const vacancy = await capacity.read(marker);
       if (signal.aborted) return false;
       if (first.replaces === undefined && vacancy.free < first.items.length) {
         this.#markers.release(marker);
@@ -258,7 +258,10 @@ export class Producer {
     const keyed = this.#pendingWith(batch.flatMap(({ key }) => key ?? []));
     for (const request of batch) request.isSent = true;
     try {
-      const { results } = await marker.commit((transaction) => this.#add(transaction, marker, vacancy, batch), bytes);
+      const committing = marker.commit((transaction) => this.#add(transaction, marker, vacancy, batch), bytes);
+      // A reused marker shows that the producer is busy, so another batch is likely to follow.
+      if (marker.version > 0) this.#parts.capacity.readAhead(marker);
+      const { results } = await committing;
       this.#settle(batch, true);
       if (keyed.length === 0) return true;
       // The requests that are still pending have the same keys as those of the batch.
