@@ -12,6 +12,7 @@ const few: Readonly<Record<Scenario["command"], readonly number[]>> = {
   fanOut: [3, 2],
   increments: [2, 4, 8],
   queued: [2, 2, 4, 8, 1],
+  distributed: [2, 1, 4, 8, 2, 1],
   drained: [2, 8, 1],
 };
 
@@ -35,6 +36,7 @@ describe("benchmark hosts", () => {
       for (const [command, numbers] of Object.entries(few)) {
         if (host.name === "bare socket" && !withFloor.has(command)) continue;
         if (command === "drained" ? !drainers.has(host.name) : host.name === "hand-made") continue;
+        if (command === "distributed" && host.name === "kazoo") continue;
         const sample = await host.measure(command, connectString, directory, numbers);
         expect(sample.opsPerSecond).toBeGreaterThan(0);
       }

@@ -24,7 +24,7 @@ import org.apache.curator.retry.ExponentialBackoffRetry;
 
 /** Runs the requested scenarios with Curator's recipes: see ../recipes/host.ts for the protocol, ../recipes/quorate-host.ts for the scenarios. */
 public final class CuratorHost {
-    private static final OperatingSystemMXBean SYSTEM =
+    static final OperatingSystemMXBean SYSTEM =
         (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
     private static final Map<String, CuratorFramework> CLIENTS = new ConcurrentHashMap<>();
     private static final Map<String, InterProcessMutex> MUTEXES = new ConcurrentHashMap<>();
@@ -56,8 +56,8 @@ public final class CuratorHost {
             case "arrivals" -> CuratorViews.arrivals(servers, base, numbers[0]);
             case "fanOut" -> CuratorViews.fanOut(servers, base, numbers[0], numbers[1]);
             case "increments" -> CuratorSync.increments(servers, base, numbers[0], numbers[1], numbers[2]);
-            case "queued" -> CuratorSync.queued(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4] == 1,
-                numbers.length > 5 ? numbers[5] : 1);
+            case "queued" -> CuratorSync.queued(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4] == 1);
+            case "distributed" -> CuratorSync.distributed(servers, base, numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]);
             default -> throw new IllegalArgumentException("no command " + words[0]);
         };
     }
@@ -154,9 +154,14 @@ public final class CuratorHost {
         private final long cpu = SYSTEM.getProcessCpuTime();
         private final long start = System.nanoTime();
 
-        String measured(long[] latenciesNs) {
+        String measured(long[] latenciesNs) throws Exception {
+            return measured(latenciesNs, () -> 0.0);
+        }
+
+        /** Adds the CPU time of other processes, which is read after the clock has stopped. */
+        String measured(long[] latenciesNs, Callable<Double> otherCpuMs) throws Exception {
             double elapsedMs = (System.nanoTime() - start) / 1e6;
-            double cpuMs = (SYSTEM.getProcessCpuTime() - cpu) / 1e6;
+            double cpuMs = (SYSTEM.getProcessCpuTime() - cpu) / 1e6 + otherCpuMs.call();
             String latencies = Arrays.stream(latenciesNs).mapToObj(ns -> String.valueOf(ns / 1000)).collect(Collectors.joining(","));
             return "{\"elapsedMs\":" + elapsedMs + ",\"cpuMs\":" + cpuMs + ",\"latenciesUs\":[" + latencies + "]}";
         }

@@ -4,10 +4,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntConsumer;
 import java.util.stream.IntStream;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.atomic.DistributedAtomicLong;
@@ -23,6 +22,9 @@ import org.apache.curator.retry.RetryNTimes;
 /** DistributedAtomicLong, DistributedQueue and SimpleDistributedQueue: the scenarios of ../recipes/quorate-sync.ts. */
 final class CuratorSync {
     private static final Map<String, DistributedAtomicLong> COUNTERS = new ConcurrentHashMap<>();
+    private static final Numbers NUMBERS = new Numbers();
+    /** They serve all rounds of this host's scenario, so that they warm up. */
+    private static final List<CuratorConsumer> CONSUMERS = new ArrayList<>();
 
     private CuratorSync() {}
 
@@ -61,8 +63,8 @@ final class CuratorSync {
         });
     }
 
-    static String queued(String servers, String base, int producers, int consumers, int lanes, int count, boolean isLeased,
-        int concurrency) throws Exception {
+    static String queued(String servers, String base, int producers, int consumers, int lanes, int count, boolean isLeased)
+        throws Exception {
         Items items = new Items(count);
         List<Putting> putting = new ArrayList<>();
         List<AutoCloseable> open = new ArrayList<>();
@@ -70,35 +72,62 @@ final class CuratorSync {
             CuratorFramework client = CuratorHost.client(servers, index);
             boolean isProducer = index < producers;
             if (isLeased) {
-                QueueBuilder<Integer> builder = QueueBuilder
-                    .builder(client, isProducer ? null : items, items, base + "/queue")
-                    .lockPath(base + "/locks")
-                    .putInBackground(false);
-                ExecutorService threads = Executors.newFixedThreadPool(concurrency);
-                DistributedQueue<Integer> queue = (concurrency > 1 ? builder.executor(threads) : builder).buildQueue();
+                DistributedQueue<Integer> queue = leased(client, base, isProducer ? null : items::receive).buildQueue();
                 queue.start();
                 open.add(queue);
-                open.add(() -> {
-                    threads.shutdown();
-                    threads.awaitTermination(30, TimeUnit.SECONDS);
-                });
                 if (isProducer) putting.add(queue::put);
             } else {
                 SimpleDistributedQueue queue = new SimpleDistributedQueue(client, base + "/simple");
-                if (isProducer) putting.add(item -> queue.offer(items.serialize(item)));
+                if (isProducer) putting.add(item -> queue.offer(NUMBERS.serialize(item)));
                 else open.add(taking(queue, items));
             }
         }
         Thread.sleep(100);
         CuratorHost.Stopwatch watch = new CuratorHost.Stopwatch();
-        CuratorHost.inLanes(lanes, count, (index, lane) -> {
-            items.starts[index] = System.nanoTime();
-            putting.get(lane % producers).put(index);
-            items.arrivals[index].await();
-        });
+        items.send(putting, lanes);
         String result = watch.measured(items.latencies);
         for (AutoCloseable each : open) each.close();
         return result;
+    }
+
+    static String distributed(String servers, String base, int producers, int consumers, int lanes, int count, int concurrency)
+        throws Exception {
+        String path = base + "/distributed";
+        while (CONSUMERS.size() < consumers) CONSUMERS.add(new CuratorConsumer(servers, path, producers + CONSUMERS.size(), concurrency));
+        Items items = new Items(count);
+        for (CuratorConsumer consumer : CONSUMERS) consumer.onItem = items::receive;
+        List<DistributedQueue<Integer>> queues = new ArrayList<>();
+        for (int index = 0; index < producers; index++) {
+            queues.add(leased(CuratorHost.client(servers, index), path, null).buildQueue());
+            queues.get(index).start();
+        }
+        double before = consumersCpuMs();
+        Thread.sleep(100);
+        CuratorHost.Stopwatch watch = new CuratorHost.Stopwatch();
+        items.send(queues.stream().<Putting>map(queue -> queue::put).toList(), lanes);
+        String result = watch.measured(items.latencies, () -> consumersCpuMs() - before);
+        for (DistributedQueue<Integer> queue : queues) queue.close();
+        return result;
+    }
+
+    private static double consumersCpuMs() throws Exception {
+        double sum = 0;
+        for (CuratorConsumer consumer : CONSUMERS) sum += consumer.cpuMs();
+        return sum;
+    }
+
+    /** A queue that redelivers an item if its consumer crashes. {@code receive} is null for a producer. */
+    static QueueBuilder<Integer> leased(CuratorFramework client, String base, IntConsumer receive) {
+        QueueConsumer<Integer> consumer = receive == null ? null : new QueueConsumer<>() {
+            @Override
+            public void consumeMessage(Integer item) {
+                receive.accept(item);
+            }
+
+            @Override
+            public void stateChanged(CuratorFramework client, ConnectionState state) {}
+        };
+        return QueueBuilder.builder(client, consumer, NUMBERS, base + "/queue").lockPath(base + "/locks").putInBackground(false);
     }
 
     private interface Putting {
@@ -108,12 +137,12 @@ final class CuratorSync {
     /** A thread that takes items until it is closed. */
     private static AutoCloseable taking(SimpleDistributedQueue queue, Items items) {
         Future<?> thread = CuratorHost.THREADS.submit(() -> {
-            while (true) items.consumeMessage(items.deserialize(queue.take()));
+            while (true) items.receive(NUMBERS.deserialize(queue.take()));
         });
         return () -> thread.cancel(true);
     }
 
-    private static final class Items implements QueueConsumer<Integer>, QueueSerializer<Integer> {
+    private static final class Items {
         final long[] starts;
         final long[] latencies;
         final CountDownLatch[] arrivals;
@@ -124,15 +153,21 @@ final class CuratorSync {
             arrivals = IntStream.range(0, count).mapToObj(index -> new CountDownLatch(1)).toArray(CountDownLatch[]::new);
         }
 
-        @Override
-        public void consumeMessage(Integer item) {
+        void send(List<Putting> producers, int lanes) throws Exception {
+            CuratorHost.inLanes(lanes, starts.length, (index, lane) -> {
+                starts[index] = System.nanoTime();
+                producers.get(lane % producers.size()).put(index);
+                arrivals[index].await();
+            });
+        }
+
+        void receive(int item) {
             latencies[item] = System.nanoTime() - starts[item];
             arrivals[item].countDown();
         }
+    }
 
-        @Override
-        public void stateChanged(CuratorFramework client, ConnectionState state) {}
-
+    private static final class Numbers implements QueueSerializer<Integer> {
         @Override
         public byte[] serialize(Integer item) {
             return ByteBuffer.allocate(4).putInt(item).array();

@@ -4,9 +4,9 @@ import { PeerProcess } from "../../interop/support/peer-process.ts";
 import { type Sample, sampleOf } from "../measure.ts";
 
 /** A host's result for one run of a scenario. */
-interface Measured {
+export interface Measured {
   readonly elapsedMs: number;
-  /** User and system time of the whole process. */
+  /** User and system time of the whole process, and of its consumer processes. */
   readonly cpuMs: number;
   /** The latency of each operation. */
   readonly latenciesUs: readonly number[];

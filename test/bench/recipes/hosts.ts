@@ -25,7 +25,9 @@ export function nodeHost<Name extends string>(name: Name, module: string, ...fla
 async function compileCuratorHost(): Promise<string> {
   const classes = await mkdtemp(join(tmpdir(), "quorate-bench-"));
   process.once("exit", () => rmSync(classes, { recursive: true, force: true }));
-  const sources = ["CuratorHost", "CuratorSync", "CuratorViews"].map((name) => here(`../java/${name}.java`));
+  const sources = ["CuratorConsumer", "CuratorHost", "CuratorSync", "CuratorViews"].map((name) =>
+    here(`../java/${name}.java`),
+  );
   await promisify(execFile)("javac", ["-d", classes, "-cp", curatorJars, ...sources]);
   return classes;
 }

@@ -1,5 +1,6 @@
 import { type Client, connect } from "@quorate/core";
 import { cpuMsSince } from "../measure.ts";
+import type { Measured } from "./host.ts";
 
 const clients = new Map<string, Promise<Client>>();
 
@@ -17,7 +18,7 @@ export function clientsOf(servers: string, count: number): Promise<Client[]> {
   return Promise.all(Array.from({ length: count }, (_, index) => clientOf(servers, index)));
 }
 
-export async function measured(latenciesUs: Float64Array, run: () => Promise<unknown>): Promise<object> {
+export async function measured(latenciesUs: Float64Array, run: () => Promise<unknown>): Promise<Measured> {
   const cpu = process.cpuUsage();
   const start = performance.now();
   await run();

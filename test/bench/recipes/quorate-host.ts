@@ -7,7 +7,7 @@ import { LeaderLatch, type Term } from "@quorate/leader";
 import { Mutex } from "@quorate/lock";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
 import { share } from "./quorate-shards.ts";
-import { drained, increments, queued } from "./quorate-sync.ts";
+import { distributed, drained, increments, queued } from "./quorate-sync.ts";
 import { arrivals, fanOut, views } from "./quorate-views.ts";
 import { serveCommands } from "./serve-commands.ts";
 
@@ -76,4 +76,4 @@ async function handOvers(servers: string, base: string, count: number): Promise<
   return result;
 }
 
-await serveCommands({ cycles, handOvers, views, arrivals, fanOut, increments, queued, drained, share });
+await serveCommands({ cycles, handOvers, views, arrivals, fanOut, increments, queued, distributed, drained, share });

@@ -1,6 +1,7 @@
 /** The scenarios for counters and queues. */
 import type { Client } from "@quorate/core";
 import { AtomicCounter, Queue } from "@quorate/sync";
+import { ConsumerProcess } from "./consumer-process.ts";
 import { clientOf, clientsOf, inLanes, measured, pause } from "./quorate-clients.ts";
 
 const counters = new Map<string, AtomicCounter>();
@@ -47,7 +48,7 @@ interface Consuming {
 }
 
 /** Passes each item to `receive` and acks it. After an abort, it still acks the items that it has received. */
-async function consume(
+export async function consume(
   queue: Queue<number>,
   receive: (value: number) => void,
   { concurrency, usesRun, signal }: Consuming,
@@ -96,11 +97,40 @@ export async function drained(
   return measured(latenciesUs, () => consume(queue, receive, { concurrency, usesRun, signal: stop.signal }));
 }
 
-/**
- * Sends items through a queue in concurrent lanes, which use the producers' sessions round-robin. A lane puts its next
- * item after a consumer has claimed the previous one. Each consumer has its own session and holds up to `concurrency`
- * items. The latency is the time from the put until the claim.
- */
+/** Items on their way through a queue. The latency is the time from the put until a consumer has the item. */
+class Deliveries {
+  readonly latenciesUs: Float64Array;
+  readonly #starts: Float64Array;
+  readonly #arrivals: (() => void)[] = [];
+
+  constructor(count: number) {
+    this.latenciesUs = new Float64Array(count);
+    this.#starts = new Float64Array(count);
+  }
+
+  /** The lanes use the producers round-robin. A lane puts its next item after a consumer has received the previous one. */
+  send(producers: readonly Queue<number>[], lanes: number): Promise<void> {
+    return inLanes(lanes, this.#starts.length, async (index, lane) => {
+      const arrival = new Promise<void>((resolve) => {
+        this.#arrivals[index] = resolve;
+      });
+      this.#starts[index] = performance.now();
+      await producers[lane % producers.length]?.put(index);
+      await arrival;
+    });
+  }
+
+  receive(index: number): void {
+    this.latenciesUs[index] = (performance.now() - (this.#starts[index] ?? 0)) * 1000;
+    this.#arrivals[index]?.();
+  }
+}
+
+async function queuesOf(servers: string, path: string, sessions: number): Promise<Queue<number>[]> {
+  return (await clientsOf(servers, sessions)).map((client) => new Queue<number>(client, path));
+}
+
+/** Sends items through a queue. Each producer and consumer has its own session, and a consumer holds one item at a time. */
 export async function queued(
   servers: string,
   base: string,
@@ -108,36 +138,53 @@ export async function queued(
   consumers: number,
   lanes: number,
   count: number,
-  _isLeased: number,
-  concurrency = 1,
-  usesRun = 0,
 ): Promise<object> {
-  const queues = (await clientsOf(servers, producers + consumers)).map(
-    (client) => new Queue<number>(client, `${base}/queue`),
-  );
-  const latenciesUs = new Float64Array(count);
-  const starts = new Float64Array(count);
-  const arrivals: (() => void)[] = [];
+  const queues = await queuesOf(servers, `${base}/queue`, producers + consumers);
+  const deliveries = new Deliveries(count);
   const stop = new AbortController();
   let received = 0;
   const receive = (index: number): void => {
-    latenciesUs[index] = (performance.now() - (starts[index] ?? 0)) * 1000;
-    arrivals[index]?.();
+    deliveries.receive(index);
     if (++received === count) stop.abort();
   };
   const consuming = Promise.all(
-    queues.slice(producers).map((queue) => consume(queue, receive, { concurrency, usesRun, signal: stop.signal })),
+    queues
+      .slice(producers)
+      .map((queue) => consume(queue, receive, { concurrency: 1, usesRun: 0, signal: stop.signal })),
   );
   await pause(100);
-  return measured(latenciesUs, async () => {
-    await inLanes(lanes, count, async (index, lane) => {
-      const arrival = new Promise<void>((resolve) => {
-        arrivals[index] = resolve;
-      });
-      starts[index] = performance.now();
-      await queues[lane % producers]?.put(index);
-      await arrival;
-    });
+  return measured(deliveries.latenciesUs, async () => {
+    await deliveries.send(queues.slice(0, producers), lanes);
     await consuming;
   });
+}
+
+/** They serve all rounds of this host's scenario, so that they warm up. */
+let consumerProcesses: ConsumerProcess[] | undefined;
+
+/** Like `queued`, but each consumer is a process that holds up to `concurrency` items. The CPU time is that of all processes. */
+export async function distributed(
+  servers: string,
+  base: string,
+  producers: number,
+  consumers: number,
+  lanes: number,
+  count: number,
+  concurrency: number,
+  usesRun: number,
+): Promise<object> {
+  const path = `${base}/distributed`;
+  const queues = await queuesOf(servers, path, producers);
+  const processes = (consumerProcesses ??= Array.from(
+    { length: consumers },
+    (_, index) => new ConsumerProcess([servers, path, producers + index, concurrency, usesRun]),
+  ));
+  const consumersCpuMs = async (): Promise<number> =>
+    (await Promise.all(processes.map((consumer) => consumer.cpuMs()))).reduce((sum, cpuMs) => sum + cpuMs);
+  const deliveries = new Deliveries(count);
+  for (const consumer of processes) consumer.onItem = (index) => deliveries.receive(index);
+  const before = await consumersCpuMs();
+  await pause(100);
+  const result = await measured(deliveries.latenciesUs, () => deliveries.send(queues, lanes));
+  return { ...result, cpuMs: result.cpuMs + (await consumersCpuMs()) - before };
 }

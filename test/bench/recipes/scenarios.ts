@@ -3,7 +3,16 @@ import type { LibraryName } from "./hosts.ts";
 /** A scenario, which every host runs in the same way. */
 export interface Scenario {
   readonly name: string;
-  readonly command: "cycles" | "handOvers" | "views" | "arrivals" | "fanOut" | "increments" | "queued" | "drained";
+  readonly command:
+    | "cycles"
+    | "handOvers"
+    | "views"
+    | "arrivals"
+    | "fanOut"
+    | "increments"
+    | "queued"
+    | "distributed"
+    | "drained";
   readonly numbers: readonly number[];
   /** Overrides `numbers`, so that a much slower library runs fewer operations. */
   readonly numbersOf?: Readonly<Partial<Record<LibraryName, readonly number[]>>>;
@@ -63,9 +72,9 @@ function queued({ producers, consumers, inFlight, count, isLeased }: Queued): Pi
   return { command: "queued", numbers: [producers, consumers, inFlight, count, isLeased ? 1 : 0] };
 }
 
-/** The numbers of `queued` for 4 producers and 4 consumers, with 400 leased items in flight. */
+/** The numbers of `distributed` for 4 producers and 4 consumer processes, with 400 leased items in flight. */
 function contended(count: number, concurrency: number, usesRun = 0): number[] {
-  return [4, 4, 400, count, 1, concurrency, usesRun];
+  return [4, 4, 400, count, concurrency, usesRun];
 }
 
 function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
@@ -79,13 +88,12 @@ function concurrentConsumers(api: "run()" | "consume() loops"): Scenario[] {
       targets: [{ figure: "rate", library: "hand-made", ratio: 0.7 }],
     },
     {
-      name: `queue, 4 producers, 4 consumers, 50 concurrent, ${api}`,
-      command: "queued",
+      name: `queue, 4 producers, 4 consumer processes, 50 concurrent, ${api}`,
+      command: "distributed",
       numbers: contended(3000, 50, usesRun),
       // By default, Curator's consumer processes one item at a time.
       numbersOf: { curator: contended(400, 1) },
       rivals: ["curator"],
-      warmUpRounds: 1,
       targets: [{ figure: "rate", library: "curator", ratio: 10 }],
     },
   ];
@@ -216,12 +224,11 @@ export const scenarios: readonly Scenario[] = [
   ...concurrentConsumers("run()"),
   ...concurrentConsumers("consume() loops"),
   {
-    name: "queue, 4 and 4, theirs with 50 threads",
-    command: "queued",
+    name: "queue, 4 producers, 4 consumer processes, 50 concurrent, theirs too",
+    command: "distributed",
     numbers: contended(3000, 50, 1),
     numbersOf: { curator: contended(600, 50) },
     rivals: ["curator"],
-    warmUpRounds: 2,
     targets: noSlowerThanCurator,
   },
 ];
