@@ -93,6 +93,7 @@ test("a registration writes an entry that Dubbo skips if Dubbo joined before its
   await joinDubbo();
   server.expireSession(client.session.id);
   await eventually(async () => expect((await stored(ownPath)).payload["@class"]).toBe(dubboClass));
+  expect(await java.exists(ownPath)).toMatchObject({ version: 0 });
   await registration.update({ payload: { zone: "us" } });
   expect((await stored(ownPath)).payload).toMatchObject({ "@class": dubboClass, metadata: {} });
   expect(decodeInstance(ownPath, (await java.get(ownPath)).data).payload).toEqual({ zone: "us" });

@@ -62,6 +62,7 @@ export {
   seenZxid,
   znodeExists,
 } from "./recipe/in-session.ts";
+export { type DataAdapter, dataAdapter } from "./recipe/keep-alive/data-adapter.ts";
 export { type HealthCheck, type HealthCheckOptions, type HealthCheckResult } from "./recipe/keep-alive/health-check.ts";
 export { type AbsenceReason, type KeepMode, keepOptions, type NodeState } from "./recipe/keep-alive/options.ts";
 export {

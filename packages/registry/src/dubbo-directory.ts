@@ -1,12 +1,6 @@
-import type { Client, Session } from "@quorate/core";
+import type { Session } from "@quorate/core";
 import { joinPath } from "@quorate/core/internal";
-import {
-  ignoreNoNode,
-  isPermanentError,
-  retryAcrossSessions,
-  retryOnConnectionLoss,
-  withDeadline,
-} from "@quorate/core/recipe";
+import { ignoreNoNode, isPermanentError, retryOnConnectionLoss } from "@quorate/core/recipe";
 import { isDubboEntry } from "./entry.ts";
 
 /** The most entries that one check reads: of those that are named like Dubbo's, and of the others. */
@@ -25,30 +19,18 @@ const dubboPort = /:(?:20[89]|500)\d\d$/;
 const inFlight = new WeakMap<Session, Map<string, Promise<boolean>>>();
 
 /**
- * Whether a service's directory belongs to a Dubbo application, judged by a sample of its entries. Logs a warning and
- * returns false if the directory cannot be read, because a client may be allowed only to register.
+ * Whether a service's directory belongs to a Dubbo application, judged by a sample of its entries.
  *
- * @throws AbortedError; ClosedError
+ * @throws the server's error, or the error that ended the session
  */
-export function isDubboDirectory(client: Client, path: string, signal: AbortSignal | undefined): Promise<boolean> {
-  const check = (session: Session): Promise<boolean> => {
-    const checks = inFlight.get(session) ?? new Map<string, Promise<boolean>>();
-    const checking =
-      checks.get(path) ??
-      hasDubboEntry(session, path)
-        .catch((error: unknown) => {
-          if (session.signal.aborted || client.state === "closed") throw error;
-          client.logger.warn(`cannot check whether ${path} belongs to a Dubbo application`, { error });
-          return false;
-        })
-        .finally(() => checks.delete(path));
-    inFlight.set(session, checks.set(path, checking));
-    return checking;
-  };
-  return withDeadline({ signal }, { op: "register", path }, () => retryAcrossSessions(client, signal, check));
+export function hasDubboEntry(session: Session, path: string): Promise<boolean> {
+  const checks = inFlight.get(session) ?? new Map<string, Promise<boolean>>();
+  const checking = checks.get(path) ?? readSample(session, path).finally(() => checks.delete(path));
+  inFlight.set(session, checks.set(path, checking));
+  return checking;
 }
 
-async function hasDubboEntry(session: Session, path: string): Promise<boolean> {
+async function readSample(session: Session, path: string): Promise<boolean> {
   const stat = await retryOnConnectionLoss(() => session.exists(path));
   if (stat === undefined || stat.numChildren === 0 || stat.numChildren > maxListed) return false;
   const names = (await ignoreNoNode(retryOnConnectionLoss(() => session.children(path)))) ?? [];

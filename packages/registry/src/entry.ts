@@ -131,10 +131,9 @@ function invalid(path: string, reason: string): InvalidEntryError {
  * if it is true, because older Curator versions do not know that field.
  *
  * @param springCloud whether to write the payload in Spring Cloud's format, and a default `uriSpec`
- * @param amongDubbo whether Dubbo's consumers read the entry, whatever its payload
  * @throws InvalidArgumentError if the payload cannot be serialized as JSON, or exceeds the depth or size limit
  */
-export function encodeInstance(instance: ServiceInstance, springCloud = false, amongDubbo = false): string {
+export function encodeInstance(instance: ServiceInstance, springCloud = false): string {
   const { name, id, address, port, sslPort, payload, registrationTimeUTC, serviceType, enabled } = instance;
   const uriSpec = instance.uriSpec ?? (springCloud ? springUriSpec(instance) : undefined);
   const stored = toJava(jsonOf(payload, instance.path), instance, springCloud);
@@ -145,9 +144,9 @@ export function encodeInstance(instance: ServiceInstance, springCloud = false, a
     address: address ?? null,
     // Spring Cloud fails for the whole service if an instance has no port, and registers 0 itself in that case.
     // Dubbo does not read `sslPort`, and fails in the same way.
-    port: port ?? (sslPort === undefined || isProvider || amongDubbo ? 0 : null),
+    port: port ?? (sslPort === undefined || isProvider ? 0 : null),
     sslPort: sslPort ?? null,
-    payload: amongDubbo && !isProvider ? wrappedForDubbo(stored, instance) : stored,
+    payload: stored,
     registrationTimeUTC,
     serviceType,
     uriSpec:
@@ -161,6 +160,13 @@ export function encodeInstance(instance: ServiceInstance, springCloud = false, a
     throw new InvalidArgumentError(`the entry ${error.message}`, { op: "register", path: instance.path });
   }
   return JSON.stringify(entry);
+}
+
+/** Converts a result of `encodeInstance()` so that Dubbo's consumers can read it, whatever its payload. */
+export function entryForDubbo(entry: string): string {
+  const fields = JSON.parse(entry) as Fields;
+  if (isDubboPayload(fields["payload"])) return entry;
+  return JSON.stringify({ ...fields, port: fields["port"] ?? 0, payload: wrappedForDubbo(fields) });
 }
 
 /**

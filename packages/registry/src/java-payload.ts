@@ -69,9 +69,9 @@ export function isDubboPayload(payload: unknown): boolean {
   return fields?.[classKey] === dubboClass && !Object.hasOwn(fields, wrappedKey);
 }
 
-/** Wraps a stored payload so that Dubbo's consumers can read the entry. They skip it, because it has no revision. */
-export function wrappedForDubbo(stored: unknown, { id, name }: ServiceInstance): Fields {
-  return { [classKey]: dubboClass, id, name, metadata: {}, [wrappedKey]: stored };
+/** Wraps an entry's payload so that Dubbo's consumers can read the entry. They skip it, because it has no revision. */
+export function wrappedForDubbo({ id, name, payload }: Fields): Fields {
+  return { [classKey]: dubboClass, id, name, metadata: {}, [wrappedKey]: payload };
 }
 
 /** Whether Spring Cloud's clients or Dubbo's consumers skip the instance. */

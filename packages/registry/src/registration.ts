@@ -1,23 +1,22 @@
 import { networkInterfaces } from "node:os";
-import { type Acl, type Client, ClosedError, InvalidArgumentError } from "@quorate/core";
+import { type Acl, type Client, InvalidArgumentError } from "@quorate/core";
 import {
   callOptionNames,
   checkInteger,
   checkOptions,
+  dataAdapter,
   defineCallOptions,
   defineOptions,
   type HealthCheck,
-  inBackground,
   invalidArgument,
   joinPath,
   type KeepMode,
   type NodeState,
   type OptionNames,
-  parentPath,
   validatePath,
 } from "@quorate/core/internal";
 import { type CallOptions, EphemeralNode } from "@quorate/core/recipe";
-import { isDubboDirectory } from "./dubbo-directory.ts";
+import { DubboGuard } from "./dubbo-guard.ts";
 import { encodeInstance, type PayloadSchema, validPayload } from "./entry.ts";
 import { isDubboPayload } from "./java-payload.ts";
 import { type ServiceInstance, type ServiceType, serviceTypes, type UriSpec } from "./service-instance.ts";
@@ -39,8 +38,6 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   readonly #options: RegisterOptions<Payload>;
   readonly #onClose: (registration: Registration<Payload>) => void;
   #instance: ServiceInstance<Payload>;
-  /** Whether a Dubbo application has joined the directory since the registration. */
-  #isAmongDubbo = false;
 
   private constructor(
     node: EphemeralNode,
@@ -63,21 +60,18 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
   ): Promise<Registration<Payload>> {
     const { acl, healthCheck, signal, timeoutMs, springCloud } = options;
     const entry = encodeInstance(instance, springCloud);
-    const directory = parentPath(instance.path);
-    if (!isDubboPayload(instance.payload) && (await isDubboDirectory(client, directory, signal))) {
-      const message = `${directory} belongs to a Dubbo application, whose Java consumers fail on an entry without Dubbo's payload: use another name or base path`;
-      throw new InvalidArgumentError(message, { op: "register", path: instance.path });
-    }
-    const node = await EphemeralNode.keep(client, instance.path, entry, {
+    const guard = isDubboPayload(instance.payload) ? undefined : new DubboGuard(client, instance.path);
+    const keepOptions = {
       mode: modes[instance.serviceType],
       signal,
       timeoutMs,
       ...(acl !== undefined && { acl }),
       ...(healthCheck !== undefined && { healthCheck }),
-    });
-    const registration = new Registration(node, instance, options, onClose);
-    void inBackground(() => registration.#adaptToDubbo(client, directory));
-    return registration;
+      [dataAdapter]: guard,
+    };
+    const keep = () => EphemeralNode.keep(client, instance.path, entry, keepOptions);
+    const node = await (guard === undefined ? keep() : guard.admit(signal, keep));
+    return new Registration(node, instance, options, onClose);
   }
 
   get name(): string {
@@ -136,7 +130,7 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
       const message = "payload must keep Dubbo's @class, because Dubbo's Java consumers fail on any other entry";
       throw new InvalidArgumentError(message, { op: "update", path: before.path });
     }
-    const entry = encodeInstance(changed, springCloud, this.#isAmongDubbo);
+    const entry = encodeInstance(changed, springCloud);
     this.#instance = changed;
     try {
       await this.#node.set(entry, options);
@@ -166,29 +160,6 @@ export class Registration<Payload = unknown> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  /**
-   * Checks the directory each time the entry is created again. No caller is left to reject by then, so the entry is
-   * rewritten in a form that Dubbo's consumers skip. A watch would cost every instance a listing for each change.
-   */
-  async #adaptToDubbo(client: Client, directory: string): Promise<void> {
-    const first = this.#node.state;
-    try {
-      for await (const state of this.#node.states()) {
-        if (state === first || state.kind !== "present" || isDubboPayload(this.#instance.payload)) continue;
-        if (!(await isDubboDirectory(client, directory, undefined))) continue;
-        client.logger.warn(
-          `a Dubbo application has joined ${directory}; rewriting ${state.path} so that Dubbo skips it`,
-        );
-        this.#isAmongDubbo = true;
-        await this.#node.set(encodeInstance(this.#instance, this.#options.springCloud, true));
-        return;
-      }
-    } catch (error) {
-      if (error instanceof ClosedError || client.state === "closed") return;
-      client.logger.error(`cannot rewrite ${this.#instance.path} for Dubbo's consumers`, { error });
-    }
   }
 }
 

@@ -5,6 +5,7 @@ import { ClosedError } from "../errors/client-errors.ts";
 import { nodeName } from "../znode/path.ts";
 import { checkClient } from "./check-client.ts";
 import { cleanupTimeoutMs, isPermanentError } from "./in-session.ts";
+import { type DataAdapter, dataAdapter } from "./keep-alive/data-adapter.ts";
 import { Keeper } from "./keep-alive/keeper.ts";
 import { creationOf, type KeepOptions, type NodeState } from "./keep-alive/options.ts";
 
@@ -52,8 +53,9 @@ export class EphemeralNode implements AsyncDisposable {
     checkClient(client, { op: "keep", path });
     const creation = creationOf(path, data, options);
     const { signal, timeoutMs, healthCheck } = options;
+    const adapter = (options as { readonly [dataAdapter]?: DataAdapter })[dataAdapter];
     const createNode = async (inner: CallOptions): Promise<EphemeralNode> => {
-      const node = new EphemeralNode(new Keeper(client, creation, data, healthCheck), path);
+      const node = new EphemeralNode(new Keeper(client, creation, data, healthCheck, adapter), path);
       for await (const state of node.states({ signal: inner.signal })) {
         if (state.kind === "present" || (state.kind === "absent" && state.reason === "unhealthy")) return node;
         const error = permanentErrorOf(state);

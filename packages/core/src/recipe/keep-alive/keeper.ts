@@ -12,6 +12,7 @@ import { clampDelay, timers } from "../../time/timers.ts";
 import { isPermanentError } from "../in-session.ts";
 import { transientRetryDelayMs } from "../retry.ts";
 import { createNode } from "./create-node.ts";
+import type { DataAdapter } from "./data-adapter.ts";
 import { type HealthCheck, HealthGate } from "./health-check.ts";
 import { type Creation, isSessionBound, type NodeState } from "./options.ts";
 import { type OwnNode, removeOwn, statOrNoAuth, writeOwn } from "./own-node.ts";
@@ -42,6 +43,7 @@ export class Keeper {
   readonly #client: Client;
   readonly #creation: Creation;
   readonly #gate: HealthGate | undefined;
+  readonly #adapter: DataAdapter | undefined;
   readonly #wakeup = new Notifier();
   readonly #stop = new AbortController();
   readonly #ended: Promise<void>;
@@ -60,7 +62,14 @@ export class Keeper {
   #leaveNode = false;
 
   /** @throws InvalidArgumentError */
-  constructor(client: Client, creation: Creation, data: Data, healthCheck: HealthCheck | undefined) {
+  constructor(
+    client: Client,
+    creation: Creation,
+    data: Data,
+    healthCheck: HealthCheck | undefined,
+    adapter?: DataAdapter,
+  ) {
+    this.#adapter = adapter;
     this.#client = client;
     this.#creation = creation;
     this.#ownership = new Ownership(creation);
@@ -117,6 +126,7 @@ export class Keeper {
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
+    const stopWatching = this.#adapter?.watch(() => this.#touch());
     while (!signal.aborted && this.#client.state !== "closed") {
       try {
         const session = await this.#client.whenConnected({ signal });
@@ -126,6 +136,7 @@ export class Keeper {
       }
     }
     this.#gate?.stop();
+    stopWatching?.();
     this.#setState({ kind: "closed" });
     this.state.end();
     for (const settle of this.#writers.keys()) settle(undefined);
@@ -181,8 +192,13 @@ export class Keeper {
 
   /** Creates the node, or waits while another znode occupies the path. */
   async #create(session: Session): Promise<void> {
+    if (this.#adapter !== undefined) {
+      await this.#adapter.prepare(session);
+      if (this.#stop.signal.aborted || this.#gate?.isHealthy === false) return;
+    }
     const { data, revision } = this.#desired;
-    const result = await createNode(session, this.#creation, data, this.#ownership);
+    const stored = this.#storedForm(data);
+    const result = await createNode(session, this.#creation, stored, this.#ownership);
     if (result.kind === "occupied") {
       const { stat, error } = result;
       const waitMs = stat === undefined ? this.#unreadableWaitMs(session) : undefined;
@@ -210,7 +226,7 @@ export class Keeper {
       this.#client.logger.warn(message, { error: result.unmarked });
     }
     // An adopted node may hold older data.
-    this.#isTouchDue = result.isAdopted;
+    this.#isTouchDue = result.isAdopted || stored !== this.#storedForm(data);
     if (!result.isAdopted) {
       this.#accepted = data;
       this.#recordWrite({ revision });
@@ -269,10 +285,7 @@ export class Keeper {
 
   /** Whether this is still the keeper's znode. Schedules a write if its data was rolled back. */
   #inspect(stat: Stat): boolean {
-    if (this.#ownership.isRolledBack(stat)) {
-      this.#isTouchDue = true;
-      this.#wakeup.notify();
-    }
+    if (this.#ownership.isRolledBack(stat)) this.#touch();
     return this.#ownership.isIntact(stat);
   }
 
@@ -299,9 +312,10 @@ export class Keeper {
   /** @returns false if the node is gone */
   async #write(node: OwnNode): Promise<boolean> {
     const { data, revision } = this.#desired;
+    const stored = this.#storedForm(data);
     try {
-      if (!(await writeOwn(node, this.#ownership, data))) return false;
-      this.#isTouchDue = false;
+      if (!(await writeOwn(node, this.#ownership, stored))) return false;
+      this.#isTouchDue = stored !== this.#storedForm(data);
       this.#accepted = data;
       this.#recordWrite({ revision });
     } catch (error) {
@@ -313,6 +327,17 @@ export class Keeper {
     }
     this.#scheduleTouch();
     return true;
+  }
+
+  /** The result may change while a write is in flight. */
+  #storedForm(data: Data): Data {
+    return this.#adapter === undefined ? data : this.#adapter.adapt(data);
+  }
+
+  /** Writes the data again. */
+  #touch(): void {
+    this.#isTouchDue = true;
+    this.#wakeup.notify();
   }
 
   #recordWrite(written: RevisionResult): void {
@@ -328,13 +353,7 @@ export class Keeper {
     const { ttlMs } = this.#creation;
     if (ttlMs === undefined) return;
     timers.clearTimeout(this.#touchTimer);
-    this.#touchTimer = timers.setTimeout(
-      () => {
-        this.#isTouchDue = true;
-        this.#wakeup.notify();
-      },
-      clampDelay(ttlMs / 3),
-    );
+    this.#touchTimer = timers.setTimeout(() => this.#touch(), clampDelay(ttlMs / 3));
     this.#touchTimer.unref();
   }
 
