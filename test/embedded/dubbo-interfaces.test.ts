@@ -1,5 +1,6 @@
 import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { syncBuiltinESMExports } from "node:module";
+import os, { type NetworkInterfaceInfo, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Client, ClosedError, connect, InvalidArgumentError } from "@quorate/core";
 import { type InvalidEntry, roundRobin, type Service } from "@quorate/registry";
@@ -29,6 +30,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   vi.restoreAllMocks();
+  syncBuiltinESMExports();
   await dubbo.close();
   await client.close();
   await server.close();
@@ -131,6 +133,73 @@ describe("discover()", () => {
     await becomes(service, "1:7 2:50");
   });
 
+  test.each<[string, [target: string, query: string][], string]>([
+    ["a provider's host without a port", [["127.0.0.1", "weight=7"]], "1:100 2:5"],
+    ["the consumer's host without a port", [["192.0.2.9", "weight=7"]], "1:7 2:7"],
+    ["0.0.0.0 with a port", [["0.0.0.0:1", "weight=7"]], "1:7 2:5"],
+    ["the version *", [["0.0.0.0", "version=*&weight=7"]], "1:100 2:5"],
+    ["enabled=no", [["0.0.0.0", "enabled=no&weight=7"]], "1:100 2:5"],
+    ["the consumer's application", [["0.0.0.0", "application=shop&weight=7"]], "1:7 2:7"],
+    ["a provider's application", [["0.0.0.0", "application=orders&weight=7"]], "1:7 2:5"],
+    ["that application and side=consumer", [["0.0.0.0", "application=orders&side=consumer&weight=7"]], "1:100 2:5"],
+    ["providerAddresses", [["0.0.0.0", "providerAddresses=a:1,127.0.0.1:2&weight=7"]], "1:100 2:7"],
+    ["a parameter's value", [["0.0.0.0", "~weight=5&weight=7"]], "1:100 2:7"],
+    [
+      "a priority, against a port",
+      [
+        ["0.0.0.0", "priority=1&weight=7"],
+        ["0.0.0.0:1", "weight=8"],
+      ],
+      "1:7 2:7",
+    ],
+  ])("matches an override:// rule with %s as Java does", async (_, rules, state) => {
+    const addresses = [
+      { address: "127.0.0.1", internal: true },
+      { address: "192.0.2.9", internal: false },
+    ] as NetworkInterfaceInfo[];
+    vi.spyOn(os, "networkInterfaces").mockReturnValue({ eth0: addresses });
+    syncBuiltinESMExports();
+    await provide(1, "application=orders");
+    await provide(2, "weight=5");
+    for (const [target, query] of rules) await rule(target, query);
+    await using shop = new DubboRegistry(client, { application: "shop" });
+    expect(stateOf(await shop.discover(name))).toBe(state);
+  });
+
+  test("applies an absent:// rule only to providers without the parameter", async () => {
+    await provide(1);
+    await provide(2, "weight=5");
+    await write("configurators", `absent://0.0.0.0/${name}?category=configurators&weight=7`);
+    expect(stateOf(await dubbo.discover(name))).toBe("1:7 2:5");
+  });
+
+  test("applies a rule to an IPv6 provider, with or without brackets", async () => {
+    await write("providers", `dubbo://fd00:0:0:0:0:0:0:1:1/${name}`);
+    await rule("[fd00:0:0:0:0:0:0:1]:1", "weight=7");
+    expect(stateOf(await dubbo.discover(name))).toBe("1:7");
+  });
+
+  test("does not enable a drained provider because of a rule with disabled=false", async () => {
+    await dubbo.register({ ...local, enabled: false });
+    await provide(2, "disabled=true");
+    await rule("0.0.0.0", "disabled=false");
+    expect(stateOf(await dubbo.discover(name))).toBe("1:off 2:100");
+  });
+
+  test("with warmUpMs gives a new provider few picks, and a provider that changed its URL all of its own", async () => {
+    const provider = await dubbo.register(local);
+    await provide(2);
+    let draws = 0;
+    await using seeded = new DubboRegistry(client, {
+      random: { uuid: () => "", float: () => 0.1 + (draws++ % 9) / 10 },
+    });
+    const service = await seeded.discover(name, { strategy: roundRobin(), warmUpMs: 36_000_000 });
+    await provider.update({ weight: 5 });
+    await provide(3);
+    await becomes(service, "1:5 2:100 3:100");
+    expect(new Set(Array.from({ length: 30 }, () => service.pick()?.port))).toEqual(new Set([1, 2]));
+  });
+
   test("skips and reports invalid names, and serves the other providers", async () => {
     const hosts = ["a b:1", "a\\b:1", "a#b:1", "host:65536", "host", ":1", `${"a".repeat(70_000)}:1`];
     await provide(1);
@@ -215,6 +284,22 @@ describe("register()", () => {
   ])("rejects %j and writes nothing", async (options) => {
     await expect(dubbo.register({ ...local, ...options })).rejects.toThrow(InvalidArgumentError);
     expect(await client.children("/")).not.toContain("dubbo");
+  });
+
+  test("with warmUpMs sets the warm-up, which an update does not restart", async () => {
+    const now = vi.spyOn(Date, "now").mockReturnValue(1_000_000);
+    const provider = await dubbo.register({ ...local, warmUpMs: 1_000 });
+    await dubbo.register({ ...local, port: 2, warmUpMs: 0 });
+    now.mockReturnValue(1_000_250);
+    await provider.update({ weight: 200 });
+    expect(new Set((await dubbo.discover(name)).instances.map(dubboWeight))).toEqual(new Set([50, 100]));
+  });
+
+  test("writes the registry's application unless the call has one", async () => {
+    await using shop = new DubboRegistry(client, { application: "shop" });
+    await shop.register(local);
+    await shop.register({ ...local, port: 2, application: "orders" });
+    expect((await urls()).sort().map((url) => /application=(\w+)/.exec(url)?.[1])).toEqual(["shop", "orders"]);
   });
 
   test("rejects a provider that is already registered", async () => {

@@ -5,6 +5,7 @@ import { LeaderLatch } from "@quorate/leader";
 import { EphemeralNode, Group, watchAlive } from "@quorate/liveness";
 import { type Lock, MultiLock, Mutex, ReadWriteLock, Semaphore } from "@quorate/lock";
 import { ServiceRegistry } from "@quorate/registry";
+import { DubboRegistry } from "@quorate/registry/dubbo";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Schedule } from "@quorate/schedule";
 import { Shards, watchOwnership } from "@quorate/shards";
@@ -229,6 +230,21 @@ export const calls: Readonly<Record<string, Call | readonly Call[]>> = {
     (client) => new ServiceRegistry(client).services(),
     (names, { options }) => names.watch(options),
   ),
+  "dubbo.register()": disconnected(({ client, options }) =>
+    new DubboRegistry(client).register({ ...instance, ...options }),
+  ),
+  "dubbo.discover()": (["interface", "application"] as const).map((by) =>
+    disconnected(({ client, options }) => new DubboRegistry(client).discover("orders", { by, ...options })),
+  ),
+  "dubbo.discoverApplication()": disconnected(({ client, options }) =>
+    new DubboRegistry(client).discoverApplication("orders", options),
+  ),
+  "dubbo.services()": disconnected(({ client, options }) => new DubboRegistry(client).services(options)),
+  "dubboRegistration.update()": async ({ client, options, disconnect }) => {
+    const registration = await new DubboRegistry(client).register(instance);
+    await disconnect();
+    return () => registration.update({ weight: 1 }, options);
+  },
   "request(), waiting for discovery": disconnected(({ client, options }) => {
     const dispatcher = createDispatcher(new ServiceRegistry(client));
     onTestFinished(() => dispatcher.destroy());

@@ -17,6 +17,7 @@ import { Mutex } from "@quorate/lock";
 import { native } from "@quorate/native";
 import { QuorateInstrumentation } from "@quorate/otel";
 import { ServiceRegistry } from "@quorate/registry";
+import { DubboRegistry } from "@quorate/registry/dubbo";
 import { createDispatcher } from "@quorate/registry/undici";
 import { Schedule } from "@quorate/schedule";
 import { Shards } from "@quorate/shards";
@@ -127,6 +128,12 @@ const parts = {
     const orders = await registry.discover("orders");
     assert.equal(await orders.run(async (instance) => (await fetch(orders.resolve(instance))).text()), "served");
     await orders[Symbol.asyncDispose]();
+  },
+  async "@quorate/registry/dubbo"() {
+    const dubbo = new DubboRegistry(client);
+    await dubbo.register({ name: "demo.Greeter", address: "127.0.0.1", port: 20880 });
+    assert.equal((await dubbo.discover("demo.Greeter")).pick().port, 20880);
+    await dubbo.close();
   },
   async "@quorate/registry/undici"() {
     if (process.versions.deno !== undefined) globalThis.fetch = undiciFetch;

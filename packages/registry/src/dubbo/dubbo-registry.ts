@@ -37,6 +37,8 @@ import { type DubboPayload, dubboWeight, type ProviderSelector } from "./provide
 
 /** `group`, `version`, `protocol` and `tag` are the defaults of `discover()`, and except for `tag`, of `register()`. */
 export interface DubboRegistryOptions extends ProviderSelector {
+  /** This process's application: the default of `register()`, and the consumer's name in `override://` rules. */
+  readonly application?: string | undefined;
   /** The root znode, which Dubbo calls the registry's `group`. Default `/dubbo`. */
   readonly basePath?: string | undefined;
   /** The parent znode of all applications. Default `/services`. */
@@ -65,6 +67,7 @@ export interface DubboApplicationOptions extends ViewOptions<DubboApplicationPay
 const selectorNames = { group: true, version: true, protocol: true, tag: true } as const;
 const registryOptions: OptionNames<DubboRegistryOptions> = defineOptions({
   ...selectorNames,
+  application: true,
   basePath: true,
   applicationsPath: true,
   onInvalid: true,
@@ -118,6 +121,7 @@ const reservedNames = new Set(["config", "mapping", "metadata"]);
 export class DubboRegistry implements AsyncDisposable {
   readonly basePath: string;
   readonly #applicationsPath: string;
+  readonly #application: string | undefined;
   readonly #client: Client;
   readonly #selector: ProviderSelector;
   readonly #caches: SharedCaches;
@@ -134,7 +138,12 @@ export class DubboRegistry implements AsyncDisposable {
     const { logger } = client;
     validatePath(basePath, "registry");
     validatePath(applicationsPath, "registry");
+    const { application } = options;
+    if (application !== undefined && typeof application !== "string") {
+      throw invalidArgument("application", "a string", application, context);
+    }
     this.basePath = basePath;
+    this.#application = application;
     this.#applicationsPath = applicationsPath;
     this.#client = client;
     this.#selector = selectorOf(options, {}, context);
@@ -186,7 +195,7 @@ export class DubboRegistry implements AsyncDisposable {
     const common = { name, selector, caches: this.#caches };
     const layout =
       by === "interface"
-        ? interfaceLayout({ ...common, path, onInvalidRule })
+        ? interfaceLayout({ ...common, path, application: this.#application, onInvalidRule })
         : mappingLayout({
             ...common,
             client: this.#client,
@@ -261,7 +270,7 @@ export class DubboRegistry implements AsyncDisposable {
     if (options.address === undefined) await client.whenConnected(call);
     const address = options.address ?? localAddress(client);
     const entry = providerEntry(
-      { ...options, address, group, version, protocol },
+      { ...options, address, group, version, protocol, application: options.application ?? this.#application },
       directory,
       wallClockMs(),
       "register",

@@ -16,8 +16,10 @@ export interface InterfaceLayoutOptions {
   /** The interface's znode. */
   readonly path: string;
   readonly selector: ProviderSelector;
+  /** The consumer's application, which rules may name. */
+  readonly application: string | undefined;
   readonly caches: SharedCaches;
-  onInvalidRule(entry: InvalidEntry): void;
+  readonly onInvalidRule: (entry: InvalidEntry) => void;
 }
 
 /** Joins `providers` and `configurators`: each node is a provider's znode, with its overridden parameters as JSON data. */
@@ -40,14 +42,15 @@ export function interfaceLayout(options: InterfaceLayoutOptions): Layout<DubboPa
   };
 }
 
-async function open({ path, caches, onInvalidRule }: InterfaceLayoutOptions, call: CallOptions): Promise<SharedSource> {
+async function open(options: InterfaceLayoutOptions, call: CallOptions): Promise<SharedSource> {
+  const { path, caches } = options;
   const openChild = (child: string) => caches.open(`${path}/${child}`, false, call, { op: "discover", path });
   const opening = [openChild("providers"), openChild("configurators")] as const;
   const [providers, configurators] = await Promise.all(opening).catch(async (error: unknown) => {
     await Promise.allSettled(opening.map(async (each) => (await each).release()));
     throw error;
   });
-  const cache = new DerivedCache(joined(providers.cache, configurators.cache, onInvalidRule));
+  const cache = new DerivedCache(joined(providers.cache, configurators.cache, options));
   cache.add(providers);
   cache.add(configurators);
   cache.refresh();
@@ -60,7 +63,11 @@ interface JoinedNode {
 }
 
 /** Decodes each provider once for each set of rules. */
-function joined(providers: SourceCache, configurators: SourceCache, onInvalidRule: (entry: InvalidEntry) => void) {
+function joined(
+  providers: SourceCache,
+  configurators: SourceCache,
+  { application, onInvalidRule }: InterfaceLayoutOptions,
+) {
   const ruleUrls = new WeakMap<CachedNode, readonly DubboUrl[]>();
   const ruleOf = ([path, node]: [string, CachedNode]): readonly DubboUrl[] => {
     try {
@@ -84,7 +91,7 @@ function joined(providers: SourceCache, configurators: SourceCache, onInvalidRul
     // A provider has two znodes while it changes its URL, and after a restart until its old session expires.
     const newest = new Map<string, CachedNode>();
     for (const [, source] of providers.entries()) {
-      const entry = known.get(source) ?? join(source, rules);
+      const entry = known.get(source) ?? join(source, rules, application);
       known.set(source, entry);
       const other = newest.get(entry.id);
       if (other === undefined || other.stat.czxid < source.stat.czxid) newest.set(entry.id, entry.node);
@@ -93,10 +100,10 @@ function joined(providers: SourceCache, configurators: SourceCache, onInvalidRul
   };
 }
 
-function join(node: CachedNode, rules: readonly DubboUrl[]): JoinedNode {
+function join(node: CachedNode, rules: readonly DubboUrl[], application: string | undefined): JoinedNode {
   try {
     const url = decodeUrl(node.path);
-    return { id: providerId(url), node: withData(node, JSON.stringify(overridesFor(url, rules))) };
+    return { id: providerId(url), node: withData(node, JSON.stringify(overridesFor(url, rules, application))) };
   } catch {
     // decode() reports the entry.
     return { id: node.path, node };

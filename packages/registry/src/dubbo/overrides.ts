@@ -1,36 +1,85 @@
+import { networkInterfaces } from "node:os";
 import { parameterOf } from "./provider.ts";
 import type { DubboUrl, Parameters } from "./url.ts";
 
 const anyHost = "0.0.0.0";
-const conditionKeys = ["group", "version"];
+const serviceKeys = ["group", "version"];
 /** These parameters describe the rule itself, and never reach a provider. */
 const ruleKeys = new Set([
-  ...conditionKeys,
-  ..."application category check compatible_config configVersion dynamic enabled interface priority side".split(" "),
+  ...serviceKeys,
+  ..."application category check compatible_config configVersion dynamic enabled".split(" "),
+  ..."interface priority providerAddresses side".split(" "),
 ]);
 
-/** The `override://` rules that are turned on, in the order in which they apply: later ones take precedence. */
+/** The rules that are turned on for this machine, in the order in which they apply: later ones take precedence. */
 export function activeRules(urls: readonly DubboUrl[]): readonly DubboUrl[] {
-  const precision = ({ host, port }: DubboUrl): number => (host === anyHost ? 0 : 2) + (port === undefined ? 0 : 1);
+  const hasHost = ({ host }: DubboUrl): number => Number(host !== anyHost);
+  const hasPort = ({ port }: DubboUrl): number => Number(port !== undefined);
   const priority = ({ parameters }: DubboUrl): number => Number(parameters["priority"]) || 0;
   return urls
-    .filter(({ protocol, parameters }) => protocol === "override" && parameters["enabled"]?.toLowerCase() !== "false")
-    .sort((a, b) => precision(a) - precision(b) || priority(a) - priority(b));
+    .filter(isActive)
+    .sort((a, b) => hasHost(a) - hasHost(b) || priority(a) - priority(b) || hasPort(a) - hasPort(b));
 }
 
-/** The parameters that the rules set for one provider. */
-export function overridesFor(provider: DubboUrl, rules: readonly DubboUrl[]): Parameters {
-  const pairs = rules.filter((rule) => appliesTo(rule, provider)).flatMap((rule) => Object.entries(rule.parameters));
-  return Object.fromEntries(pairs.filter(([key]) => !ruleKeys.has(key) && !key.startsWith("~")));
+function isActive({ protocol, host, port, parameters }: DubboUrl): boolean {
+  if (protocol !== "override" && protocol !== "absent") return false;
+  if ((parameters["enabled"] || "true").toLowerCase() !== "true") return false;
+  // A host without a port is a consumer's address (AbstractConfigurator in Dubbo).
+  return host === anyHost || port !== undefined || isOwnAddress(host);
 }
 
-function appliesTo({ host, port, parameters }: DubboUrl, provider: DubboUrl): boolean {
-  if ((host !== anyHost && host !== provider.host) || (port !== undefined && port !== provider.port)) return false;
-  const has = (key: string, wanted: string | undefined): boolean =>
-    wanted === "*" || wanted === parameterOf(provider.parameters, key);
+function isOwnAddress(host: string): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((all) => all?.some((one) => !one.internal && one.address === host));
+  } catch {
+    // Some sandboxes do not list their interfaces.
+    return false;
+  }
+}
+
+/**
+ * The parameters that the rules set for one provider.
+ *
+ * @param application the consumer's application
+ */
+export function overridesFor(provider: DubboUrl, rules: readonly DubboUrl[], application?: string): Parameters {
+  const overrides = new Map<string, string>();
+  for (const { protocol, parameters } of rules.filter((rule) => appliesTo(rule, provider, application))) {
+    for (const [key, value] of Object.entries(parameters)) {
+      if (ruleKeys.has(key) || key.startsWith("~")) continue;
+      const isKept = protocol === "absent" && (overrides.has(key) || Object.hasOwn(provider.parameters, key));
+      if (!isKept) overrides.set(key, value);
+    }
+  }
+  return Object.fromEntries(overrides);
+}
+
+function appliesTo(rule: DubboUrl, provider: DubboUrl, application: string | undefined): boolean {
+  const { parameters } = rule;
+  const own = (key: string): string | undefined => parameterOf(provider.parameters, key);
+  const hasValue = ([key, value]: [string, string]): boolean =>
+    !key.startsWith("~") || value === "*" || value === own(key.slice(1));
   return (
-    conditionKeys.every((key) => has(key, parameterOf(parameters, key))) &&
-    has("application", parameters["application"] || "*") &&
-    Object.entries(parameters).every(([key, value]) => !key.startsWith("~") || has(key.slice(1), value))
+    matchesAddress(rule, provider) &&
+    serviceKeys.every((key) => parameterOf(parameters, key) === own(key)) &&
+    matchesApplication(rule, application, own("application")) &&
+    Object.entries(parameters).every(hasValue)
+  );
+}
+
+function matchesAddress({ host, port, parameters }: DubboUrl, provider: DubboUrl): boolean {
+  if (port !== undefined && (port !== provider.port || (host !== anyHost && host !== provider.host))) return false;
+  const listed = parameters["providerAddresses"];
+  const addresses = [anyHost, provider.host].flatMap((one) => [one, `${one}:${provider.port}`]);
+  return !listed || listed.split(",").some((one) => one === `${anyHost}:*` || addresses.includes(one));
+}
+
+/** In Java, consumers and providers each compare a rule with their own application. A provider then registers the result. */
+function matchesApplication(rule: DubboUrl, consumer: string | undefined, provider: string | undefined): boolean {
+  const { application, side } = rule.parameters;
+  const isOnlyForConsumers = rule.host !== anyHost && rule.port === undefined;
+  const matches = (own: string | undefined): boolean => !application || application === "*" || application === own;
+  return (
+    (side !== "provider" && matches(consumer)) || (side !== "consumer" && !isOnlyForConsumers && matches(provider))
   );
 }

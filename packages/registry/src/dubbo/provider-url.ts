@@ -28,7 +28,7 @@ export interface ProviderOptions extends ProviderDetails {
   readonly group?: string | undefined;
   /** Default: the registry's. */
   readonly version?: string | undefined;
-  /** The name of the application. Default: none. */
+  /** The name of the application. Default: the registry's. */
   readonly application?: string | undefined;
   /** The names of the interface's methods. Default: not listed. */
   readonly methods?: readonly string[] | undefined;

@@ -66,8 +66,8 @@ export function providerOf(name: string, path: string, url: DubboUrl): ServiceIn
   const text = (key: string): string | undefined => parameterOf(parameters, key);
   const flag = (key: string): string | undefined => text(key)?.toLowerCase();
   const weight = integerOf(parameters, "weight", defaultWeight);
-  // As in Java, `disabled` takes precedence.
-  const isOn = flag("disabled") === undefined ? (flag("enabled") ?? "true") === "true" : flag("disabled") !== "true";
+  // Java drops a provider with `enabled=false` before it applies rules, so `disabled=false` does not bring it back.
+  const isOn = (flag("enabled") ?? "true") === "true" && flag("disabled") !== "true";
   return {
     name,
     id: providerId(url),
