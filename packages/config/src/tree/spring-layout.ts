@@ -19,6 +19,7 @@ interface Findings {
 }
 
 const maxLoggedPaths = 10;
+const indexPattern = /^(?:0|[1-9]\d*)$/;
 
 /** Spring Cloud Zookeeper Config's layout: each layer is a context, and each znode in it is one property. */
 export function springLayout(logger: Logger): Layout {
@@ -69,7 +70,7 @@ function partsOf(relativePath: string): Part[] {
   const property = relativePath.replaceAll("/", ".");
   const parts: Part[] = [];
   for (const [whole, bracketed] of property.matchAll(/\[([^[\]]+)\]|[^.][^.[]*/g)) {
-    const isIndex = bracketed !== undefined && /^(?:0|[1-9]\d*)$/.test(bracketed);
+    const isIndex = bracketed !== undefined && indexPattern.test(bracketed);
     const previous = parts.at(-1);
     if (bracketed === undefined && whole.startsWith("[") && previous !== undefined) {
       parts[parts.length - 1] = { name: previous.name + whole, isIndex: false };
@@ -97,7 +98,7 @@ function childOf(parent: Key, { name, isIndex }: Part, size: DecodedSize): Key {
 function resolve(keys: readonly Key[], fallback: unknown, path: string[], findings: Findings): unknown {
   const highest = keys.at(-1) as Key;
   const parent = keys.findLast(({ children }) => children !== undefined);
-  if (parent === undefined ? isObject(fallback) : parent.hasNames) {
+  if (parent === undefined ? isObject(fallback) : !isList(parent, keys, fallback)) {
     // Spring keeps `db.host` whatever `db` is set to, and an object cannot hold both.
     for (const key of keys) ignoreValue(key, findings.ignored);
     return objectOf(keys, fallback, path, findings);
@@ -105,6 +106,13 @@ function resolve(keys: readonly Key[], fallback: unknown, path: string[], findin
   if (highest === parent) return listOf(parent, path, findings);
   const text = highest.value?.text ?? "";
   return parent === undefined && !Array.isArray(fallback) ? text : splitList(text, findings.size);
+}
+
+/** Spring also reads `hosts.0` as a list item if the target is a list. Only another context or the default shows that. */
+function isList(parent: Key, keys: readonly Key[], fallback: unknown): boolean {
+  if (!parent.hasNames) return true;
+  const overridesList = Array.isArray(fallback) || keys.some((key) => key.children !== undefined && !key.hasNames);
+  return overridesList && [...(parent.children?.keys() ?? [])].every((name) => indexPattern.test(name));
 }
 
 function objectOf(keys: readonly Key[], fallback: unknown, path: string[], findings: Findings): object {
@@ -140,7 +148,7 @@ function listOf(key: Key, path: string[], findings: Findings): unknown[] {
 /** Spring reads a single value for a list as comma-separated items. @throws LimitError */
 function splitList(text: string, size: DecodedSize): string[] {
   for (let at = text.indexOf(","); at !== -1; at = text.indexOf(",", at + 1)) size.add(sizes.primitive);
-  return text === "" ? [] : text.split(",").map((item) => item.trim());
+  return text.trim() === "" ? [] : text.split(",").map((item) => item.trim());
 }
 
 function ignoreValue({ value }: Key, ignored: Set<string>): void {

@@ -30,6 +30,22 @@ async function put(znodes: Znodes): Promise<void> {
 test.each<[string, Znodes, object]>([
   ["plain text", { "orders/a": "1", "orders/b": '"é" ', "orders/c": "" }, { a: "1", b: '"é" ', c: "" }],
   [
+    "line breaks, blanks and escapes unchanged, without a byte order mark",
+    { "orders/a": "x\r\n", "orders/b": " ", "orders/c": "\ufeffy", "orders/d": "\ufeff", "orders/e": "%20\\n" },
+    { a: "x\r\n", b: " ", c: "y", d: "", e: "%20\\n" },
+  ],
+  ["an empty value over another", { "application/a": "1", "orders/a": "" }, { a: "" }],
+  [
+    "an empty or blank value over a list",
+    { "application/h[0]": "a", "application/i[0]": "a", "orders/h": "", "orders/i": "\r\n" },
+    { h: [], i: [] },
+  ],
+  [
+    "numeric names over a list",
+    { "application/h[0]": "a", "orders/h/0": "b", "orders/h.1": "c", "orders/codes.0": "d" },
+    { h: ["b", "c"], codes: { 0: "d" } },
+  ],
+  [
     "a dotted key over a nested one",
     { "application/db/host": "a", "application/db/port": "1", "orders/db.host": "b" },
     { db: { host: "b", port: "1" } },
@@ -97,6 +113,7 @@ test("springCloud validates live changes, including those in a new context", asy
 });
 
 test.each<[string, Znodes, string]>([
+  ["a gap in a list", { "orders/hosts[0]": "x", "orders/hosts[2]": "y" }, "[1] is missing"],
   ["a huge index", { "orders/hosts[999999999]": "x" }, "[0] is missing"],
   ["a key that is nested too deeply", { [`orders/${"a.".repeat(5_000)}a`]: "x" }, "nesting limit"],
   [
