@@ -206,7 +206,7 @@ const projects: readonly TestProjectInlineConfiguration[] = [
       // The recipes on the embedded server's model of ClickHouse Keeper.
       name: "embedded-keeper",
       include: [
-        "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards}.test.ts",
+        "test/integration/{config,leader,liveness,lock,registry-discover,registry-register,schedule,shards,sync-queue}.test.ts",
         "test/integration/{lock-multi,lock-read-write,lock-semaphore,sync-barrier,sync-counter,sync-ids,sync-value}.test.ts",
       ],
       env: { EMBEDDED_KEEPER: "true" },

@@ -61,6 +61,7 @@ export type MultiResult =
   | ({ readonly op: "error" } & ErrorReply);
 
 const end: MultiHeader = { type: -1, done: true, err: -1 };
+const readTypes: ReadonlySet<number> = new Set([OpCode.getData, OpCode.getChildren]);
 
 /** A codec of any record; the tables below assign one to each `op`. */
 interface Body {
@@ -79,8 +80,7 @@ function part<T extends string>(op: T, type: number, body?: Body): Part<T> {
 }
 
 /**
- * `successErr` is the `err` in the header of an entry that is not an error: -1 in a request, 0 in a reply. Readers
- * ignore it.
+ * `successErr` is the `err` in the header of an entry that is not an error: -1 in a request, 0 in a reply.
  */
 function parts<T extends { readonly op: string }>(
   successErr: number,
@@ -94,6 +94,11 @@ function parts<T extends { readonly op: string }>(
       for (;;) {
         const header = MultiHeader.read(reader);
         if (header.done) return values;
+        // ClickHouse Keeper reports a failed read with the read's own type and no body.
+        if (successErr === 0 && header.err !== 0 && readTypes.has(header.type)) {
+          values.push({ op: "error", err: header.err } as unknown as T);
+          continue;
+        }
         const entry = byType.get(header.type);
         if (entry === undefined) throw new ProtocolError(`unknown operation type ${header.type} in a multi`);
         const body: object = entry.body?.read(reader) ?? {};

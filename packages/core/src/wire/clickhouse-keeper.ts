@@ -7,10 +7,15 @@ type Send = (operation: Operation) => Promise<unknown>;
 const always: readonly Capability[] = ["transactions", "create-acl", "get-acl", "null-data", "tls"];
 
 /**
- * The capabilities that depend on a feature flag, with the flag's position in `KeeperFeatureFlag`. Persistent watches
- * are never used, because Keeper reports a sequential create without the sequence number.
+ * The capabilities that depend on a feature flag, with the flag's position in `KeeperFeatureFlag`. Three are never used,
+ * because they differ from ZooKeeper's in a way that recipes rely on:
+ *
+ * - persistent watches: the event of a sequential create lacks the sequence number;
+ * - containers: their stat has an `ephemeralOwner`, like that of an ephemeral znode;
+ * - TTL znodes: they cannot have children, with which `EphemeralNode` marks a takeover.
  */
 const flagged: readonly (readonly [Capability, number])[] = [
+  ["multi-read", 1], // MULTI_READ
   ["remove-watches", 7], // PERSISTENT_WATCHES
   ["create2", 8], // CREATE_WITH_STATS
 ];

@@ -254,13 +254,15 @@ export class WireSession implements DriverSession {
     const errorFor = reason === undefined ? closedError : () => reason;
     this.#events.mute();
     this.#credentials.end(errorFor(undefined));
-    const hasSession = this.#state.name === "connected" || (seek && this.#session.resumable && timeoutMs > 0);
+    // ClickHouse Keeper closes the connection instead of responding, and a reconnect would only open another session.
+    const reconnects = seek && this.#session.keeper === undefined;
+    const hasSession = this.#state.name === "connected" || (reconnects && this.#session.resumable && timeoutMs > 0);
     // Without an established session there is nothing to close on another server. Only outstanding requests for a new
     // session matter.
     if (!hasSession) this.#reconnector.stop();
     const drainMs = hasSession ? Math.min(timeoutMs, orphanWaitMs) : timeoutMs;
     await Promise.all([
-      hasSession ? this.#closeOnServer(timeoutMs, errorFor, seek) : undefined,
+      hasSession ? this.#closeOnServer(timeoutMs, errorFor, reconnects) : undefined,
       this.#reconnector.drain(seek ? clampDelay(drainMs) : 0),
     ]);
     this.#end(errorFor);

@@ -103,6 +103,7 @@ export class Consumer<Value> {
     const { view, picker, renewals } = this.#parts;
     const { session, item, path } = picked;
     const znode = await picked.znode;
+    if (znode === undefined) view.removeMissing(item);
     if (znode === undefined || !view.isUnclaimed(item.name)) return undefined;
     const record = keyRecordPath(this.#parts.layout, item);
     const read = { session, item, path, znode, key: record && (await readKey(session, record)) };

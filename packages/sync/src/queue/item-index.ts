@@ -18,10 +18,20 @@ export class ItemIndex {
   }
 
   reset(names: readonly string[], claims: readonly string[]): void {
+    this.#claimed = new Set(claims);
+    this.resetItems(names);
+  }
+
+  resetItems(names: readonly string[]): void {
     this.#items.clear();
     this.#compact();
-    this.#claimed = new Set(claims);
     for (const name of names) this.add(name);
+  }
+
+  resetClaims(names: readonly string[]): void {
+    const before = this.#claimed;
+    this.#claimed = new Set(names);
+    for (const name of before) this.#offer(this.#items.get(name));
   }
 
   add(name: string): void {
@@ -37,6 +47,11 @@ export class ItemIndex {
     this.#items.delete(name);
     // Other processes keep consuming while this one is busy with a long job and pops nothing.
     if (this.#ready.size + this.#delayed.size > 2 * this.#items.size + 64) this.#compact();
+  }
+
+  /** Removes an item that a read did not find, unless its name has been added again since it was picked. */
+  removeMissing(item: ItemName): void {
+    if (this.#items.get(item.name)?.item === item) this.remove(item.name);
   }
 
   claim(name: string): void {

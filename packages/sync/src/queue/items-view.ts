@@ -2,7 +2,9 @@ import { type Client, ClosedError, type Session, type Watch, type ZnodeChange } 
 import { inBackground, LinkedQueue, onAbort, onBehalfOf, pause, recordCaller, timers } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions, retryOnConnectionLoss } from "@quorate/core/recipe";
 import type { QueueClock } from "./clock.ts";
+import { DirectoryListing } from "./directory-listing.ts";
 import { ItemIndex } from "./item-index.ts";
+import type { ItemName } from "./item-name.ts";
 import type { ItemPicker, PickedItem } from "./item-picker.ts";
 import type { Layout } from "./layout.ts";
 
@@ -17,10 +19,16 @@ const eventBufferSize = 8_192;
 /** The sample of the server clock would expire during a longer sleep. */
 const maxSleepMs = 20_000;
 
+/** Without persistent watches, a longer list of items is read at most once in a millisecond for each name, up to the maximum. */
+const shortList = 100;
+const maxListIntervalMs = 2_000;
+
 /**
  * A consumer's view of a queue. It lists the queue once and then applies the watch events of items and claims, so
  * taking an item needs no listing. It lists the queue again only if it may have missed events. All `consume()` loops of
  * one Queue share the view, which stays open while any of them runs.
+ *
+ * On ClickHouse Keeper, whose events do not name a new item, it lists a directory again after each change instead.
  */
 export class ItemsView {
   readonly #client: Client;
@@ -34,6 +42,8 @@ export class ItemsView {
   #running: AbortController | undefined;
   /** Events that arrived while a listing was in flight. */
   #afterListing: (() => void)[] | undefined;
+  /** Empty if the server has persistent watches. */
+  #listings: readonly DirectoryListing[] = [];
   #isListed = false;
   #isReadingClock = false;
   #isDispatchScheduled = false;
@@ -55,6 +65,7 @@ export class ItemsView {
       this.#isListed = false;
       this.#failure = undefined;
       this.#afterListing = undefined;
+      this.#listings = [];
       inBackground(() => this.#watch(running.signal)).catch((error: unknown) => this.#fail(error, running.signal));
     }
     return () => {
@@ -90,9 +101,17 @@ export class ItemsView {
       };
       const unsubscribe = onAbort(signal, () => waiter.reject(signal.reason));
       recordCaller(waiter);
-      this.#waiters.add(waiter);
-      this.#scheduleDispatch();
+      if (this.#listings.every(({ pending }) => pending === undefined)) return this.#enqueue(waiter);
+      // A listing in flight may show the caller's own put or release. Waiting for later ones too could take forever.
+      void Promise.all(this.#listings.map(({ pending }) => pending ?? Promise.resolve())).then(() => {
+        if (!signal.aborted) this.#enqueue(waiter);
+      });
     });
+  }
+
+  /** Call when the read of a picked item finds no znode. A listing may take a while to show that. */
+  removeMissing(item: ItemName): void {
+    this.#index.removeMissing(item);
   }
 
   unreserve(name: string): void {
@@ -107,6 +126,11 @@ export class ItemsView {
 
   isUnclaimed(name: string): boolean {
     return this.#index.isUnclaimed(name);
+  }
+
+  #enqueue(waiter: Waiter): void {
+    this.#waiters.add(waiter);
+    this.#scheduleDispatch();
   }
 
   /** Dispatches at the end of the tick at the earliest, so that the waiters and the events of one tick make one batch. */
@@ -158,6 +182,36 @@ export class ItemsView {
   }
 
   async #watch(signal: AbortSignal): Promise<void> {
+    // The capabilities of the server are unknown before the first session.
+    if (this.#client.serverVersion === undefined) await this.#client.whenConnected({ signal });
+    if (signal.aborted) return;
+    await (this.#client.capabilities.has("persistent-watches") ? this.#applyEvents(signal) : this.#keepListing(signal));
+  }
+
+  async #keepListing(signal: AbortSignal): Promise<void> {
+    const unlisted = new Set([this.#layout.items, this.#layout.claims]);
+    const listing = (path: string, apply: (names: readonly string[]) => void, intervalMs: (count: number) => number) =>
+      new DirectoryListing(this.#client, path, {
+        intervalMs,
+        listed: (names) => {
+          if (signal.aborted) return;
+          apply(names);
+          unlisted.delete(path);
+          this.#isListed = unlisted.size === 0;
+          this.#scheduleDispatch();
+        },
+      });
+    const throttled = (count: number): number => (count > shortList ? Math.min(count, maxListIntervalMs) : 0);
+    // With an outdated list of claims, consumers would keep trying to claim the items of others.
+    const immediately = (): number => 0;
+    this.#listings = [
+      listing(this.#layout.items, (names) => this.#index.resetItems(names), throttled),
+      listing(this.#layout.claims, (names) => this.#index.resetClaims(names), immediately),
+    ];
+    await Promise.all(this.#listings.map((each) => each.run(signal)));
+  }
+
+  async #applyEvents(signal: AbortSignal): Promise<void> {
     const { items, claims } = this.#layout;
     const options = { mode: "recursive", signal, bufferSize: eventBufferSize } as const;
     const watches = [this.#client.watch(items, options), this.#client.watch(claims, options)] as const;

@@ -83,7 +83,7 @@ export class Queue<Value = unknown, Input = Value> {
    * Sends no request.
    *
    * @throws InvalidArgumentError if the path or an option is invalid; UnsupportedError if the driver has no
-   *   transactions or the server is older than 3.6
+   *   transactions or the server is ZooKeeper before 3.6
    */
   constructor(client: Client, path: string, options: QueueOptions<Value, Input> = {}) {
     checkClient(client, { op: "new Queue", path });
@@ -98,7 +98,7 @@ export class Queue<Value = unknown, Input = Value> {
     const onSuspended = suspendedPolicy(options.onSuspended, context);
     this.#format = new Format<Value>(codecOf(options.codec ?? "json", context), checkedSchema(options.schema, context));
     requireCapability(client, "transactions", context);
-    requireCapability(client, "persistent-watches", context);
+    if (!client.isClickHouseKeeper) requireCapability(client, "persistent-watches", context);
     this.path = path;
     this.#client = client;
     this.#maxItems = maxItems;

@@ -1,5 +1,6 @@
-import { ErrorCode, OpCode } from "@quorate/protocol";
+import { ErrorCode, MultiReadOperations, OpCode } from "@quorate/protocol";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { EmbeddedServer, type EmbeddedServerOptions } from "../../src/index.ts";
 import { open, RawSession } from "./support/raw-session.ts";
 
@@ -69,6 +70,15 @@ describe("the embedded server as ClickHouse Keeper", () => {
     await (await RawSession.start(server.port)).request("create", creation("/item-", 2));
     expect(await session.message()).toMatchObject({ event: { path: "/item-" } });
     expect(server.snapshot().znodes).toContainEqual(expect.objectContaining({ path: "/item-0000000000", data: "" }));
+  });
+
+  it("reports a failed read of a multi-read with the read's type and no body", async () => {
+    const { session } = await start();
+    const operations = [{ op: "getData", path: "/missing", watch: false } as const];
+    session.send(OpCode.multiRead, (writer) => MultiReadOperations.write(writer, operations));
+    const [frame] = await eventually(() => session.frames.length > 0 && session.frames);
+    // After the reply header: type 4, not done, NO_NODE, and the end of the list.
+    expect(Buffer.from(frame ?? []).toString("hex", 16)).toBe("0000000400ffffff9bffffffff01ffffffff");
   });
 
   it("counts a child's setData in cversion, and keeps pzxid on a delete", async () => {

@@ -1,5 +1,14 @@
-import { ErrorCode, OpCode, ProtocolError, type Reader, type Writer } from "@quorate/protocol";
+import {
+  ErrorCode,
+  type MultiReply,
+  OpCode,
+  type Operation,
+  ProtocolError,
+  type Reader,
+  type Writer,
+} from "@quorate/protocol";
 import type { WireOp } from "../../proxy/reply-drop.ts";
+import { writeMultiRead } from "../keeper/multi-read.ts";
 import { type Command, commands } from "../requests/commands.ts";
 import { MalformedRequestError, type Outcome, outcomeOf } from "../requests/outcome.ts";
 import type { RequestContext } from "../requests/request-context.ts";
@@ -50,15 +59,14 @@ export function processRequest(
   const reply = applyFailure(host, command.name, request, ready);
   if (reply === undefined) return;
   if (command.isWrite) {
-    return authority.change(command, caller, request, (outcome) => reply(() => resultOf(host, command, outcome)));
+    return authority.change(command, caller, request, (outcome) =>
+      reply(() => resultOf(host, command, request, outcome)),
+    );
   }
   const read = (): RequestResult => {
     if (!authority.serves(caller.session)) return { kind: "lost", reason: "moved" };
-    return resultOf(
-      host,
-      command,
-      outcomeOf(() => command.run(state, caller, request, state.latest)),
-    );
+    const outcome = outcomeOf(() => command.run(state, caller, request, state.latest));
+    return resultOf(host, command, request, outcome);
   };
   if (command.name === "sync") authority.sync(() => reply(read));
   else reply(read);
@@ -78,12 +86,20 @@ function malformed(): never {
   throw new MalformedRequestError();
 }
 
-function resultOf({ state }: ConnectionHost, command: Command, { err, reply }: Outcome): RequestResult {
+function resultOf(
+  { state }: ConnectionHost,
+  command: Command,
+  request: unknown,
+  { err, reply }: Outcome,
+): RequestResult {
   // The client has reconnected elsewhere, and a response on this connection would confuse it.
   if (err === ErrorCode.SESSION_MOVED) return { kind: "lost", reason: "moved" };
   if (err !== 0) return headerOf(command.name, state.lastZxid, err);
   if (reply === undefined) return { kind: "silence" };
-  const write = (writer: Writer): void => command.reply.write(writer, reply);
+  const write = (writer: Writer): void =>
+    state.rules.keeper !== undefined && command.name === "multiRead"
+      ? writeMultiRead(writer, request as Operation<"multiRead">, reply as MultiReply)
+      : command.reply.write(writer, reply);
   return { kind: "reply", operation: command.name, zxid: state.lastZxid, err: 0, write };
 }
 
