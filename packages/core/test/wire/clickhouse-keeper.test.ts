@@ -49,6 +49,15 @@ it("reads on Keeper neither extend the session nor postpone pings", async () => 
   await session.close();
 });
 
+it("a write on Keeper extends the session", async () => {
+  const { server, session } = await openOnKeeper([]);
+  const { acknowledgedAt } = session;
+  await session.request({ op: "delete", path: "/a", version: -1 });
+  expect(server.connection.log).not.toContain("ping");
+  expect(session.acknowledgedAt).toBeGreaterThan(acknowledgedAt ?? Number.POSITIVE_INFINITY);
+  await session.close();
+});
+
 it("the driver treats session -1 as a failed attempt", async () => {
   const { session, events } = await openOnKeeper([], -1n);
   expect(events.all("connected")).toEqual([]);
