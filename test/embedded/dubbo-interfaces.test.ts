@@ -134,7 +134,9 @@ describe("discover()", () => {
   });
 
   test.each<[string, [target: string, query: string][], string]>([
-    ["a provider's host without a port", [["127.0.0.1", "weight=7"]], "1:100 2:5"],
+    ["a provider's host without a port", [["127.0.0.1", "weight=7"]], "1:7 2:7"],
+    ["that host and side=consumer", [["127.0.0.1", "side=consumer&weight=7"]], "1:100 2:5"],
+    ["another host without a port", [["192.0.2.10", "weight=7"]], "1:100 2:5"],
     ["the consumer's host without a port", [["192.0.2.9", "weight=7"]], "1:7 2:7"],
     ["0.0.0.0 with a port", [["0.0.0.0:1", "weight=7"]], "1:7 2:5"],
     ["the version *", [["0.0.0.0", "version=*&weight=7"]], "1:100 2:5"],
@@ -152,7 +154,7 @@ describe("discover()", () => {
       ],
       "1:7 2:7",
     ],
-  ])("matches an override:// rule with %s as Java does", async (_, rules, state) => {
+  ])("matches an override:// rule with %s", async (_, rules, state) => {
     const addresses = [
       { address: "127.0.0.1", internal: true },
       { address: "192.0.2.9", internal: false },

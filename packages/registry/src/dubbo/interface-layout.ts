@@ -6,7 +6,7 @@ import type { InvalidEntry } from "../entry-decoder.ts";
 import type { InvalidEntryError } from "../errors.ts";
 import type { Layout } from "../layout.ts";
 import type { SharedCaches, SharedSource, SourceCache } from "../shared-caches.ts";
-import { activeRules, overridesFor } from "./overrides.ts";
+import { activeRules, overridesFor, type Rule } from "./overrides.ts";
 import { type DubboPayload, isSelected, type ProviderSelector, providerId, providerOf } from "./provider.ts";
 import { type DubboUrl, decodeUrl, invalidEntry, type Parameters } from "./url.ts";
 
@@ -79,7 +79,7 @@ function joined(
     return ruleUrls.get(node) ?? [];
   };
   let revision: number | undefined;
-  let rules: readonly DubboUrl[] = [];
+  let rules: readonly Rule[] = [];
   let known = new WeakMap<CachedNode, JoinedNode>();
   return (): Iterable<CachedNode> => {
     if (revision !== configurators.revision) {
@@ -100,7 +100,7 @@ function joined(
   };
 }
 
-function join(node: CachedNode, rules: readonly DubboUrl[], application: string | undefined): JoinedNode {
+function join(node: CachedNode, rules: readonly Rule[], application: string | undefined): JoinedNode {
   try {
     const url = decodeUrl(node.path);
     return { id: providerId(url), node: withData(node, JSON.stringify(overridesFor(url, rules, application))) };

@@ -11,21 +11,28 @@ const ruleKeys = new Set([
   ..."interface priority providerAddresses side".split(" "),
 ]);
 
-/** The rules that are turned on for this machine, in the order in which they apply: later ones take precedence. */
-export function activeRules(urls: readonly DubboUrl[]): readonly DubboUrl[] {
+export interface Rule extends DubboUrl {
+  /**
+   * Whether the rule names this machine, without a port. Java then applies it to all providers (AbstractConfigurator).
+   * Java ignores any other host without a port, but Dubbo's manual drains providers that way, so here it selects them.
+   */
+  readonly namesConsumer: boolean;
+}
+
+/** The rules that are turned on, in the order in which they apply: later ones take precedence. */
+export function activeRules(urls: readonly DubboUrl[]): readonly Rule[] {
   const hasHost = ({ host }: DubboUrl): number => Number(host !== anyHost);
   const hasPort = ({ port }: DubboUrl): number => Number(port !== undefined);
   const priority = ({ parameters }: DubboUrl): number => Number(parameters["priority"]) || 0;
   return urls
     .filter(isActive)
+    .map((url) => ({ ...url, namesConsumer: url.port === undefined && isOwnAddress(url.host) }))
     .sort((a, b) => hasHost(a) - hasHost(b) || priority(a) - priority(b) || hasPort(a) - hasPort(b));
 }
 
-function isActive({ protocol, host, port, parameters }: DubboUrl): boolean {
+function isActive({ protocol, parameters }: DubboUrl): boolean {
   if (protocol !== "override" && protocol !== "absent") return false;
-  if ((parameters["enabled"] || "true").toLowerCase() !== "true") return false;
-  // A host without a port is a consumer's address (AbstractConfigurator in Dubbo).
-  return host === anyHost || port !== undefined || isOwnAddress(host);
+  return (parameters["enabled"] || "true").toLowerCase() === "true";
 }
 
 function isOwnAddress(host: string): boolean {
@@ -42,7 +49,7 @@ function isOwnAddress(host: string): boolean {
  *
  * @param application the consumer's application
  */
-export function overridesFor(provider: DubboUrl, rules: readonly DubboUrl[], application?: string): Parameters {
+export function overridesFor(provider: DubboUrl, rules: readonly Rule[], application?: string): Parameters {
   const overrides = new Map<string, string>();
   for (const { protocol, parameters } of rules.filter((rule) => appliesTo(rule, provider, application))) {
     for (const [key, value] of Object.entries(parameters)) {
@@ -54,7 +61,7 @@ export function overridesFor(provider: DubboUrl, rules: readonly DubboUrl[], app
   return Object.fromEntries(overrides);
 }
 
-function appliesTo(rule: DubboUrl, provider: DubboUrl, application: string | undefined): boolean {
+function appliesTo(rule: Rule, provider: DubboUrl, application: string | undefined): boolean {
   const { parameters } = rule;
   const own = (key: string): string | undefined => parameterOf(provider.parameters, key);
   const hasValue = ([key, value]: [string, string]): boolean =>
@@ -67,19 +74,20 @@ function appliesTo(rule: DubboUrl, provider: DubboUrl, application: string | und
   );
 }
 
-function matchesAddress({ host, port, parameters }: DubboUrl, provider: DubboUrl): boolean {
-  if (port !== undefined && (port !== provider.port || (host !== anyHost && host !== provider.host))) return false;
+function matchesAddress({ host, port, parameters, namesConsumer }: Rule, provider: DubboUrl): boolean {
+  if (port !== undefined && port !== provider.port) return false;
+  const namesProvider = host === provider.host && (port !== undefined || parameters["side"] !== "consumer");
+  if (host !== anyHost && !namesConsumer && !namesProvider) return false;
   const listed = parameters["providerAddresses"];
   const addresses = [anyHost, provider.host].flatMap((one) => [one, `${one}:${provider.port}`]);
   return !listed || listed.split(",").some((one) => one === `${anyHost}:*` || addresses.includes(one));
 }
 
 /** In Java, consumers and providers each compare a rule with their own application. A provider then registers the result. */
-function matchesApplication(rule: DubboUrl, consumer: string | undefined, provider: string | undefined): boolean {
+function matchesApplication(rule: Rule, consumer: string | undefined, provider: string | undefined): boolean {
   const { application, side } = rule.parameters;
-  const isOnlyForConsumers = rule.host !== anyHost && rule.port === undefined;
   const matches = (own: string | undefined): boolean => !application || application === "*" || application === own;
   return (
-    (side !== "provider" && matches(consumer)) || (side !== "consumer" && !isOnlyForConsumers && matches(provider))
+    (side !== "provider" && matches(consumer)) || (side !== "consumer" && !rule.namesConsumer && matches(provider))
   );
 }
