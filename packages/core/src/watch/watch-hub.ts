@@ -3,7 +3,7 @@ import { checkInteger, invalidArgument } from "../arguments/ranges.ts";
 import { checkCallOptions } from "../async/deadline.ts";
 import { type Logger, silentLogger } from "../diagnostics/logger.ts";
 import type { WatchEvent } from "../driver/driver.ts";
-import { isWithin, parentPath } from "../znode/path.ts";
+import { isWithin } from "../znode/path.ts";
 import { type OneShot, type OneShotKind, OneShots, WatchRemover } from "./one-shots.ts";
 import type { SessionLink } from "./session-link.ts";
 import { SharedWatch, type SharedWatchContext } from "./shared-watch.ts";
@@ -32,6 +32,8 @@ export class WatchHub {
   readonly #logger: Logger;
   readonly #removals = new WatchRemover();
   readonly #watches = new Map<string, SharedWatch>();
+  /** No watched path has been longer than this, so the longer ancestors of a deep znode need no lookup. */
+  #maxPathLength = 0;
   readonly #oneShots: OneShots;
   readonly #context: Context;
   /** Whether the current server supports persistent watches, as far as the driver knows. */
@@ -169,6 +171,7 @@ export class WatchHub {
     if (shared === undefined) {
       shared = new SharedWatch(path, this.#context);
       this.#watches.set(path, shared);
+      this.#maxPathLength = Math.max(this.#maxPathLength, path.length);
     }
     return shared;
   }
@@ -176,7 +179,7 @@ export class WatchHub {
   /** Delivers the event to the recursive watches on its ancestors. */
   #dispatchUpwards(event: WatchEvent): void {
     for (let path = event.path; path !== "/"; ) {
-      path = parentPath(path);
+      path = path.slice(0, path.lastIndexOf("/", this.#maxPathLength)) || "/";
       this.#watches.get(path)?.deliverBelow(event);
     }
   }

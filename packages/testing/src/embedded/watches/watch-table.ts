@@ -21,6 +21,8 @@ export class WatchTable {
   readonly #watchers = new Map<string, Set<Watcher>>();
   readonly #modes = new Map<Watcher, Map<string, WatchMode>>();
   #recursive = 0;
+  /** No recursive watch has had a longer path, so the longer ancestors of a deep znode need no lookup. */
+  #maxRecursiveLength = 0;
 
   /** Paths by watcher. */
   get byWatcher(): ReadonlyMap<Watcher, ReadonlyMap<string, WatchMode>> {
@@ -49,6 +51,7 @@ export class WatchTable {
     }
     this.#countRecursive(modes.get(path), mode);
     modes.set(path, mode);
+    if (mode === "recursive") this.#maxRecursiveLength = Math.max(this.#maxRecursiveLength, path.length);
   }
 
   /** @returns whether the watch existed */
@@ -108,7 +111,7 @@ export class WatchTable {
   }
 
   #addRecursiveAbove(path: string, triggered: Set<Watcher>): void {
-    for (let above = parentOf(path); ; above = parentOf(above)) {
+    for (let above = parentOf(path.slice(0, this.#maxRecursiveLength + 1)); ; above = parentOf(above)) {
       for (const watcher of this.#watchers.get(above) ?? []) {
         if (this.#modes.get(watcher)?.get(above) === "recursive") triggered.add(watcher);
       }
