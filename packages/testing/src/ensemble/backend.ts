@@ -40,6 +40,16 @@ export interface BackendMember {
 /** The plain port, or the TLS port. */
 export type ClientPort = "client" | "secure";
 
+/** Awaits an action on a member, and wraps its failure in an EnsembleError that names both. */
+export async function awaitMember(id: number, verb: string, action: Promise<void>): Promise<void> {
+  try {
+    await action;
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new EnsembleError(`member ${id}: cannot ${verb}: ${reason}`, { memberId: id, cause });
+  }
+}
+
 /**
  * The error for a member that exited unexpectedly: Java's exception, if any, on the first line, then the member's last
  * output.

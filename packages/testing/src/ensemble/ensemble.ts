@@ -2,8 +2,7 @@ import { InvalidArgumentError, UnsupportedError } from "@quorate/core";
 import { callOptionNames, checkOptions } from "@quorate/core/internal";
 import { EnsembleError } from "../errors.ts";
 import { FaultProxy } from "../proxy/fault-proxy.ts";
-import type { Backend, BackendMember } from "./backend.ts";
-import { losingSide } from "./backend.ts";
+import { awaitMember, type Backend, type BackendMember, losingSide } from "./backend.ts";
 import type { EnsembleMember, MemberStatus } from "./ensemble-member.ts";
 import { queryServer } from "./ensemble-member.ts";
 import { type EnsembleOptions, type EnsembleProvider, type MemberRole, planEnsemble } from "./options.ts";
@@ -167,7 +166,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
       );
     }
     if (this.#states.get(id) !== "stopped") return;
-    await this.#do(id, "start", member.start(zookeeperHome));
+    await awaitMember(id, "start", member.start(zookeeperHome));
     this.#states.set(id, "running");
   }
 
@@ -187,7 +186,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     const state = this.#states.get(id);
     if (state === "paused") return;
     if (state === "stopped") throw new EnsembleError(`member ${id} is stopped and cannot be paused`, { memberId: id });
-    await this.#do(id, "pause", member.pause());
+    await awaitMember(id, "pause", member.pause());
     this.#states.set(id, "paused");
   }
 
@@ -195,7 +194,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
   async resume(id: number): Promise<void> {
     const member = this.#backendMember(id);
     if (this.#states.get(id) !== "paused") return;
-    await this.#do(id, "resume", member.resume());
+    await awaitMember(id, "resume", member.resume());
     this.#states.set(id, "running");
   }
 
@@ -246,7 +245,7 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     if (this.#states.get(id) === "stopped") return;
     // Neither Docker nor a process can shut a frozen member down.
     await this.resume(id);
-    await this.#do(id, "stop", how(member));
+    await awaitMember(id, "stop", how(member));
     this.#states.set(id, "stopped");
   }
 
@@ -260,15 +259,6 @@ export class ZooKeeperEnsemble implements AsyncDisposable {
     if (this.#states.get(id) === "stopped" || this.#closing !== undefined)
       return { id, mode: "stopped", zxid: undefined };
     return statusOf(this.#backend, id);
-  }
-
-  async #do(id: number, verb: string, action: Promise<void>): Promise<void> {
-    try {
-      await action;
-    } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new EnsembleError(`member ${id}: cannot ${verb}: ${reason}`, { memberId: id, cause });
-    }
   }
 }
 

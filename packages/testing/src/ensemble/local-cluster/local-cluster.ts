@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { InvalidArgumentError, systemRandom } from "@quorate/core";
 import { callOptionNames, checkInteger, checkOptions, defineOptions, type OptionNames } from "@quorate/core/internal";
 import { EnsembleError } from "../../errors.ts";
-import type { Backend, BackendMember } from "../backend.ts";
+import { awaitMember, type Backend, type BackendMember } from "../backend.ts";
 import { withDockerPackage } from "../docker/load-testcontainers.ts";
 import type { ReadyOptions } from "../ensemble.ts";
 import type { MemberStatus } from "../ensemble-member.ts";
@@ -156,7 +156,7 @@ export class LocalCluster {
    */
   async start(id: number): Promise<void> {
     const member = this.#member(id);
-    if (!(await member.isAlive())) await this.#do(id, "start", member.start());
+    if (!(await member.isAlive())) await awaitMember(id, "start", member.start());
   }
 
   /**
@@ -166,7 +166,7 @@ export class LocalCluster {
    */
   async stop(id: number): Promise<void> {
     const member = this.#member(id);
-    if (await member.isAlive()) await this.#do(id, "stop", member.stop());
+    if (await member.isAlive()) await awaitMember(id, "stop", member.stop());
   }
 
   /** The id of the leader or the standalone server; undefined while there is no leader. */
@@ -198,15 +198,6 @@ export class LocalCluster {
     const member = this.#backend.members.get(id);
     if (member === undefined) throw new InvalidArgumentError(`member ${id} does not exist in this ensemble`);
     return member;
-  }
-
-  async #do(id: number, verb: string, action: Promise<void>): Promise<void> {
-    try {
-      await action;
-    } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new EnsembleError(`member ${id}: cannot ${verb}: ${reason}`, { memberId: id, cause });
-    }
   }
 }
 
