@@ -1,5 +1,5 @@
 import { type Client, ConnectionLossError, type Session } from "@quorate/core";
-import { pause, timers, watchOnce } from "@quorate/core/internal";
+import { type OneShot, pause, timers, watchOnce } from "@quorate/core/internal";
 import { ignoreNoNode, retryAcrossSessions } from "@quorate/core/recipe";
 
 export interface DirectoryListingOptions {
@@ -14,7 +14,8 @@ export class DirectoryListing {
   readonly #client: Client;
   readonly #path: string;
   readonly #options: DirectoryListingOptions;
-  #pending: Promise<void> | undefined;
+  /** The latest listing. It settles after `listed()` was called. */
+  #latest: Promise<unknown> | undefined;
 
   constructor(client: Client, path: string, options: DirectoryListingOptions) {
     this.#client = client;
@@ -22,9 +23,11 @@ export class DirectoryListing {
     this.#options = options;
   }
 
-  /** Settles when the listing in flight has been reported or has failed. Undefined if none is in flight. */
-  get pending(): Promise<void> | undefined {
-    return this.#pending;
+  /** Resolves when the changes that the client knows of have been listed, except those that wait for the interval. */
+  async catchUp(): Promise<void> {
+    // The listing for an event is sent in a microtask.
+    await new Promise<void>((resolve) => timers.nextTick(resolve));
+    await this.#latest?.catch(() => {});
   }
 
   /**
@@ -34,64 +37,42 @@ export class DirectoryListing {
    */
   run(signal: AbortSignal): Promise<never> {
     return retryAcrossSessions<never>(this.#client, signal, async (session) => {
-      const ended = new AbortController();
       try {
-        await Promise.race([this.#watch(session, ended.signal), pause(Infinity, signal, session.signal, ended.signal)]);
+        while (!signal.aborted && !session.signal.aborted) await this.#listAndWait(session, signal);
       } catch (error) {
         if (!(error instanceof ConnectionLossError)) throw error;
-      } finally {
-        ended.abort();
       }
       return undefined;
     });
   }
 
-  /** Rejects with the first error, and otherwise never settles. */
-  #watch(session: Session, ended: AbortSignal): Promise<never> {
-    return new Promise((_, reject) => {
-      let cancelWatch = (): void => {};
-      let timer: ReturnType<typeof setTimeout> | undefined;
-      let nextAt = 0;
-      const list = (): void => {
-        if (ended.aborted) return;
-        const shot = watchOnce(session, { kind: "children", path: this.#path }, changed);
-        cancelWatch = shot.cancel;
-        const pending = ignoreNoNode(shot.reply)
-          .then((reply) => {
-            if (ended.aborted) return;
-            const names = reply?.children ?? [];
-            nextAt = timers.performance.now() + this.#options.intervalMs(names.length);
-            this.#options.listed(names);
-            if (reply === undefined) waitForCreation().catch(reject);
-          })
-          .catch(reject)
-          .then(() => {
-            if (this.#pending === pending) this.#pending = undefined;
-          });
-        this.#pending = pending;
-      };
-      // Synchronous, so that `pending` is set before a caller gets the response to the write that caused the event.
-      const changed = (): void => {
-        const delayMs = nextAt - timers.performance.now();
-        if (delayMs <= 0) list();
-        else timer = timers.setTimeout(list, delayMs);
-      };
-      const waitForCreation = async (): Promise<void> => {
-        let hasFired = false;
-        const shot = watchOnce(session, { kind: "exists", path: this.#path }, () => {
-          hasFired = true;
-          list();
-        });
-        cancelWatch = shot.cancel;
-        if ((await shot.reply) === undefined || hasFired) return;
-        shot.cancel();
-        list();
-      };
-      ended.addEventListener("abort", () => {
-        cancelWatch();
-        timers.clearTimeout(timer);
-      });
-      list();
-    });
+  /** Lists the directory, and returns when the next listing is due, the signal aborts or the session ends. */
+  async #listAndWait(session: Session, signal: AbortSignal): Promise<void> {
+    const path = this.#path;
+    const changed = new AbortController();
+    const children = watchOnce(session, { kind: "children", path }, () => changed.abort());
+    let creation: OneShot<"exists"> | undefined;
+    try {
+      const listing = this.#report(children);
+      this.#latest = listing;
+      const count = await listing;
+      if (count === undefined) {
+        creation = watchOnce(session, { kind: "exists", path }, () => changed.abort());
+        if ((await creation.reply) !== undefined) return;
+      }
+      const intervalMs = this.#options.intervalMs(count ?? 0);
+      if (intervalMs > 0) await pause(intervalMs, signal, session.signal);
+      await pause(Infinity, changed.signal, signal, session.signal);
+    } finally {
+      children.cancel();
+      creation?.cancel();
+    }
+  }
+
+  /** @returns the number of children, or undefined if the directory is missing */
+  async #report({ reply }: OneShot<"children">): Promise<number | undefined> {
+    const names = (await ignoreNoNode(reply))?.children;
+    this.#options.listed(names ?? []);
+    return names?.length;
   }
 }

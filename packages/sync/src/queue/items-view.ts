@@ -101,9 +101,9 @@ export class ItemsView {
       };
       const unsubscribe = onAbort(signal, () => waiter.reject(signal.reason));
       recordCaller(waiter);
-      if (this.#listings.every(({ pending }) => pending === undefined)) return this.#enqueue(waiter);
+      if (this.#listings.length === 0) return this.#enqueue(waiter);
       // A listing in flight may show the caller's own put or release. Waiting for later ones too could take forever.
-      void Promise.all(this.#listings.map(({ pending }) => pending ?? Promise.resolve())).then(() => {
+      void Promise.all(this.#listings.map((listing) => listing.catchUp())).then(() => {
         if (!signal.aborted) this.#enqueue(waiter);
       });
     });

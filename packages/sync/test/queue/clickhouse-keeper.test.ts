@@ -1,9 +1,13 @@
+import type { Client, Outcome } from "@quorate/core";
+import { pause } from "@quorate/core/internal";
 import type { EmbeddedServer, KeeperFeatureFlag } from "@quorate/testing";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { failureOf } from "../../../../test/support/failures.ts";
 import { ownServer } from "../../../../test/support/own-server.ts";
-import { Queue } from "../../src/index.ts";
+import { SeededRandom } from "../../../testing/src/simulation/random.ts";
+import { Queue, type QueueItem } from "../../src/index.ts";
+import { DirectoryListing } from "../../src/queue/directory-listing.ts";
 import { consumedUpTo, expectEmpty } from "./support/taking.ts";
 
 const path = "/jobs";
@@ -87,4 +91,97 @@ test("take() rejects on a timeout, without read permission, and when the client 
   await client.sync("/");
   await client.close();
   expect(await waiting).toMatchObject({ code: "CLOSED" });
+});
+
+test("DirectoryListing waits for the interval when an event arrives together with the listing", async () => {
+  const { open } = await ownServer({ keeper: true });
+  const client = await open();
+  await client.create("/directory");
+  const stop = new AbortController();
+  let listings = 0;
+  const listing = new DirectoryListing(client, "/directory", { listed: () => listings++, intervalMs: () => 600_000 });
+  const running = failureOf(listing.run(stop.signal));
+  await Promise.all(numbers(5).map((name) => client.create(`/directory/${name}`)));
+  await client.sync("/");
+  stop.abort();
+  await running;
+  expect(listings).toBe(1);
+});
+
+test.each([1, 2, 3])("run() acks every confirmed put once while connections drop, with seed %i", async (seed) => {
+  const random = new SeededRandom(seed);
+  const { server, open } = await ownServer({ keeper: true });
+  const clients = [await open(), await open(), await open(), await open()];
+  const observer = await open();
+  await observer.create("/acked");
+  const options = { maxItems: 8, maxAttempts: 100 };
+  const stop = new AbortController();
+  const confirmed: number[] = [];
+  const rejected: number[] = [];
+  const handled = new Set<number>();
+  const failedOnce = new Set<number>();
+  const abandoned = new Set<bigint>();
+  const failWriteTo = (pattern: RegExp) => () =>
+    void server.failNext({ op: "multi", path: pattern, when: random.pick(["before", "after"] as const) });
+  // No consumer loses five sessions, after which run() may reject.
+  const faults = [
+    ...clients.map((client) => () => server.dropConnections({ sessionId: client.session.id })),
+    ...numbers(4).map(() => failWriteTo(/\/capacity$/)),
+    ...numbers(3).map(() => failWriteTo(/\/claims\//)),
+  ];
+  const dropSometimes = (): void => {
+    if (random.float() < 0.2) faults.splice(Math.floor(random.between(0, faults.length)), 1)[0]?.();
+  };
+  // The claims of a lost session stay until it times out.
+  const expireLostSessions = (): void => {
+    for (const id of abandoned) server.expireSession(id);
+    abandoned.clear();
+  };
+  const track = async (client: Client): Promise<void> => {
+    for (;;) {
+      const session = await client.whenConnected({ signal: stop.signal });
+      await pause(Infinity, session.signal, stop.signal);
+      if (session.signal.aborted) abandoned.add(session.id);
+    }
+  };
+  const handle = async (item: QueueItem<number>): Promise<void> => {
+    const { value } = item;
+    dropSometimes();
+    if (value % 7 === 0 && !failedOnce.has(value)) {
+      failedOnce.add(value);
+      throw new Error("the first attempt fails");
+    }
+    handled.add(value);
+    await item.ack({ with: (writes) => writes.create(`/acked/${value}-`, "", { mode: "persistent-sequential" }) });
+  };
+  const produce = async (client: Client, index: number): Promise<void> => {
+    const queue = new Queue<number>(client, path, options);
+    for (const value of numbers(30).map((each) => 2 * each + index)) {
+      dropSometimes();
+      try {
+        await queue.put(value, random.pick([{}, { key: `${value}` }, { delayMs: 5 }, { priority: 1 }]));
+        confirmed.push(value);
+      } catch (error) {
+        if ((error as { readonly outcome?: Outcome }).outcome !== "unknown") rejected.push(value);
+      }
+    }
+  };
+  const tracking = Promise.allSettled(clients.map(track));
+  const expiring = setInterval(expireLostSessions, 20);
+  onTestFinished(() => clearInterval(expiring));
+  const runOptions = { concurrency: 3, backoff: { initialMs: 1, maxMs: 1 }, signal: stop.signal };
+  const running = Promise.all(
+    clients.slice(2).map((client) => new Queue<number>(client, path, options).run(handle, runOptions)),
+  );
+  await Promise.race([running, Promise.all(clients.slice(0, 2).map(produce))]);
+  await Promise.race([running, eventually(async () => (await new Queue(observer, path).size()) === 0)]);
+  expect(faults).toEqual([]);
+  expect(confirmed.filter((value) => !handled.has(value))).toEqual([]);
+  const acked = (await observer.children("/acked")).map((name) => Number.parseInt(name, 10));
+  expect(acked.toSorted((a, b) => a - b)).toEqual([...handled].toSorted((a, b) => a - b));
+  expect(rejected).toEqual([]);
+  await expectEmpty(observer, path);
+  await expect.poll(() => server.leaks().ephemerals).toEqual([]);
+  stop.abort();
+  await Promise.all([running, tracking]);
 });
