@@ -2,20 +2,23 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { ConfigTree, ConfigWatcher } from "@quorate/config";
 import { type Client, connect } from "@quorate/core";
+import type { ZooKeeperEnsemble } from "@quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { faultFree, startEnsemble } from "../support/ensembles.ts";
 import { eventually } from "../support/eventually.ts";
-import { type Servers, startServers } from "../support/servers.ts";
 
 const updates = 10_000;
 const sessions = 200;
+/** These tests saturate the servers. */
+const options = { connectTimeoutMs: 100_000, sessionTimeoutMs: 60_000 };
 
-let ensemble: Servers;
+let ensemble: ZooKeeperEnsemble;
 let observer: Client;
 let count = 0;
 
 beforeAll(async () => {
-  ensemble = await startServers();
-  observer = await connect(ensemble.connectString);
+  ensemble = await startEnsemble({ ...faultFree, config: { maxSessionTimeout: 60_000 } });
+  observer = await connect(ensemble.connectString, options);
 });
 
 afterAll(async () => {
@@ -43,7 +46,7 @@ test("ConfigWatcher delivers the last of 10,000 updates in bounded memory, also 
   const padding = "x".repeat(2_000);
   const data = (n: number): string => JSON.stringify({ n, padding });
   await observer.create(path, data(0));
-  await using client = await connect(ensemble.connectString);
+  await using client = await connect(ensemble.connectString, options);
   await using config = await ConfigWatcher.open(client, path);
   const valueOf = (value: unknown): number => (value as { readonly n: number }).n;
   const asleep = config.watch();
@@ -76,7 +79,7 @@ test("ConfigTree converges after 10,000 updates to 50 keys", async () => {
   const creating = observer.transaction().create(root);
   for (let key = 0; key < 50; key++) creating.create(`${root}/k${key}`, "0");
   await creating.commit();
-  await using client = await connect(ensemble.connectString);
+  await using client = await connect(ensemble.connectString, options);
   await client.sync(root);
   await using tree = await ConfigTree.open(client, root);
   await storm((n) => observer.set(`${root}/k${n % 50}`, String(n)));
@@ -93,7 +96,6 @@ test("ConfigTree converges after 10,000 updates to 50 keys", async () => {
 test("one change reaches each of 200 ConfigWatcher sessions exactly once", async () => {
   const path = `/storm-${count++}`;
   await observer.create(path, "0");
-  const options = { connectTimeoutMs: 100_000, sessionTimeoutMs: 60_000 };
   const clients: Client[] = [];
   try {
     // On a busy machine, a handshake queued after hundreds of others can take longer than the session timeout.
